@@ -1,5 +1,7 @@
 cimport cython
 
+cdef long long _SMALL_BYTES, _RESERVE_SHARE, _LARGE_SHARE
+
 
 cdef class MemoryBudget:
     cdef object _waiters

@@ -10,6 +10,8 @@ RESERVE_SHARE = 8
 """The reserve is 1/8 of the limit, in addition to it."""
 LARGE_SHARE = 8
 """A frame is large if it exceeds 1/8 of the limit."""
+# C numbers when compiled. The public names must stay Python objects, so that other modules can import them.
+_SMALL_BYTES, _RESERVE_SHARE, _LARGE_SHARE = SMALL_BYTES, RESERVE_SHARE, LARGE_SHARE
 
 
 class Waiter(Protocol):
@@ -40,19 +42,19 @@ class MemoryBudget:
 
     def is_large(self, size: int) -> bool:
         """Whether a frame of `size` bytes is large; call `arrived` when it is complete."""
-        return size * LARGE_SHARE > self.limit_bytes and size > SMALL_BYTES
+        return size * _LARGE_SHARE > self.limit_bytes and size > _SMALL_BYTES
 
     def try_take(self, size: int) -> bool:
         """Reserve `size` bytes if they fit, or if nothing else is reserved, so that every valid frame is accepted eventually.
 
         Small frames may use the reserve.
         """
-        if self.incoming_bytes or size * LARGE_SHARE > self.limit_bytes:
+        if self.incoming_bytes or size * _LARGE_SHARE > self.limit_bytes:
             return self._try_take_beside_large(size)
         used = self.used_bytes
         limit = self.limit_bytes
-        if size <= SMALL_BYTES:
-            limit += limit // RESERVE_SHARE
+        if size <= _SMALL_BYTES:
+            limit += limit // _RESERVE_SHARE
         if used + size > limit and used:
             return False
         self.used_bytes = used + size

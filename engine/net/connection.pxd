@@ -13,6 +13,8 @@ cdef class FrameConnection:
     cdef public long long last_tick
     cdef public net_shared.NetShared _shared
     cdef public object _limits
+    cdef long long _in_flight_max
+    cdef long long _queued_bytes_max
     cdef object _owner
     cdef public object _transport
     cdef public net_output.Output _output
@@ -52,8 +54,10 @@ cdef class FrameConnection:
 
     cdef _serve(self, list frames)
 
-    @cython.locals(responses=net_exchange.ResponseQueue, count="Py_ssize_t", begun="Py_ssize_t", turn_ends="double")
     cdef _begin(self, list frames)
+
+    @cython.locals(responses=net_exchange.ResponseQueue, count="Py_ssize_t", begun="Py_ssize_t", turn_ends="double")
+    cdef _start(self, list frames)
 
     cdef _charge_output(self)
 

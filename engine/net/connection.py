@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Protocol, cast
 import engine.net.exchange as net_exchange
 import engine.net.frames as net_frames
 import engine.net.output as net_output
-from engine.net.budget import SMALL_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,12 +60,14 @@ class FrameConnection:
         "_dirty",
         "_draining",
         "_in_callback",
+        "_in_flight_max",
         "_incoming_bytes",
         "_limits",
         "_output",
         "_owner",
         "_paused",
         "_paused_until",
+        "_queued_bytes_max",
         "_responses",
         "_resuming",
         "_shared",
@@ -90,6 +91,8 @@ class FrameConnection:
         """Tick (second) of the last byte received."""
         self._shared = shared
         self._limits: NetLimits = shared.limits
+        self._in_flight_max = shared.limits.in_flight_max  # C numbers when compiled
+        self._queued_bytes_max = shared.limits.queued_bytes_max
         self._owner = owner
         self._transport: asyncio.Transport | None = None
         self._output = net_output.Output()
@@ -292,6 +295,8 @@ class FrameConnection:
 
     def eof_received(self) -> bool:
         """The peer closed its side: close at once, as Kafka's brokers do."""
+        if self._backlog:
+            self.flush()  # requests that wait only for their batch
         return False
 
     def pause_writing(self) -> None:
@@ -331,8 +336,8 @@ class FrameConnection:
         if self._incoming_bytes:
             self._frame_completed()
         if (
-            self._responses.admitted >= self._limits.in_flight_max
-            or self._output.queued_bytes > self._limits.queued_bytes_max
+            self._responses.admitted >= self._in_flight_max
+            or self._output.queued_bytes > self._queued_bytes_max
         ):
             return False
         if not self._shared.budget.try_take(size):
@@ -340,7 +345,7 @@ class FrameConnection:
                 self._waiting_for_memory = True
                 self._shared.budget.wait(self)
             return False
-        if size > SMALL_BYTES and self._shared.budget.is_large(size):
+        if self._shared.budget.is_large(size):
             self._incoming_bytes = size
         self._responses.admit(size)
         return True
@@ -364,6 +369,8 @@ class FrameConnection:
             used = cutter.cut(data, end, frames)
         except net_frames.FrameError as error:
             self._serve(frames)
+            if self._backlog:
+                self.flush()  # requests that wait only for their batch
             self.close_for(str(error))
             return
         if used == end:
@@ -385,7 +392,10 @@ class FrameConnection:
         if self._backlog or self._turn_due:
             self._backlog += frames
         elif frames:
-            self._begin(frames)
+            if not self._paused and self._shared.join_batch(self):
+                self._backlog = frames
+            else:
+                self._begin(frames)
 
     def _yield(self) -> None:
         """Continue with the backlog in the next loop iteration."""
@@ -401,7 +411,18 @@ class FrameConnection:
         frames, self._backlog = self._backlog, []
         self._begin(frames)
 
+    def start_backlog(self) -> None:
+        """Start the requests that waited for their batch (`NetShared.join_batch`); the caller flushes."""
+        if self._backlog and not self._turn_due:
+            frames, self._backlog = self._backlog, []
+            self._start(frames)
+
     def _begin(self, frames: list[bytearray]) -> None:
+        self._start(frames)
+        if self._output.has_parts() or self._paused or self._closing:
+            self.flush()
+
+    def _start(self, frames: list[bytearray]) -> None:
         """Start requests in order while allowed and within `TURN_S`; the others become the backlog."""
         responses = self._responses
         count = len(frames)
@@ -424,8 +445,9 @@ class FrameConnection:
             self._in_callback = False
         if begun < count and not self._closing:
             self._backlog = frames[begun:]
-        if self._output.has_parts() or self._paused or self._closing:
-            self.flush()
+        if begun and responses.ends_with_write():
+            # A write to the page cache completes in a callback that is scheduled by now.
+            self._shared.schedule_flush()
 
     def _pause(self) -> None:
         if not self._paused and self._transport is not None:
@@ -459,8 +481,8 @@ class FrameConnection:
             or self._waiting_for_memory
             or self._paused_until > 0.0
             or self._shared.held
-            or self._responses.admitted > self._limits.in_flight_max // 2
-            or self._output.queued_bytes > self._limits.queued_bytes_max // 2
+            or self._responses.admitted > self._in_flight_max // 2
+            or self._output.queued_bytes > self._queued_bytes_max // 2
         )
 
     # Writing.

@@ -1,6 +1,5 @@
 """One request and its response, in the order of its connection. Hot: compiled if there is a C compiler (`exchange.pxd`)."""
 
-from collections import deque
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -65,8 +64,8 @@ class ResponseQueue:
         """Number of requests received and not answered, including those that have not started."""
         self.held_bytes = 0
         """Their total size, charged to the memory budget."""
-        self.waiting: deque[Exchange] = deque()
-        """Requests that have started, in order of arrival."""
+        self.waiting: list[Exchange] = []
+        """Requests that have started, in order of arrival; at most `NetLimits.in_flight_max`."""
 
     def admit(self, size: int) -> None:
         """Count a request of `size` bytes."""
@@ -82,20 +81,28 @@ class ResponseQueue:
         next_allowed = last.next_allowed
         return next_allowed == (frame[0] << 8 | frame[1]) or next_allowed == ANY_REQUEST
 
+    def ends_with_write(self) -> bool:
+        """Whether the last request is unanswered and pipelined, as Produce is."""
+        if not self.waiting:
+            return False
+        last: Exchange = self.waiting[-1]
+        return last.next_allowed >= 0
+
     def collect(self, first: Exchange, out: "list[Part]") -> int:
         """`first` was answered: append every response that is next in order to `out`; return the size of their requests."""
         waiting = self.waiting
         if not waiting or waiting[0] is not first:
             return 0
         freed = 0
-        while waiting:
-            head: Exchange = waiting[0]
+        count = 0
+        for head in waiting:
             parts = head.parts
             if parts is None:
                 break
-            waiting.popleft()
+            count += 1
             freed += head.cost_bytes
-            self.admitted -= 1
             out.extend(parts)
+        del waiting[:count]
+        self.admitted -= count
         self.held_bytes -= freed
         return freed

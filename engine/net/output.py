@@ -176,13 +176,13 @@ class DirectOutput(Output):
 
     def _send_gathered(self) -> bool:
         queue = self._queue
-        if len(queue) == 1 and isinstance(queue[0], _MEMORY):
-            part = queue[0]
+        part = queue[0]
+        if len(queue) == 1 and (type(part) is bytes or isinstance(part, _MEMORY)):
             sent = os.write(self._fd, part)
             self.queued_bytes -= sent
             self.progress_bytes += sent
             if sent == len(part):
-                queue.clear()
+                queue.pop()
                 return True
             queue[0] = memoryview(part)[sent:]
             return False

@@ -15,6 +15,12 @@ if TYPE_CHECKING:
 
 RECEIVE_BUFFER_BYTES = 256 * 1024
 TICK_S = 1.0
+BATCH_CONNECTIONS_MIN = 4
+"""Serving fewer connections together gains less than its loop iteration costs."""
+BATCH_CONNECTIONS_MAX = 32
+"""Responses are sent after at most this many connections were served."""
+PROBE_INTERVAL_READS = 64
+"""While few connections are active, one read in so many starts a batch, to detect more."""
 
 _logger = logging.getLogger("engine.net")
 
@@ -23,8 +29,11 @@ class NetShared:
     """One a shard; loop thread only."""
 
     __slots__ = (
+        "_batch",
         "_dirty",
+        "_flush_scheduled",
         "_limits",
+        "_reads_until_batch",
         "_receive_buffer",
         "budget",
         "clock",
@@ -52,6 +61,9 @@ class NetShared:
         self.receive_view = memoryview(self._receive_buffer)
         """Filled and handed over in one step by the loop, so that one serves all connections."""
         self._dirty: list[FrameConnection] = []
+        self._flush_scheduled = False
+        self._batch: list[FrameConnection] = []
+        self._reads_until_batch = PROBE_INTERVAL_READS
 
     @property
     def limits(self) -> NetLimits:
@@ -63,13 +75,58 @@ class NetShared:
         self._limits = limits
         self.budget.limit_bytes = max(limits.memory_bytes_max, limits.request_bytes_max)
 
+    def join_batch(self, connection: "FrameConnection") -> bool:
+        """Serve `connection` once all ready sockets are read; False: the load is low, and the caller serves it now.
+
+        Alternating between the kernel, TLS and the handlers for each request evicts each one's code from the CPU's caches.
+        """
+        if self._reads_until_batch:
+            self._reads_until_batch -= 1
+            return False
+        if not self._batch:
+            self.loop.call_soon(self._serve_batch)
+        self._batch.append(connection)
+        return True
+
+    def _serve_batch(self) -> None:
+        batch, self._batch = self._batch, []
+        if len(batch) < BATCH_CONNECTIONS_MIN:
+            self._reads_until_batch = PROBE_INTERVAL_READS
+        for at in range(0, len(batch), BATCH_CONNECTIONS_MAX):
+            connections = batch[at : at + BATCH_CONNECTIONS_MAX]
+            for connection in connections:
+                try:
+                    connection.start_backlog()
+                except Exception as error:  # noqa: BLE001  # the other connections must still be served
+                    self._failed(connection, error)
+            self._flush(connections)
+
     def flush_soon(self, connection: "FrameConnection") -> None:
         """Flush `connection` once this loop turn's callbacks have queued their answers."""
-        if not self._dirty:
-            self.loop.call_soon(self._flush_all)
+        self.schedule_flush()
         self._dirty.append(connection)
 
+    def schedule_flush(self) -> None:
+        """Send the responses of the callbacks that are scheduled now directly after them, before the loop polls again."""
+        if not self._flush_scheduled:
+            self._flush_scheduled = True
+            self.loop.call_soon(self._flush_all)
+
     def _flush_all(self) -> None:
+        self._flush_scheduled = False
         dirty, self._dirty = self._dirty, []
-        for connection in dirty:
-            connection.flush()
+        self._flush(dirty)
+
+    def _flush(self, connections: "list[FrameConnection]") -> None:
+        for connection in connections:
+            try:
+                connection.flush()
+            except Exception as error:  # noqa: BLE001  # the other connections must still be served
+                self._failed(connection, error)
+
+    def _failed(self, connection: "FrameConnection", error: Exception) -> None:
+        """Handle a defect as the loop does in a protocol's callback."""
+        connection.abort()
+        self.loop.call_exception_handler(
+            {"message": f"internal error on the connection of {connection.peer}", "exception": error}
+        )

@@ -14,6 +14,7 @@ import pytest
 import uvloop
 
 from engine.base.clock import ManualClock
+from engine.net import shared as net_shared
 from engine.net.acceptor import ListenerTls, TlsMode
 from engine.net.connection import TURN_S, FrameConnection
 from engine.net.exchange import ANY_REQUEST, NO_REQUEST, Exchange
@@ -534,3 +535,98 @@ def test_a_held_client_is_closed_at_last_and_nothing_leaks(run):
         rig.server.hold(False)
 
     run(scenario, stall_ms=2_000)
+
+
+def receive(connection, data):
+    """Deliver `data` as the event loop does."""
+    connection.get_buffer(-1)[: len(data)] = data
+    connection.buffer_updated(len(data))
+
+
+async def connected(rig, count):
+    """The server's side of `count` new connections, and the reader of each one's client."""
+    pairs = []
+    for _ in range(count):
+        known = set(rig.server.connections)
+        reader, _ = await rig.connect()
+        await until(lambda known=known: rig.server.connections - known)
+        pairs.append(((rig.server.connections - known).pop(), reader))
+    return pairs
+
+
+@pytest.fixture
+def batched(monkeypatch):
+    """Every read joins a batch."""
+    monkeypatch.setattr(net_shared, "PROBE_INTERVAL_READS", 0)
+
+
+def test_requests_are_batched_only_while_several_connections_are_active(run):
+    async def scenario(rig):
+        pairs = await connected(rig, net_shared.BATCH_CONNECTIONS_MIN)
+
+        async def served_at_once(active):
+            before = len(rig.held)
+            for connection, _ in active:
+                receive(connection, reply(b"h" * 8))
+            count = len(rig.held) - before
+            await asyncio.sleep(0)
+            assert len(rig.held) - before == len(active)
+            return count
+
+        for _ in range(net_shared.PROBE_INTERVAL_READS):
+            assert await served_at_once(pairs[:1]) == 1
+        assert [await served_at_once(pairs) for _ in range(3)] == [0, 0, 0]
+        assert [await served_at_once(pairs[:1]) for _ in range(3)] == [0, 1, 1]
+
+    run(scenario)
+
+
+@pytest.mark.usefixtures("batched")
+@pytest.mark.parametrize("ending", ["end of input", "invalid frame", "drain"])
+def test_batched_requests_are_answered_before_the_connection_closes(run, ending):
+    async def scenario(rig):
+        [(connection, reader)] = await connected(rig, 1)
+        receive(connection, reply(b"request-1") + (b"GET " if ending == "invalid frame" else b""))
+        if ending == "end of input":
+            connection.eof_received()
+            connection.abort()
+        elif ending == "drain":
+            connection.drain()
+        assert await answer(reader) == b"request-1"
+        assert await closed(reader)
+
+    run(scenario)
+
+
+@pytest.mark.usefixtures("batched")
+def test_a_defect_on_one_connection_does_not_stop_its_batch(run):
+    async def scenario(rig):
+        errors = []
+        asyncio.get_running_loop().set_exception_handler(lambda _, found: errors.append(found["exception"]))
+        (broken, broken_reader), (other, reader) = await connected(rig, 2)
+        broken.held = None
+        receive(broken, reply(b"h" * 8))
+        receive(other, reply(b"request-1"))
+        assert await answer(reader) == b"request-1"
+        assert await closed(broken_reader)
+        assert [type(error) for error in errors] == [AttributeError]
+
+    run(scenario)
+
+
+def test_a_write_that_completes_in_the_next_iteration_is_answered_in_it(run):
+    async def scenario(rig):
+        [(connection, _)] = await connected(rig, 1)
+
+        def frame_received(self, frame):
+            exchange = Exchange(self, len(frame))
+            exchange.next_allowed = 0
+            self.expect(exchange)
+            rig.shared.loop.call_soon(exchange.respond, (reply(b"written"),))
+
+        rig.connection_type.frame_received = frame_received
+        receive(connection, reply(bytes(8)))
+        await asyncio.sleep(0)
+        assert connection.has_answered
+
+    run(scenario)
