@@ -8,7 +8,7 @@ from typing import Annotated
 
 from typer import Option
 
-from rpk.benchmark.model import STAMP, TopicPlan, Workload
+from rpk.benchmark.model import STAMP, TOPIC_PREFIX, TopicPlan, Workload
 from rpk.benchmark.search import RATE_MAX
 from rpk.client.config_changes import pairs
 from rpk.config.durations import parse_duration
@@ -34,9 +34,20 @@ def _seconds(text: str, flag: str) -> float:
     return parse_duration(f"{text}s" if text.isdecimal() else text, what=flag)
 
 
-def _check_range(flag: str, value: int | None, lowest: int, highest: int) -> None:
+def _check_range(flag: str, value: int | None, lowest: int, highest: int, unit: str = "") -> None:
     if value is not None and not lowest <= value <= highest:
-        raise UsageError(f"{flag} must be between {lowest} and {highest}, got {value}")
+        raise UsageError(f"{flag} must be between {lowest} and {highest}{unit}, got {value}{unit}")
+
+
+def _check_metrics_path(path: str) -> None:
+    """Fail now rather than after the test."""
+    directory = os.path.dirname(path) or "."
+    if not os.path.isdir(directory):
+        raise UsageError(f"the directory of --metrics-json {path} does not exist")
+    if not path or os.path.isdir(path):
+        raise UsageError(f"--metrics-json needs a file name, got {path!r}")
+    if not os.access(path if os.path.exists(path) else directory, os.W_OK):
+        raise UsageError(f"--metrics-json {path} is not writable")
 
 
 def benchmark_command(description: str, *, end_to_end: bool) -> Callable[..., None]:
@@ -143,9 +154,9 @@ def benchmark_command(description: str, *, end_to_end: bool) -> Callable[..., No
     ) -> None:
         run = current()
         _check_range("--rate", rate, 1, RATE_MAX)
-        _check_range("--record-size", record_size, STAMP.size if end_to_end else 1, 100 << 20)
+        _check_range("--record-size", record_size, STAMP.size if end_to_end else 1, 100 << 20, " bytes")
         _check_range("--clients", clients, 1, 256)
-        _check_range("--linger", linger, 0, 10_000)
+        _check_range("--linger", linger, 0, 10_000, " ms")
         if acks not in (-1, 1):
             raise UsageError(
                 f"invalid --acks {acks}", hint="use -1 or 1: latency is measured by acknowledgements"
@@ -156,8 +167,8 @@ def benchmark_command(description: str, *, end_to_end: bool) -> Callable[..., No
         elif reset_topic or topic_config:
             flag = "--reset-topic" if reset_topic else "--topic-config"
             raise UsageError(f"--use-existing-topic cannot be combined with {flag}")
-        if metrics_json is not None and not os.path.isdir(os.path.dirname(metrics_json) or "."):
-            raise UsageError(f"the directory of --metrics-json {metrics_json} does not exist")
+        if metrics_json is not None:
+            _check_metrics_path(metrics_json)
         searching = max_p99 is not None
         workload = Workload(
             end_to_end=end_to_end,
@@ -176,7 +187,8 @@ def benchmark_command(description: str, *, end_to_end: bool) -> Callable[..., No
         if reset_topic:
             run.out.no_effect("--reset-topic", "a benchmark never deletes a topic that it did not create")
         plan = TopicPlan(
-            name=topic or (_REDPANDA_TOPIC if use_existing_topic else f"rpk-benchmark-{os.urandom(4).hex()}"),
+            name=topic or (_REDPANDA_TOPIC if use_existing_topic else TOPIC_PREFIX + os.urandom(4).hex()),
+            generated=not topic and not use_existing_topic,
             existing=use_existing_topic,
             partitions=partitions,
             replicas=replicas,

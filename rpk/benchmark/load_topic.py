@@ -10,7 +10,7 @@ from rpk.client.kafka import connect
 from rpk.client.kafka_errors import TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.model import LATEST
 from rpk.client.topics import NewTopic
-from rpk.out.errors import OperationFailed, RpkError, TransientError
+from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,6 +66,8 @@ class LoadTopic:
             while not stopped():
                 client.renew(self._run.timeout_s())
                 topic = client.metadata([self.name]).topic(self.name)
+                if topic is not None and isinstance(topic.error, AuthError):
+                    raise topic.error
                 leaders = _leader_counts(topic)
                 if leaders and (not self._plan.wait_balanced or max(leaders) - min(leaders) <= 1):
                     return

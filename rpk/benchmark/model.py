@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 STAMP = struct.Struct(">8sQ")
 """Starts each value of an end-to-end test: the random ID of the step and the number of the record."""
+TOPIC_PREFIX = "rpk-benchmark-"
 SUSTAINED_SHARE = 0.95
 _BUSY_SHARE = 0.9
 _LATE_S = 0.005
@@ -38,6 +39,8 @@ class TopicPlan:
     """The topic to create, or with `existing` to use as it is. `replicas` None: three, or one per broker."""
 
     name: str
+    generated: bool
+    """Whether the name is `TOPIC_PREFIX` and a random suffix."""
     existing: bool
     partitions: int
     replicas: int | None
@@ -100,6 +103,8 @@ class Result:
             return f"its sending thread was busy {self.busy_share:.0%} of the time"
         if self.cpu_share >= _BUSY_SHARE:
             return f"it used {self.cpu_share:.0%} of this host's CPU"
+        if self.errors or self.missing:
+            return None  # the latencies omit these records, so the send delay cannot be compared with them
         late_s = self.send_delay.percentile_s(99) or 0.0
         if late_s >= max(_LATE_S, (self.latency.percentile_s(99) or 0.0) / 2):
             return f"it sent records {late_s * 1000:.1f} ms late at p99"

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 from typing import TYPE_CHECKING, Any
 
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.sizes import human_size
 from rpk.out.tables import Column, Pairs, Table
-from rpk.system.files import write_text
+from rpk.system.files import refused
 
 if TYPE_CHECKING:
     from rpk.benchmark.histogram import Histogram
@@ -58,6 +59,13 @@ def _percentiles(histogram: Histogram | None) -> dict[str, float | None] | None:
     return {key: _ms(histogram.percentile_s(percent)) for key, percent in _PERCENTILES.items()}
 
 
+def _is_stdout(path: str) -> bool:
+    try:
+        return os.path.samestat(os.stat(path), os.fstat(1))
+    except OSError:
+        return False
+
+
 def brief(result: Result) -> str:
     """Throughput, p99 and errors in one line."""
     p99_ms = _ms(result.latency.percentile_s(99))
@@ -65,8 +73,13 @@ def brief(result: Result) -> str:
     return f"{text}, {result.errors} errors" if result.errors else text
 
 
-def _setup(workload: Workload, topic: LoadTopic) -> tuple[dict[str, object], list[tuple[str, object]]]:
-    """The JSON fields and text lines that describe the test."""
+def _setup(
+    workload: Workload, topic: LoadTopic, measured_s: float | None = None
+) -> tuple[dict[str, object], list[tuple[str, object]]]:
+    """The JSON fields and text lines that describe the test. `measured_s`: the duration, if it was cut short."""
+    duration = f"{workload.duration_s:g}s"
+    if measured_s is not None and measured_s < workload.duration_s:
+        duration = f"{measured_s:.1f}s of {duration}"
     mode = "end-to-end" if workload.end_to_end else "produce"
     if workload.max_p99_s is not None:
         load = f"search for the highest rate with p99 up to {workload.max_p99_s * 1000:g} ms"
@@ -100,7 +113,7 @@ def _setup(workload: Workload, topic: LoadTopic) -> tuple[dict[str, object], lis
         ("LOAD", load),
         ("RECORD-SIZE", human_size(workload.record_bytes)),
         ("CLIENTS", f"{workload.clients} (acks {workload.acks}, linger {workload.linger_ms} ms)"),
-        ("DURATION", f"{workload.duration_s:g}s after a warm-up of {workload.warmup_s:g}s"),
+        ("DURATION", f"{duration} after a warm-up of {workload.warmup_s:g}s"),
     ]
     return data, lines
 
@@ -163,7 +176,7 @@ class Outcome:
     def print(self, out: Output, topic: LoadTopic) -> None:
         """Print the report, then warnings about how to read it."""
         best, searched = self._best, self._workload.max_p99_s is not None
-        data, lines = _setup(self._workload, topic)
+        data, lines = _setup(self._workload, topic, best.measured_s if best and self._interrupted else None)
         data |= {
             "result": best and self._fields(best),
             "steps": [self._fields(step) for step in self._steps],
@@ -177,7 +190,7 @@ class Outcome:
             lines.append(("HIGHEST-RATE", best and f"{best.rate} records/s"))
             rows = [self._fields(step) | (_percentiles(step.latency) or {}) for step in self._steps]
             tables.append(Table(_STEP_COLUMNS, rows))
-        if best is not None:
+        if best is not None and best.measured_s:
             lines.append(
                 ("THROUGHPUT", f"{best.records_per_s:.0f} records/s, {self._mib_per_s(best):.2f} MiB/s")
             )
@@ -200,7 +213,7 @@ class Outcome:
                 "run the test on an idle host, or run several tests at once and add their rates"
             )
 
-    def write_metrics(self, path: str) -> None:
+    def write_metrics(self, out: Output, path: str) -> None:
         """Write the file of `--metrics-json`, with the fields that Redpanda's rpk writes."""
         best = self._best
         metrics = {
@@ -208,7 +221,16 @@ class Outcome:
             "mb_per_sec": self._mib_per_s(best) if best else 0,
             "errors": self._errors,
         }
-        write_text(path, json.dumps(metrics, indent=2) + "\n", mode=0o644)
+        text = json.dumps(metrics, indent=2) + "\n"
+        if _is_stdout(path):
+            out.raw(text)
+            return
+        try:
+            # Written in place: an atomic rename would replace a pipe or a device such as /dev/null.
+            with open(path, "w", encoding="utf-8") as file:
+                file.write(text)
+        except OSError as error:
+            raise refused("write", path, error) from error
 
     def failure(self) -> RpkError | None:
         """The error to exit with; None if the test succeeded."""

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from rpk.benchmark import report
+from rpk.benchmark.hints import add_hint
 from rpk.benchmark.load_topic import LoadTopic
+from rpk.benchmark.process import reserve_open_files, stopping_on_hangup
 from rpk.benchmark.search import RATE_MAX, next_rate
 from rpk.benchmark.step import Step
 from rpk.client.load_clients import LoadClients
@@ -17,6 +19,8 @@ from rpk.topic.collector import rare_collections
 from rpk.topic.interrupt import Interrupt
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from rpk.benchmark.model import Result, TopicPlan, Workload
     from rpk.config.run import Run
 
@@ -29,17 +33,20 @@ def run_benchmark(
     """Run the test and print its report. Raises RpkError if it failed, after the report if there is one."""
     topic = LoadTopic(run, plan)
     if dry_run:
-        topic.prepare(dry_run=True)
+        with _hinted(run, workload, plan):
+            topic.prepare(dry_run=True)
         report.print_plan(run.out, workload, topic, existing=plan.existing)
         return
-    with Interrupt() as interrupt:
+    with Interrupt() as interrupt, stopping_on_hangup(interrupt):
         session = _Session(run, workload, topic, interrupt)
-        topic.prepare(dry_run=False)
+        with _hinted(run, workload, plan):
+            topic.prepare(dry_run=False)
         failures: list[RpkError] = []
         try:
             if not plan.existing:
                 run.out.notice(f"created topic {topic.name}; it is deleted when the test ends")
-            session.measure()
+            with _hinted(run, workload, plan):
+                session.measure()
         except RpkError as error:
             failures.append(error)
         finally:
@@ -51,7 +58,10 @@ def run_benchmark(
             outcome = report.Outcome(workload, session.results, interrupted=session.stopped())
             outcome.print(run.out, topic)
             if metrics_path is not None:
-                outcome.write_metrics(metrics_path)
+                try:
+                    outcome.write_metrics(run.out, metrics_path)
+                except RpkError as error:
+                    failures.append(error)
             if failure := outcome.failure():
                 failures.insert(0, failure)
         for other in failures[0 if session.stopped() else 1 :]:
@@ -59,6 +69,15 @@ def run_benchmark(
         interrupt.end()
         if failures:
             raise failures[0]
+
+
+@contextmanager
+def _hinted(run: Run, workload: Workload, plan: TopicPlan) -> Iterator[None]:
+    try:
+        yield
+    except RpkError as error:
+        add_hint(error, workload, plan, run.settings.principal)
+        raise
 
 
 class _Session:
@@ -74,6 +93,7 @@ class _Session:
 
     def measure(self) -> None:
         workload, topic = self._workload, self._topic
+        reserve_open_files(workload.clients + workload.end_to_end, topic.brokers)
         topic.wait_for_leaders(self.stopped)
         if self.stopped():
             return
@@ -133,7 +153,7 @@ class _Session:
 
     def _measured(self, clients: LoadClients, rate: int | None) -> Result:
         workload = self._workload
-        with Progress(self._run.out, "benchmark" if rate is None else f"{rate} records/s") as progress:
+        with Progress(self._run.out, "benchmark" if rate is None else f"rate {rate}") as progress:
 
             def show(result: Result, elapsed_s: float) -> None:
                 note = report.brief(result) if result.measured_s else "warming up"

@@ -1,6 +1,8 @@
 """`rpk benchmark` against a broker: its report, its exit status and what becomes of the topic."""
 
 import json
+import os
+import resource
 import signal
 from pathlib import Path
 
@@ -8,6 +10,8 @@ import pytest
 
 from rpk.benchmark.session import _Session
 from rpk.benchmark.step import Step
+from rpk.client.kafka_errors import broker_error
+from rpk.client.model import Metadata, Topic
 from tests.support.broker import BrokerProcess
 
 SHORT = ("--warmup", 0, "--duration", "200ms", "--clients", 2, "-p", 2, "--format", "json")
@@ -39,6 +43,15 @@ def test_redpandas_flags_and_metrics_file(rpk):
     assert metrics.keys() == {"requests_per_sec", "mb_per_sec", "errors"}
     assert metrics["requests_per_sec"] == pytest.approx(result["records_per_sec"])
     assert "theirs" not in topics(rpk)
+
+
+def test_the_metrics_file_can_be_a_pipe(rpk):
+    read_fd, write_fd = os.pipe()
+    with open(read_fd) as reader:
+        with open(write_fd, "w"):
+            done = rpk("benchmark", "produce", *SHORT, "--metrics-json", f"/dev/fd/{write_fd}")
+        assert done.status == 0, done.stderr
+        assert json.load(reader)["errors"] == 0
 
 
 def test_an_existing_topic_is_never_deleted(rpk):
@@ -80,7 +93,53 @@ def test_the_topic_is_deleted_after_an_error(rpk):
     limit = ("-c", "max.message.bytes=1024", "--record-size", "4KiB")
     done = rpk("benchmark", "produce", *SHORT, "--topic", "small", *limit)
     assert (done.status, "MESSAGE_TOO_LARGE" in done.stderr) == (1, True)
+    assert "-c max.message.bytes=" in done.stderr
     assert "small" not in topics(rpk)
+
+
+def test_a_topic_that_the_user_may_not_describe_fails_with_an_acl_for_every_run(rpk, monkeypatch):
+    def denied(_metadata, name):
+        return Topic(name, "", False, (), broker_error(29, f"cannot describe topic {name}"))
+
+    monkeypatch.setattr(Metadata, "topic", denied)
+    done = rpk("benchmark", "produce", *SHORT)
+    assert done.status == 4
+    assert "create,delete,write --topic rpk-benchmark- --resource-pattern-type prefixed" in done.stderr
+
+
+def test_the_limit_on_open_files_is_raised_or_reported(rpk, monkeypatch):
+    limits = []
+    monkeypatch.setattr(resource, "getrlimit", lambda _kind: (20, 100))
+    monkeypatch.setattr(resource, "setrlimit", lambda _kind, limit: limits.append(limit))
+    assert rpk("benchmark", "produce", *SHORT).status == 0
+    done = rpk("benchmark", "produce", *SHORT, "--clients", 50, "--topic", "files")
+    assert (done.status, "TOO_MANY_OPEN_FILES" in done.stderr) == (1, True)
+    assert limits == [(52, 100), (100, 100)]
+    assert "files" not in topics(rpk)
+
+
+@pytest.fixture
+def on_hangup():
+    before = signal.getsignal(signal.SIGHUP)
+    yield lambda handler: signal.signal(signal.SIGHUP, handler)
+    signal.signal(signal.SIGHUP, before)
+
+
+def test_a_hangup_under_nohup_does_not_stop_the_test(rpk, monkeypatch, on_hangup):
+    on_hangup(signal.SIG_IGN)
+    monkeypatch.setattr(_Session, "measure", lambda _session: signal.raise_signal(signal.SIGHUP))
+    assert rpk("benchmark", "produce", *SHORT).status == 0
+
+
+def test_the_topic_is_deleted_after_repeated_hangups(rpk, monkeypatch, on_hangup):
+    def hang_up(_session):
+        signal.raise_signal(signal.SIGHUP)
+        signal.raise_signal(signal.SIGHUP)
+
+    on_hangup(lambda *_: None)
+    monkeypatch.setattr(_Session, "measure", hang_up)
+    assert rpk("benchmark", "produce", *SHORT, "--topic", "hangup").status == 129
+    assert "hangup" not in topics(rpk)
 
 
 def test_the_topic_is_deleted_after_ctrl_c(rpk, monkeypatch):
@@ -95,6 +154,8 @@ def test_the_topic_is_deleted_after_ctrl_c(rpk, monkeypatch):
     found = json.loads(done.stdout)
     assert (done.status, found["interrupted"], found["errors"], found["missing"]) == (130, True, 0, 0)
     assert "stopped" not in topics(rpk)
+    text = rpk("benchmark", "produce", "--clients", 2, "-p", 2, "--warmup", "1h").stdout
+    assert ("0.0s of 60s" in text, "THROUGHPUT" in text) == (True, False)
 
 
 @pytest.mark.parametrize(
@@ -102,6 +163,7 @@ def test_the_topic_is_deleted_after_ctrl_c(rpk, monkeypatch):
     [
         ("--rate", 0), ("--duration", 0), ("--max-p99", 50), ("--acks", 0), ("--clients", 0), ("--record-size", 15),
         ("-p", 0), ("--use-existing-topic", "--reset-topic"), ("--metrics-json", "nosuch/m.json"),
+        ("--metrics-json", "."),
     ],
 )  # fmt: skip
 def test_invalid_flags_are_named(invoke, flags):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from rpk.benchmark import step
 from rpk.benchmark.histogram import Histogram
-from rpk.benchmark.model import Workload
+from rpk.benchmark.model import Result, Workload
 from rpk.benchmark.report import Outcome
 from rpk.benchmark.search import RATE_MAX, next_rate
 from rpk.out.errors import OperationFailed
@@ -131,6 +131,15 @@ def test_a_slow_client_is_named_as_the_limit(measure):
     result, failure = measure(Simulation(send_s=0.002))
     assert "busy" in result.client_limit
     assert failure.cause == "the client could not keep up with --rate"
+
+
+def test_a_send_delay_is_not_the_limit_when_records_failed():
+    result = Result(rate=10)
+    result.produce.add([0.1])
+    result.send_delay.add([0.09])
+    assert "late" in result.client_limit
+    result.errors = 1
+    assert result.client_limit is None
 
 
 def test_refused_records_are_errors_and_not_missing(measure):
