@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.wire.buffers as buffers
 cimport engine.wire.fixed as fixed
 cimport engine.wire.primitives as primitives
 cimport engine.wire.varint as varint
@@ -47,6 +48,14 @@ cdef class FetchedPartition:
     cdef public object snapshot_id
 
 
+cdef class FetchResponse:
+    cdef public object topics
+    cdef public int error_code
+    cdef public int session_id
+    cdef public int throttle_ms
+    cdef public object nodes
+
+
 @cython.locals(answer="FetchedPartition")
 cpdef FetchedPartition fetched_offsets(
     int partition, long long high_watermark, long long last_stable_offset, long long log_start_offset
@@ -54,15 +63,15 @@ cpdef FetchedPartition fetched_offsets(
 
 cpdef FetchRequest decode_fetch(int version, buf, Py_ssize_t at=*)
 
-@cython.locals(raw="const unsigned char[::1]", topic_count="long long", count="long long", remaining="long long",
+@cython.locals(topic_count="long long", count="long long", remaining="long long",
                request="FetchRequest", partition="FetchPartition", partitions="list")
 cdef FetchRequest _decode_flexible(int version, buf, Py_ssize_t at)
 
 @cython.locals(partition="FetchPartition")
-cdef FetchPartition _read_partition(const unsigned char[::1] raw, Py_ssize_t at, bint flexible)
+cdef FetchPartition _read_partition(buf, Py_ssize_t at, bint flexible)
 
-@cython.locals(raw="const unsigned char[::1]", topic_count="long long", count="long long")
-cdef Py_ssize_t _read_forgotten(view, Py_ssize_t at, int version, FetchRequest request, long long remaining) except -1
+@cython.locals(topic_count="long long", count="long long")
+cdef Py_ssize_t _read_forgotten(buf, Py_ssize_t at, int version, FetchRequest request, long long remaining) except -1
 
 @cython.locals(raw="const unsigned char[::1]", end="Py_ssize_t", count="long long", tag="long long", size="long long")
 cdef Py_ssize_t _read_partition_tags(view, Py_ssize_t at, int version, FetchPartition partition) except -1
@@ -70,20 +79,26 @@ cdef Py_ssize_t _read_partition_tags(view, Py_ssize_t at, int version, FetchPart
 @cython.locals(raw="const unsigned char[::1]", count="long long", tag="long long", size="long long")
 cdef _read_request_tags(view, Py_ssize_t at, int version, FetchRequest request)
 
-@cython.locals(raw="const unsigned char[::1]", topic_count="long long", count="long long", remaining="long long",
+@cython.locals(topic_count="long long", count="long long", remaining="long long",
                request="FetchRequest", partition="FetchPartition", partitions="list")
 cdef FetchRequest _decode_legacy(int version, buf, Py_ssize_t at)
 
+cpdef tuple encode_fetch_response(int version, FetchResponse response)
+
 @cython.locals(out="bytearray", part="FetchedPartition", chunks="list", passed_bytes="long long",
                made_bytes="long long", size="long long", count="Py_ssize_t", number="Py_ssize_t")
-cdef tuple _encode_flexible(int version, response)
+cdef tuple _encode_flexible(int version, FetchResponse response)
 
 @cython.locals(end="Py_ssize_t", count="Py_ssize_t", part="FetchedPartition", flexible="bint", size="Py_ssize_t",
                run="bytearray", raw="unsigned char[::1]", at="Py_ssize_t", number="Py_ssize_t")
 cdef Py_ssize_t _write_empty(bytearray out, partitions, Py_ssize_t start, int version) except -1
 
+cdef _write_head(bytearray out, FetchResponse response, int version)
+
+cdef _write_offsets(bytearray out, FetchedPartition part, int version)
+
 cdef _write_partition_tags(bytearray out, FetchedPartition part)
 
 @cython.locals(out="bytearray", part="FetchedPartition", chunks="list", total_bytes="long long", size="long long",
                count="Py_ssize_t", number="Py_ssize_t")
-cdef tuple _encode_legacy(int version, response)
+cdef tuple _encode_legacy(int version, FetchResponse response)

@@ -10,15 +10,16 @@ anything is read, so that the frame's length can go first.
 """
 
 import struct
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from uuid import UUID
 
+import engine.wire.buffers as buffers
 import engine.wire.fixed as fixed
 import engine.wire.primitives as primitives
 import engine.wire.varint as varint
 from engine.wire.errors import DecodeError
 from engine.wire.primitives import ZERO_UUID, NodeEndpoint, legacy_string, node_endpoints
-from engine.wire.varint import uvarint_bytes
+from engine.wire.varint import Buffer, uvarint_bytes
 
 VERSION_MIN = 4
 VERSION_MAX = 18
@@ -40,9 +41,7 @@ _REPLICA_STATE = struct.Struct(">iq")
 _QI = struct.Struct(">iqi")
 _QQI = struct.Struct(">iqqi")
 _HIGH_WATERMARK = struct.Struct(">q")
-_RESULT_4 = struct.Struct(">ihqq")
 _RESULT_5 = struct.Struct(">ihqqq")
-_THROTTLE_SESSION = struct.Struct(">ihi")
 _ABORTED = struct.Struct(">qq")
 _EPOCH_END = struct.Struct(">iq")
 _SNAPSHOT = struct.Struct(">qi")
@@ -135,8 +134,8 @@ class FetchRequest:
 class FetchedPartition:
     """One partition's answer.
 
-    `records` are chunks sent as they are, `records_bytes` their size together. `aborted` lists
-    (producer_id, first_offset) for read_committed, None for read_uncommitted.
+    `records` are chunks sent as they are, or one `bytes` that is copied into the response; `records_bytes` is their size
+    together. `aborted` lists (producer_id, first_offset) for read_committed, None for read_uncommitted.
     """
 
     __slots__ = (
@@ -217,7 +216,7 @@ class FetchResponse:
         error_code: int = 0,
         session_id: int = 0,
         throttle_ms: int = 0,
-        nodes: Iterable[NodeEndpoint] = (),
+        nodes: Sequence[NodeEndpoint] = (),
     ) -> None:
         self.topics = topics
         self.error_code = error_code
@@ -226,7 +225,7 @@ class FetchResponse:
         self.nodes = nodes
 
 
-def decode_fetch(version: int, buf: bytes | bytearray | memoryview, at: int = 0) -> FetchRequest:
+def decode_fetch(version: int, buf: Buffer, at: int = 0) -> FetchRequest:
     """Decode the request body at `at`; bytes behind it are ignored.
 
     Raises `DecodeError`, and nothing else, for bytes that are no such request.
@@ -243,98 +242,95 @@ def decode_fetch(version: int, buf: bytes | bytearray | memoryview, at: int = 0)
         raise DecodeError("a string is not UTF-8") from None
 
 
-def _decode_flexible(version: int, buf: bytes | bytearray | memoryview, at: int) -> FetchRequest:
-    view = memoryview(buf)
-    raw = view  # typed in the .pxd: indexing it is C
+def _decode_flexible(version: int, buf: Buffer, at: int) -> FetchRequest:
     replica_id = -1
     if version < REPLICA_STATE_FROM:
-        replica_id = fixed.read_i32(raw, at)
+        replica_id = buffers.read_i32(buf, at)
         at += 4
     request = FetchRequest(
-        fixed.read_i32(raw, at),
-        fixed.read_i32(raw, at + 4),
-        fixed.read_i32(raw, at + 8),
-        (raw[at + 12] ^ 0x80) - 0x80,  # a signed byte
+        buffers.read_i32(buf, at),
+        buffers.read_i32(buf, at + 4),
+        buffers.read_i32(buf, at + 8),
+        (buffers.read_u8(buf, at + 12) ^ 0x80) - 0x80,  # a signed byte
         replica_id,
     )
-    request.session_id = fixed.read_i32(raw, at + 13)
-    request.session_epoch = fixed.read_i32(raw, at + 17)
+    request.session_id = buffers.read_i32(buf, at + 13)
+    request.session_epoch = buffers.read_i32(buf, at + 17)
     at += 21
     remaining = PARTITIONS_MAX
-    topic_count, at = primitives.read_count(raw, at)
+    topic_count, at = primitives.read_count(buf, at)
     for _ in range(topic_count):
         name = None
         topic_id = None
         if version >= TOPIC_ID_FROM:
-            topic_id, at = primitives.read_uuid(view, at)
+            topic_id, at = primitives.read_uuid(buf, at)
         else:
-            name, at = primitives.read_compact_string(view, at)
-        count, at = primitives.read_count(raw, at)
+            name, at = primitives.read_compact_string(buf, at)
+        count, at = primitives.read_count(buf, at)
         remaining -= count + 1
         if remaining < 0:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
         partitions: list[FetchPartition] = []
         for _ in range(count):
-            partition = _read_partition(raw, at, flexible=True)
+            partition = _read_partition(buf, at, flexible=True)
             at += 32
-            if raw[at] == 0:
+            if buffers.read_u8(buf, at) == 0:
                 at += 1
             else:
-                at = _read_partition_tags(view, at, version, partition)
+                at = _read_partition_tags(buf, at, version, partition)
             partitions.append(partition)
         request.topics.append((name, topic_id, partitions))
-        at = at + 1 if raw[at] == 0 else varint.skip_tagged_fields(raw, at)
-    at = at + 1 if raw[at] == 1 else _read_forgotten(view, at, version, request, remaining)
-    if raw[at] == 1:  # an empty string
+        at = at + 1 if buffers.read_u8(buf, at) == 0 else varint.skip_tagged_fields(buf, at)
+    at = at + 1 if buffers.read_u8(buf, at) == 1 else _read_forgotten(buf, at, version, request, remaining)
+    if buffers.read_u8(buf, at) == 1:  # an empty string
         at += 1
     else:
-        request.rack_id, at = primitives.read_compact_string(view, at)
-    if raw[at] != 0:
-        _read_request_tags(view, at, version, request)
+        request.rack_id, at = primitives.read_compact_string(buf, at)
+    if buffers.read_u8(buf, at) != 0:
+        _read_request_tags(buf, at, version, request)
     return request
 
 
-def _read_partition(raw: memoryview, at: int, flexible: bool) -> FetchPartition:  # noqa: FBT001  # C has no keyword-only arguments
+def _read_partition(buf: Buffer, at: int, flexible: bool) -> FetchPartition:  # noqa: FBT001  # C has no keyword-only arguments
     """The fixed fields of a partition, from version 9."""
     partition = FetchPartition.__new__(FetchPartition)  # as in `fetched_offsets`
-    partition.partition = fixed.read_i32(raw, at)
-    partition.current_leader_epoch = fixed.read_i32(raw, at + 4)
-    partition.fetch_offset = fixed.read_i64(raw, at + 8)
+    partition.partition = buffers.read_i32(buf, at)
+    partition.current_leader_epoch = buffers.read_i32(buf, at + 4)
+    partition.fetch_offset = buffers.read_i64(buf, at + 8)
     if flexible:
-        partition.last_fetched_epoch = fixed.read_i32(raw, at + 16)
+        partition.last_fetched_epoch = buffers.read_i32(buf, at + 16)
         at += 4
     else:
         partition.last_fetched_epoch = -1
-    partition.log_start_offset = fixed.read_i64(raw, at + 16)
-    partition.max_bytes = fixed.read_i32(raw, at + 24)
+    partition.log_start_offset = buffers.read_i64(buf, at + 16)
+    partition.max_bytes = buffers.read_i32(buf, at + 24)
     partition.replica_directory_id = None
     partition.high_watermark = NO_HIGH_WATERMARK
     return partition
 
 
-def _read_forgotten(view: memoryview, at: int, version: int, request: FetchRequest, remaining: int) -> int:
-    raw = view
-    topic_count, at = primitives.read_count(raw, at)
+def _read_forgotten(buf: Buffer, at: int, version: int, request: FetchRequest, remaining: int) -> int:
+    topic_count, at = primitives.read_count(buf, at)
     for _ in range(topic_count):
         name = None
         topic_id = None
         if version >= TOPIC_ID_FROM:
-            topic_id, at = primitives.read_uuid(view, at)
+            topic_id, at = primitives.read_uuid(buf, at)
         else:
-            name, at = primitives.read_compact_string(view, at)
-        count, at = primitives.read_count(raw, at)
+            name, at = primitives.read_compact_string(buf, at)
+        count, at = primitives.read_count(buf, at)
         remaining -= count + 1
         if remaining < 0:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
-        if count * 4 > len(raw) - at:
-            raise DecodeError(f"{count} partitions in {len(raw) - at} bytes")
-        request.forgotten.append((name, topic_id, list(struct.unpack_from(f">{count}i", view, at))))
+        if count * 4 > len(buf) - at:
+            raise DecodeError(f"{count} partitions in {len(buf) - at} bytes")
+        request.forgotten.append((name, topic_id, list(struct.unpack_from(f">{count}i", buf, at))))
         at += 4 * count
-        at = varint.skip_tagged_fields(raw, at)
+        at = varint.skip_tagged_fields(buf, at)
     return at
 
 
-def _read_partition_tags(view: memoryview, at: int, version: int, partition: FetchPartition) -> int:
+def _read_partition_tags(view: Buffer, at: int, version: int, partition: FetchPartition) -> int:
     raw = view
     end = varint.skip_tagged_fields(raw, at)
     count, at = varint.read_uvarint(raw, at)
@@ -349,7 +345,7 @@ def _read_partition_tags(view: memoryview, at: int, version: int, partition: Fet
     return end
 
 
-def _read_request_tags(view: memoryview, at: int, version: int, request: FetchRequest) -> None:
+def _read_request_tags(view: Buffer, at: int, version: int, request: FetchRequest) -> None:
     raw = view
     varint.skip_tagged_fields(raw, at)
     count, at = varint.read_uvarint(raw, at)
@@ -363,50 +359,48 @@ def _read_request_tags(view: memoryview, at: int, version: int, request: FetchRe
         at += size
 
 
-def _decode_legacy(version: int, buf: bytes | bytearray | memoryview, at: int) -> FetchRequest:
-    view = memoryview(buf)
-    raw = view  # typed in the .pxd: indexing it is C
-    replica_id, max_wait_ms, min_bytes, max_bytes, isolation_level = _HEAD_REPLICA.unpack_from(view, at)
+def _decode_legacy(version: int, buf: Buffer, at: int) -> FetchRequest:
+    replica_id, max_wait_ms, min_bytes, max_bytes, isolation_level = _HEAD_REPLICA.unpack_from(buf, at)
     request = FetchRequest(max_wait_ms, min_bytes, max_bytes, isolation_level, replica_id)
     at += 17
     if version >= SESSION_FROM:
-        request.session_id, request.session_epoch = _II.unpack_from(view, at)
+        request.session_id, request.session_epoch = _II.unpack_from(buf, at)
         at += 8
     remaining = PARTITIONS_MAX
-    topic_count, at = primitives.read_legacy_count(raw, at, 6)
+    topic_count, at = primitives.read_legacy_count(buf, at, 6)
     for _ in range(topic_count):
-        name, at = primitives.read_legacy_string(view, at)
-        count, at = primitives.read_legacy_count(raw, at, 16)
+        name, at = primitives.read_legacy_string(buf, at)
+        count, at = primitives.read_legacy_count(buf, at, 16)
         remaining -= count + 1
         if remaining < 0:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
         partitions: list[FetchPartition] = []
         for _ in range(count):
             if version >= LEADER_EPOCH_FROM:
-                partition = _read_partition(raw, at, flexible=False)
+                partition = _read_partition(buf, at, flexible=False)
                 at += 28
             elif version >= 5:
-                index, offset, log_start, max_bytes = _QQI.unpack_from(view, at)
+                index, offset, log_start, max_bytes = _QQI.unpack_from(buf, at)
                 at += 24
                 partition = FetchPartition(index, offset, max_bytes, -1, -1, log_start)
             else:
-                index, offset, max_bytes = _QI.unpack_from(view, at)
+                index, offset, max_bytes = _QI.unpack_from(buf, at)
                 at += 16
                 partition = FetchPartition(index, offset, max_bytes)
             partitions.append(partition)
         request.topics.append((name, None, partitions))
     if version >= SESSION_FROM:
-        topic_count, at = primitives.read_legacy_count(raw, at, 6)
+        topic_count, at = primitives.read_legacy_count(buf, at, 6)
         for _ in range(topic_count):
-            name, at = primitives.read_legacy_string(view, at)
-            count, at = primitives.read_legacy_count(raw, at, 4)
+            name, at = primitives.read_legacy_string(buf, at)
+            count, at = primitives.read_legacy_count(buf, at, 4)
             remaining -= count + 1
             if remaining < 0:
                 raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
-            request.forgotten.append((name, None, list(struct.unpack_from(f">{count}i", view, at))))
+            request.forgotten.append((name, None, list(struct.unpack_from(f">{count}i", buf, at))))
             at += 4 * count
     if version >= RACK_FROM:
-        request.rack_id, at = primitives.read_legacy_string(view, at)
+        request.rack_id, at = primitives.read_legacy_string(buf, at)
     return request
 
 
@@ -424,7 +418,8 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
     chunks: list[object] = []
     passed_bytes = 0
     made_bytes = 0
-    out = bytearray(_THROTTLE_SESSION.pack(response.throttle_ms, response.error_code, response.session_id))
+    out = bytearray()
+    _write_head(out, response, version)
     varint.write_uvarint(out, len(response.topics) + 1)
     for name, topic_id, partitions in response.topics:
         if version >= TOPIC_ID_FROM:
@@ -439,45 +434,56 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
         while (number := _write_empty(out, partitions, number, version)) < count:
             part = partitions[number]
             number += 1
-            out += _RESULT_5.pack(
-                part.partition,
-                part.error_code,
-                part.high_watermark,
-                part.last_stable_offset,
-                part.log_start_offset,
-            )
+            _write_offsets(out, part, version)
             aborted = part.aborted
             if aborted is None:
-                out += b"\0"
+                out.append(0)
             else:
                 varint.write_uvarint(out, len(aborted) + 1)
                 for producer_id, first_offset in aborted:
                     out += _ABORTED.pack(producer_id, first_offset)
-                    out += b"\0"
-            out += _I32.pack(part.preferred_read_replica)
+                    out.append(0)
+            buffers.append_i32(out, part.preferred_read_replica)
             size = part.records_bytes
             varint.write_uvarint(out, size + 1)
-            if size:
+            if type(part.records) is bytes:
+                out += part.records
+            elif size:
                 chunks.append(bytes(out))
                 made_bytes += len(out)
                 chunks.extend(part.records)
                 passed_bytes += size
                 out = bytearray()
             if part.error_code == 0 and part.diverging_epoch is None:
-                out += b"\0"
+                out.append(0)
             else:
                 _write_partition_tags(out, part)
-        out += b"\0"
-    nodes = list(response.nodes) if version >= NODE_ENDPOINTS_FROM else []
-    if nodes:
-        body = node_endpoints(nodes)
+        out.append(0)
+    if response.nodes and version >= NODE_ENDPOINTS_FROM:
+        body = node_endpoints(response.nodes)
         out += b"\1\0"
         varint.write_uvarint(out, len(body))
         out += body
     else:
-        out += b"\0"
+        out.append(0)
     chunks.append(bytes(out))
     return chunks, passed_bytes + made_bytes + len(out)
+
+
+def _write_head(out: bytearray, response: FetchResponse, version: int) -> None:
+    buffers.append_i32(out, response.throttle_ms)
+    if version >= SESSION_FROM:
+        buffers.append_i16(out, response.error_code)
+        buffers.append_i32(out, response.session_id)
+
+
+def _write_offsets(out: bytearray, part: FetchedPartition, version: int) -> None:
+    buffers.append_i32(out, part.partition)
+    buffers.append_i16(out, part.error_code)
+    buffers.append_i64(out, part.high_watermark)
+    buffers.append_i64(out, part.last_stable_offset)
+    if version >= 5:
+        buffers.append_i64(out, part.log_start_offset)
 
 
 def _write_empty(out: bytearray, partitions: Sequence[FetchedPartition], start: int, version: int) -> int:
@@ -537,42 +543,30 @@ def _encode_legacy(version: int, response: FetchResponse) -> tuple[list[object],
     chunks: list[object] = []
     total_bytes = 0
     out = bytearray()
-    if version >= SESSION_FROM:
-        out += _THROTTLE_SESSION.pack(response.throttle_ms, response.error_code, response.session_id)
-    else:
-        out += _I32.pack(response.throttle_ms)
-    out += _I32.pack(len(response.topics))
+    _write_head(out, response, version)
+    buffers.append_i32(out, len(response.topics))
     for name, _topic_id, partitions in response.topics:
         out += legacy_string(name or "")
         count = len(partitions)
-        out += _I32.pack(count)
+        buffers.append_i32(out, count)
         number = 0
         while (number := _write_empty(out, partitions, number, version)) < count:
             part = partitions[number]
             number += 1
-            if version >= 5:
-                out += _RESULT_5.pack(
-                    part.partition,
-                    part.error_code,
-                    part.high_watermark,
-                    part.last_stable_offset,
-                    part.log_start_offset,
-                )
-            else:
-                out += _RESULT_4.pack(
-                    part.partition, part.error_code, part.high_watermark, part.last_stable_offset
-                )
+            _write_offsets(out, part, version)
             if part.aborted is None:
                 out += b"\xff\xff\xff\xff"
             else:
-                out += _I32.pack(len(part.aborted))
+                buffers.append_i32(out, len(part.aborted))
                 for producer_id, first_offset in part.aborted:
                     out += _ABORTED.pack(producer_id, first_offset)
             if version >= RACK_FROM:
-                out += _I32.pack(part.preferred_read_replica)
+                buffers.append_i32(out, part.preferred_read_replica)
             size = part.records_bytes
-            out += _I32.pack(size)
-            if size:
+            buffers.append_i32(out, size)
+            if type(part.records) is bytes:
+                out += part.records
+            elif size:
                 chunks.append(bytes(out))
                 total_bytes += len(out) + size
                 chunks.extend(part.records)

@@ -1,20 +1,20 @@
 """The protocol's strings, ids and counts, legacy and compact: what the hot codecs are made of.
 
-Readers take a memoryview and a position and return the value with the position behind it. They raise
+Readers take a buffer and a position and return the value with the position behind it. They raise
 `DecodeError`, `IndexError` or `struct.error` on bytes that end early and `UnicodeDecodeError` on bad
 text; the codec that calls them makes one `DecodeError` of it all.
 """
 
 import struct
 from collections.abc import Sequence
+from functools import lru_cache
 from uuid import UUID
 
 # Modules, not names: their .pxd files bind the same calls to C when compiled.
 import engine.wire.buffers as buffers
-import engine.wire.fixed as fixed
 import engine.wire.varint as varint
 from engine.wire.errors import DecodeError
-from engine.wire.varint import uvarint_bytes, write_uvarint
+from engine.wire.varint import Buffer, uvarint_bytes, write_uvarint
 
 _I16 = struct.Struct(">h")
 _I32 = struct.Struct(">i")
@@ -25,9 +25,9 @@ NodeEndpoint = tuple[int, str, int, str | None]
 """(node_id, host, port, rack)."""
 
 
-def read_count(view: memoryview, at: int) -> tuple[int, int]:
+def read_count(view: Buffer, at: int) -> tuple[int, int]:
     """Read a compact array count, 0 for null; never more elements than bytes are left."""
-    count = view[at]
+    count = buffers.read_u8(view, at)
     at += 1
     if count > 0x7F:
         count, at = varint.read_uvarint(view, at - 1)
@@ -36,15 +36,21 @@ def read_count(view: memoryview, at: int) -> tuple[int, int]:
     return (count - 1 if count else 0), at
 
 
-def read_uuid(view: memoryview, at: int) -> tuple[UUID, int]:
+def read_uuid(view: Buffer, at: int) -> tuple[UUID, int]:
     """Read 16 bytes."""
     end = at + 16
     if end > len(view):
         raise DecodeError("a topic id runs past the end")
-    return UUID(bytes=bytes(view[at:end])), end
+    return _uuid(bytes(view[at:end])), end
 
 
-def read_compact_string(view: memoryview, at: int) -> tuple[str, int]:
+@lru_cache(maxsize=1024)
+def _uuid(raw: bytes) -> UUID:
+    """Clients repeat the same topic ids in every request, and `UUID` has a slow constructor."""
+    return UUID(bytes=raw)
+
+
+def read_compact_string(view: Buffer, at: int) -> tuple[str, int]:
     """Read a compact string that may not be null."""
     length = buffers.read_u8(view, at)
     at += 1
@@ -56,16 +62,16 @@ def read_compact_string(view: memoryview, at: int) -> tuple[str, int]:
     return buffers.read_text(view, at, end), end
 
 
-def read_legacy_count(view: memoryview, at: int, element_bytes_min: int) -> tuple[int, int]:
+def read_legacy_count(view: Buffer, at: int, element_bytes_min: int) -> tuple[int, int]:
     """Read an i32 array count, 0 for null; each element takes `element_bytes_min` at least."""
-    count = fixed.read_i32(view, at)
+    count = buffers.read_i32(view, at)
     at += 4
     if count < -1 or count * element_bytes_min > len(view) - at:
         raise DecodeError(f"{count} elements in {len(view) - at} bytes")
     return (0 if count < 0 else count), at
 
 
-def read_legacy_string(view: memoryview, at: int) -> tuple[str, int]:
+def read_legacy_string(view: Buffer, at: int) -> tuple[str, int]:
     """Read a string with an i16 length that may not be null."""
     length = buffers.read_i16(view, at)
     at += 2

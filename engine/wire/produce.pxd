@@ -35,16 +35,12 @@ cdef ProduceRequest _decode_flexible(int version, buf, Py_ssize_t at)
 @cython.locals(value="long long", byte="long long", number="int")
 cdef (long long, Py_ssize_t) _read_uvarint(buf, Py_ssize_t at) except *
 
-@cython.locals(count="long long")
-cdef (long long, Py_ssize_t) _read_count(buf, Py_ssize_t at) except *
-
 cdef Py_ssize_t _skip_tags(buf, Py_ssize_t at) except -1
 
 @cython.locals(size="Py_ssize_t", length="long long", end="Py_ssize_t", index="int", _="long long")
 cdef Py_ssize_t _read_partitions(buf, view, Py_ssize_t at, long long count, list out) except -1
 
-@cython.locals(raw="const unsigned char[::1]", topic_count="long long", count="long long", remaining="long long",
-               acks="int", timeout_ms="int")
+@cython.locals(topic_count="long long", count="long long", remaining="long long", acks="int", timeout_ms="int")
 cdef ProduceRequest _decode_legacy(buf, Py_ssize_t at)
 
 @cython.locals(size="Py_ssize_t", length="long long", end="Py_ssize_t",

@@ -125,7 +125,7 @@ def _decode_flexible(version: int, buf: bytes | bytearray | memoryview, at: int)
     timeout_ms = buffers.read_i32(buf, at + 2)
     topics: list[TopicRecords] = []
     remaining = PARTITIONS_MAX
-    topic_count, at = _read_count(buf, at + 6)
+    topic_count, at = primitives.read_count(buf, at + 6)
     for _ in range(topic_count):
         name = None
         topic_id = None
@@ -133,7 +133,7 @@ def _decode_flexible(version: int, buf: bytes | bytearray | memoryview, at: int)
             topic_id, at = primitives.read_uuid(view, at)
         else:
             name, at = primitives.read_compact_string(view, at)
-        count, at = _read_count(buf, at)
+        count, at = primitives.read_count(buf, at)
         remaining -= count + 1
         if remaining < 0:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
@@ -154,14 +154,6 @@ def _read_uvarint(buf: bytes | bytearray | memoryview, at: int) -> tuple[int, in
         if byte < 0x80:
             return value, at + number + 1
     return varint.read_uvarint(buf, at)
-
-
-def _read_count(buf: bytes | bytearray | memoryview, at: int) -> tuple[int, int]:
-    """As `primitives.read_count`, without a typed memoryview."""
-    count, at = _read_uvarint(buf, at)
-    if count > len(buf) - at + 1:
-        raise DecodeError(f"{count - 1} elements in {len(buf) - at} bytes")
-    return (count - 1 if count else 0), at
 
 
 def _skip_tags(buf: bytes | bytearray | memoryview, at: int) -> int:
@@ -190,7 +182,6 @@ def _read_partitions(
 
 def _decode_legacy(buf: bytes | bytearray | memoryview, at: int) -> ProduceRequest:
     view = memoryview(buf)
-    raw = view  # typed in the .pxd: indexing it is C
     transactional_id = None
     if buffers.read_i16(buf, at) == -1:
         at += 2
@@ -200,10 +191,10 @@ def _decode_legacy(buf: bytes | bytearray | memoryview, at: int) -> ProduceReque
     timeout_ms = buffers.read_i32(buf, at + 2)
     topics: list[TopicRecords] = []
     remaining = PARTITIONS_MAX
-    topic_count, at = primitives.read_legacy_count(raw, at + 6, _TOPIC_BYTES_MIN)
+    topic_count, at = primitives.read_legacy_count(buf, at + 6, _TOPIC_BYTES_MIN)
     for _ in range(topic_count):
         name, at = primitives.read_legacy_string(view, at)
-        count, at = primitives.read_legacy_count(raw, at, _PARTITION_BYTES_MIN)
+        count, at = primitives.read_legacy_count(buf, at, _PARTITION_BYTES_MIN)
         remaining -= count + 1
         if remaining < 0:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
