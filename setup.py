@@ -62,6 +62,7 @@ HOT_MODULES: list[str] = [
     "engine.raft.tail",
     "engine.storage.chunk",
     "engine.storage.log",
+    "engine.storage.read_plan",
     "engine.storage.segment",
     "engine.storage.segment_index",
 ]

@@ -4,6 +4,8 @@ cimport engine.metrics.kafka as kafka_metrics
 cimport engine.partition.append_checks as append_checks
 cimport engine.partition.producer_state as producer_state
 cimport engine.partition.waiters as partition_waiters
+cimport engine.storage.log as storage_log
+cimport engine.storage.read_plan as read_plan
 cimport engine.wire.batch_header as batch_header
 
 
@@ -33,6 +35,11 @@ cdef class Partition:
     cdef public object topic_partition
     cdef public dict verifications
     cdef public partition_waiters.Waiters waiters
+
+    cpdef long long readable_upto(self, int isolation) except? -1
+
+    @cython.locals(log=storage_log.Log, upto="long long", read=read_plan.LogRead)
+    cpdef read_plan.LogRead read(self, long long offset, long long max_bytes, int isolation)
 
     cpdef bint needs_worker(self, records) except -1
 

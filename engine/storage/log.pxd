@@ -1,6 +1,7 @@
 cimport cython
 
 cimport engine.storage.chunk as chunk_room
+cimport engine.storage.read_plan as read_plan
 cimport engine.storage.segment as segment_room
 cimport engine.storage.segment_index as index_room
 cimport engine.wire.batch_header as batch_header
@@ -64,8 +65,8 @@ cdef class Log:
     cpdef flushed(self, chunk_room.Chunk chunk)
 
     @cython.locals(limit="long long", total="long long", number="Py_ssize_t", segment=segment_room.Segment,
-                   end="long long", start="long long", stop="long long", slices="list")
-    cpdef read(self, long long offset, long long max_bytes, long long upto)
+                   end="long long", start="long long", stop="long long", slices="list", head="bytes")
+    cpdef read_plan.LogRead read(self, long long offset, long long max_bytes, long long upto)
 
     cpdef Py_ssize_t _segment_number(self, long long offset) except -1
 
@@ -75,5 +76,8 @@ cdef class Log:
     cdef long long _end_position(self, segment_room.Segment segment, long long limit) except -1
 
     cpdef tuple _start(self, segment_room.Segment segment, long long offset, long long end)
+
+    @cython.locals(index=index_room.SegmentIndex, entry="Py_ssize_t")
+    cdef tuple _stop(self, segment_room.Segment segment, file, long long start, long long end, long long room, bint first)
 
     cdef _remember(self, long long offset, segment_room.Segment segment, long long position)

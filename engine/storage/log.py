@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+# A module, not names: its .pxd file binds the same names to C when compiled.
+import engine.storage.read_plan as read_plan
 from engine.base.clock import Clock, stamp_ms
 from engine.base.errors import invariant
 from engine.model.ids import TopicPartition
@@ -23,8 +25,8 @@ from engine.storage.epochs import EpochCache
 from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
-from engine.storage.open_files import OpenFiles
-from engine.storage.read_plan import FileSlice, LogRead, batch_at, boundary_within, locate
+from engine.storage.open_files import OpenFile, OpenFiles
+from engine.storage.read_plan import batch_at, locate
 from engine.storage.scan import checked_batches, largest_timestamp
 from engine.storage.segment import Segment
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
@@ -493,7 +495,7 @@ class Log:
 
     # --- reading ---
 
-    def read(self, offset: int, max_bytes: int, upto: int) -> LogRead:
+    def read(self, offset: int, max_bytes: int, upto: int) -> read_plan.LogRead:
         """Whole batches from the one that holds `offset`, of at most `max_bytes`, none beyond `upto`.
 
         The first batch comes whole even when it is larger. Empty at the end. `first_base_offset` is the offset asked
@@ -504,10 +506,11 @@ class Log:
             raise OffsetOutOfRange(offset, self.local_start_offset, self.end_offset)
         limit = min(upto, self.durable_offset)
         if offset >= limit:
-            return LogRead((), 0, -1, offset)
+            return read_plan.LogRead((), 0, -1, offset)
         if self.damage:
             limit = self._whole_upto(offset, limit)
-        slices: list[FileSlice] = []
+        slices: list[read_plan.FileSlice] = []
+        data = None
         total = 0
         first_base_offset = -1
         number = self._segment_number(offset)
@@ -516,11 +519,15 @@ class Log:
             end = self._end_position(segment, limit)
             start, base_offset = self._start(segment, offset, end)
             if start < end:
-                stop, offset = self._stop(segment, start, end, max_bytes - total, limit, first=not slices)
+                file = self.context.files.get(segment.path)
+                stop, offset, head = self._stop(segment, file, start, end, max_bytes - total, not slices)
+                if stop == end:
+                    offset = min(limit, segment.next_offset)
                 if stop > start:
                     if not slices:
                         first_base_offset = base_offset
-                    slices.append(FileSlice(self.context.files.get(segment.path), start, stop - start))
+                    data = head[: stop - start] if not slices and stop - start <= len(head) else None
+                    slices.append(read_plan.FileSlice(file, start, stop - start))
                     total += stop - start
                     self._remember(offset, segment, stop)
                 if stop < end or total >= max_bytes:
@@ -530,7 +537,7 @@ class Log:
                 offset = limit
                 break
             offset = max(offset, self.bases[number])
-        return LogRead(tuple(slices), total, first_base_offset, offset)
+        return read_plan.LogRead(tuple(slices), total, first_base_offset, offset, data)
 
     def batches(self, offset: int, upto: int) -> Iterator[tuple[BatchHeader, memoryview]]:
         """Each batch (markers too) from the one that holds `offset`, below `upto`, its checksum verified.
@@ -569,7 +576,7 @@ class Log:
                     return
                 yield header, batch
 
-    def verify(self, read: LogRead, offset: int) -> None:
+    def verify(self, read: read_plan.LogRead, offset: int) -> None:
         """Verify the checksums of `read`, made at `offset`, if they were not verified since the start. Raises `CorruptFile`.
 
         The scrubber then verifies the whole segment in the background, so that later reads need not.
@@ -651,18 +658,24 @@ class Log:
         return place.position, place.base_offset
 
     def _stop(
-        self, segment: Segment, start: int, end: int, room: int, limit: int, *, first: bool
-    ) -> tuple[int, int]:
-        """(position, offset) behind the last batch that fits in `room`."""
+        self,
+        segment: Segment,
+        file: OpenFile,
+        start: int,
+        end: int,
+        room: int,
+        first: bool,  # noqa: FBT001  # C has no keyword-only arguments
+    ) -> tuple[int, int, bytes]:
+        """As `boundary_within`, but without a read where the size or the index gives a boundary."""
         if end - start <= room:
-            return end, min(limit, segment.next_offset)
-        index = self.context.indexes.index_of(segment)
+            return end, -1, b""
+        index = segment.index
+        if index is None:
+            index = self.context.indexes.load(segment)
         entry = index.entry_at_or_below(start + room)
         if entry >= 0 and index.positions[entry] > start:
-            return index.positions[entry], index.offsets[entry]
-        file = self.context.files.get(segment.path)
-        position, base_offset = boundary_within(file, start, end, room, first=first)
-        return (position, base_offset) if position < end else (end, min(limit, segment.next_offset))
+            return index.positions[entry], index.offsets[entry], b""
+        return read_plan.boundary_within(file, start, end, room, first)
 
     def _remember(self, offset: int, segment: Segment, position: int) -> None:
         """The next read will probably start at `offset`: remember its position."""

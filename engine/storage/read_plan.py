@@ -1,25 +1,29 @@
-"""Which bytes of which segments answer a read: whole batches, by the sparse index and one small read."""
+"""Which bytes of which segments answer a read: whole batches, by the sparse index and one small read.
+
+Hot: compiled if there is a C compiler (`read_plan.pxd`).
+"""
 
 import builtins
 import struct
 from typing import NamedTuple
 
+# Modules, not names: their .pxd files bind the same names to C when compiled.
+import engine.wire.batch_header as batch_header
+import engine.wire.buffers as buffers
 from engine.storage.errors import CorruptFile
 from engine.storage.open_files import OpenFile
 from engine.storage.segment_index import SegmentIndex
-from engine.wire.batch_header import (
-    HEADER_BYTES,
-    LAST_OFFSET_DELTA_AT,
-    LOG_OVERHEAD_BYTES,
-    crc_matches,
-    parse_header,
-    pass_headers,
-)
+from engine.wire.batch_header import HEADER_BYTES, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD_BYTES
 
 _OFFSET_LENGTH = struct.Struct(">qi")
 _I32 = struct.Struct(">i")
+# C numbers when compiled.
+_HEADER_BYTES = HEADER_BYTES
+_OVERHEAD_BYTES = LOG_OVERHEAD_BYTES
 _FIRST_WINDOW_BYTES = 4 * 1024
 _WINDOW_BYTES = 64 * 1024
+_SMALL_READ_BYTES = 16 * 1024
+"""Up to this size, a connection copies a slice instead of calling sendfile."""
 
 
 class FileSlice:
@@ -41,35 +45,57 @@ class FileSlice:
         return self.file.read(self.length, self.position)
 
 
-class LogRead(NamedTuple):
+class LogRead:
     """Whole batches for a fetch. `bytes` is the slices' sum; `next_offset` is where the next read starts.
 
     A client's fetch sends the slices verbatim, as Kafka does: the client checks each batch's CRC. No CRC covers offsets and
     lengths, so these are compared here (`check_headers`). Replication does not pass damage on: it takes `checked`.
     """
 
-    slices: tuple[FileSlice, ...]
-    bytes: int
-    first_base_offset: int
-    next_offset: int
+    __slots__ = ("bytes", "data", "first_base_offset", "next_offset", "slices")
+
+    def __init__(
+        self,
+        slices: tuple[FileSlice, ...],
+        size: int,
+        first_base_offset: int,
+        next_offset: int,
+        data: builtins.bytes | None = None,
+    ) -> None:
+        self.slices = slices
+        self.bytes = size
+        self.first_base_offset = first_base_offset
+        self.next_offset = next_offset
+        self.data = data
+        """The content of the only slice, if it is small and was read to find its end or to check it."""
 
     def read(self) -> builtins.bytes:
         """All bytes, copied into memory."""
-        return b"".join(part.read() for part in self.slices)
+        if self.data is not None:
+            return self.data
+        return b"".join([part.read() for part in self.slices])
 
     def check_headers(self) -> None:
         """Compare each batch's offsets and length with its neighbours'; records are not read. Raises `CorruptFile`."""
+        if self.data is None and self.bytes <= _SMALL_READ_BYTES and len(self.slices) == 1:
+            part = self.slices[0]
+            data = part.read()
+            if len(data) == self.bytes:
+                self.data = data
         offset = self.first_base_offset
         for part in self.slices:
             position, end = part.position, part.position + part.length
             window = _FIRST_WINDOW_BYTES
             while position < end:
-                data = part.file.read(min(window, end - position), position)
-                passed, offset = pass_headers(data, 0, offset, self.next_offset)
+                if self.data is None:
+                    data = part.file.read(min(window, end - position), position)
+                else:
+                    data = self.data[position - part.position :]
+                passed, offset = batch_header.pass_headers(data, 0, offset, self.next_offset)
                 if passed <= 0:
                     break
                 # Of large batches only the headers are read; many small ones at once, which is cheaper than one by one.
-                window = HEADER_BYTES if passed > _WINDOW_BYTES else _WINDOW_BYTES
+                window = _HEADER_BYTES if passed > _WINDOW_BYTES else _WINDOW_BYTES
                 position += passed
             if position != end:
                 raise CorruptFile(
@@ -81,8 +107,8 @@ class LogRead(NamedTuple):
         data = self.read()
         at = 0
         while at < self.bytes:
-            header = parse_header(data, at) if len(data) - at >= HEADER_BYTES else None
-            if header is None or not crc_matches(data, at, header):
+            header = batch_header.parse_header(data, at) if len(data) - at >= HEADER_BYTES else None
+            if header is None or not batch_header.crc_matches(data, at, header):
                 raise CorruptFile(
                     f"damaged on disk: a batch does not match its checksum, at byte {at} of {self.bytes} read from offset {self.first_base_offset}"
                 )
@@ -144,28 +170,30 @@ def batch_at(file: OpenFile, position: int) -> BatchPosition:
     return BatchPosition(position, base_offset, length + LOG_OVERHEAD_BYTES)
 
 
-def boundary_within(file: OpenFile, start: int, end: int, room: int, *, first: bool) -> tuple[int, int]:
+def boundary_within(file: OpenFile, start: int, end: int, room: int, first: bool) -> tuple[int, int, bytes]:  # noqa: FBT001  # C has no keyword-only arguments
     """(position, base offset) of the first batch from `start` that does not fit in `room` bytes; (`end`, -1) if all do.
 
-    `first`: the batch at `start` fits whatever its size. Small batches share one read. Raises `CorruptFile`.
+    The third value is what was read from `start` on. `first`: the batch at `start` fits whatever its size. Small batches share
+    one read. Raises `CorruptFile`.
     """
     stop = start + room
     position = window_at = start
-    window = b""
+    window = head = b""
     while position < end:
-        if position - window_at + HEADER_BYTES > len(window):
+        if position - window_at + _HEADER_BYTES > len(window):
             window_at = position
-            window = file.read(min(max(stop - position, 0), _FIRST_WINDOW_BYTES) + HEADER_BYTES, position)
-            if len(window) < HEADER_BYTES:
+            window = file.read(min(max(stop - position, 0), _FIRST_WINDOW_BYTES) + _HEADER_BYTES, position)
+            if len(window) < _HEADER_BYTES:
                 raise _no_batch(position)
-        base_offset, length = _OFFSET_LENGTH.unpack_from(window, position - window_at)
-        following = position + length + LOG_OVERHEAD_BYTES
+            if position == start:
+                head = window
+        following = position + buffers.read_i32(window, position - window_at + 8) + _OVERHEAD_BYTES
         if (following > stop or position >= stop) and (position > start or not first):
-            return position, base_offset
+            return position, buffers.read_i64(window, position - window_at), head
         if following <= position:
             raise _no_batch(position)
         position = following
-    return end, -1
+    return end, -1, head
 
 
 def _no_batch(position: int) -> CorruptFile:
