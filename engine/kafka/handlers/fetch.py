@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from uuid import UUID
 
 # Modules, not names: their .pxd files bind the same names to C when compiled.
+import engine.kafka.fetch_session as fetch_session
 import engine.partition.delayed_fetch as delayed_fetch
 import engine.partition.partition as partition_module
 import engine.wire.fetch as wire_fetch
@@ -33,14 +34,16 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from engine.kafka.call import Call
-    from engine.kafka.fetch_session import FetchContext, FetchSession, Key
+    from engine.kafka.fetch_session import Key
     from engine.wire.primitives import NodeEndpoint
 
 VERSIONS = (4, 18)
 WAIT_MS_MAX = 300_000
 HINTS_FROM = 16
 """First version whose response can contain the addresses of new leaders."""
-
+COPIED_BYTES_MAX = 32 * 1024
+"""Reads that are already in memory are copied into the response up to this size. The rest stays on disk until it is sent, so
+that a slow client holds little memory."""
 
 _READ = Operation.READ
 _TOPIC = Resource.TOPIC
@@ -94,7 +97,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
     _topic_error: int
     """The error of every partition of the topic that is being read; 0: none."""
 
-    def __init__(self, call: "Call", context: "FetchContext") -> None:
+    def __init__(self, call: "Call", context: fetch_session.FetchContext) -> None:
         delayed_fetch.DelayedFetch.__init__(self)
         request = context.request
         limits = call.services.limits
@@ -234,7 +237,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 for asked in requested:
                     answers.append(self._visit(asked))
 
-    def _read_session(self, session: "FetchSession") -> None:
+    def _read_session(self, session: fetch_session.FetchSession) -> None:
         services = self.call.services
         session.assume(
             (
@@ -366,7 +369,10 @@ class _Fetch(delayed_fetch.DelayedFetch):
         # Only the first batch of the response may exceed the limits.
         if read is not None and size and (not self._found_bytes or size <= limit):
             next_offset = read.next_offset
-            answer.records = read.slices
+            if read.data is not None and self._found_bytes + size <= COPIED_BYTES_MAX:
+                answer.records = read.data
+            else:
+                answer.records = read.slices
             answer.records_bytes = size
             if self._read_committed and partition.producers.transactions is not None:
                 answer.aborted = [
@@ -483,7 +489,10 @@ def _failed(
 
 def _respond(call: "Call", response: wire_fetch.FetchResponse) -> None:
     chunks, size = wire_fetch.encode_fetch_response(call.api_version, response)
-    call.respond_chunks(chunks, size)  # type: ignore[arg-type]  # the codec passes the records through as objects
+    if len(chunks) == 1:
+        call.respond_body(chunks[0])  # type: ignore[arg-type]  # the codec's own chunks are bytes
+    else:
+        call.respond_chunks(chunks, size)  # type: ignore[arg-type]  # the codec passes the records through as objects
 
 
 def handle(call: "Call") -> None:
