@@ -1,5 +1,8 @@
 """Growth of the group coordinator's costs, measured through the Kafka and Admin APIs."""
 
+import socket
+import statistics
+import struct
 import time
 import urllib.request
 from collections.abc import Callable
@@ -17,6 +20,8 @@ from tests.support.waiting import wait_until
 
 TOPIC = GROUP = "growth"
 TIMEOUT_SECONDS = 600
+SO_TIMESTAMPNS = 35  # Linux; the socket module does not export it
+TIMESPEC = struct.Struct("ll")
 
 
 def coordinator_load(directory: Path, offsets: int) -> Figures:
@@ -91,23 +96,40 @@ def group_join(directory: Path, members: int) -> Figures:
 
 
 def _longest_hold_ms(broker: BrokerProcess, action: Callable[[], None]) -> float:
-    """The most CPU time that the main thread used during one ApiVersions round trip, while `action` ran."""
-    longest = 0.0
+    """The most CPU time that the main thread used while one ApiVersions request waited during `action`.
+
+    The median of five runs: when the hypervisor pauses a core, the guest can count the pause as CPU time.
+    """
+    runs = []
     with RawKafka(broker.bootstrap, seconds=TIMEOUT_SECONDS) as probe, ThreadPoolExecutor(1) as pool:
-        request = frame(ApiKey.API_VERSIONS, 0, {})
-        probe.send(request)
-        probe.receive()
-        before = thread_cpu_seconds(broker.pid, broker.pid)
-        running, is_done = pool.submit(action), False
-        while not is_done:
-            is_done = running.done()
-            probe.send(request)
-            probe.receive()
-            now = thread_cpu_seconds(broker.pid, broker.pid)
-            longest, before = max(longest, now - before), now
-            time.sleep(0)  # lets the action's thread run
-        running.result()
-    return longest * 1000
+        probe.connect().setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
+        probe.ask(ApiKey.API_VERSIONS, 0, {})
+        for _ in range(5):
+            running, is_done, longest = pool.submit(action), False, 0.0
+            while not is_done:
+                is_done = running.done()
+                longest = max(longest, _hold_seconds(broker, probe))
+            running.result()
+            runs.append(longest)
+    return statistics.median(runs) * 1000
+
+
+def _hold_seconds(broker: BrokerProcess, probe: RawKafka) -> float:
+    """The main thread's CPU time during one round trip.
+
+    The broker keeps working while this process waits for a core, so the kernel's receive timestamp caps the result.
+    """
+    before = thread_cpu_seconds(broker.pid, broker.pid)
+    probe.send(frame(ApiKey.API_VERSIONS, 0, {}))
+    sent_ns = time.time_ns()
+    _, ancillary, _, _ = probe.connect().recvmsg(1, socket.CMSG_SPACE(TIMESPEC.size), socket.MSG_PEEK)
+    used = thread_cpu_seconds(broker.pid, broker.pid) - before
+    probe.receive()
+    if not ancillary:  # the kernel enables timestamps asynchronously
+        return used
+    seconds, nanoseconds = TIMESPEC.unpack(ancillary[0][2])
+    waited_ns: int = seconds * 10**9 + nanoseconds - sent_ns
+    return min(used, waited_ns / 1e9)
 
 
 def _wait_for_coordinator(brokers: list[RawKafka], group: str = GROUP) -> int:
