@@ -40,7 +40,6 @@ HOT_MODULES: list[str] = [
     "engine.net.connection",
     "engine.kafka.call",
     "engine.kafka.connection",
-    "engine.kafka.fetch_session",
     "engine.kafka.handlers.fetch",
     "engine.kafka.handlers.produce",
     "engine.metrics.histogram",

@@ -5,21 +5,18 @@ is watched instead, and becomes active again when the partition changes or a req
 
 A session belongs to nobody but its id and epoch. The cache is bounded in sessions and in partitions; a client
 refused a session goes on with full fetches, which is always legal.
-
-Hot: compiled if there is a C compiler (`fetch_session.pxd`).
 """
 
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from itertools import count
 from operator import attrgetter
 from typing import TYPE_CHECKING
 from uuid import UUID
 
-# Modules, not names: their .pxd files bind the same names to C when compiled.
-import engine.partition.delayed_fetch as delayed_fetch
-import engine.wire.fetch as wire_fetch
+from engine.partition.delayed_fetch import DelayedFetch
 from engine.wire.error_codes import ErrorCode
+from engine.wire.fetch import FetchedPartition, FetchPartition, FetchRequest
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
@@ -45,7 +42,7 @@ class SessionPartition:
 
     __slots__ = ("asked", "high_watermark", "key", "last_stable_offset", "log_start_offset", "turn", "watch")
 
-    def __init__(self, key: Key, asked: wire_fetch.FetchPartition, turn: int) -> None:
+    def __init__(self, key: Key, asked: FetchPartition, turn: int) -> None:
         self.key = key
         self.asked = asked
         self.turn = turn
@@ -56,7 +53,7 @@ class SessionPartition:
         self.last_stable_offset = -1
         self.log_start_offset = -1
 
-    def changed(self, answer: wire_fetch.FetchedPartition) -> bool:
+    def changed(self, answer: FetchedPartition) -> bool:
         """Whether `answer` differs from the last response; stores it as the new last response."""
         new = (
             answer.records_bytes > 0
@@ -80,13 +77,13 @@ class SessionPartition:
 _TURN = attrgetter("turn")
 
 
-class _Watch(delayed_fetch.DelayedFetch):
+class _Watch(DelayedFetch):
     """Stands among a partition's waiting fetches for an idle partition of a session, until the first change."""
 
     __slots__ = ("_entry", "_session", "partition")
 
     def __init__(self, session: "FetchSession", entry: SessionPartition, partition: "Partition") -> None:
-        delayed_fetch.DelayedFetch.__init__(self)
+        super().__init__()
         self._session = session
         self._entry = entry
         self.partition = partition
@@ -127,16 +124,14 @@ class FetchSession:
         self.used_s = now_s
         self.uses_topic_ids = uses_topic_ids
         self.partitions: dict[Key, SessionPartition] = {}
-        self.waiting: dict[
-            delayed_fetch.DelayedFetch, Callable[[Partition, wire_fetch.FetchPartition], None]
-        ] = {}
+        self.waiting: dict[DelayedFetch, Callable[[Partition, FetchPartition], None]] = {}
         """The session's requests that wait for data, each with its callback for a partition that becomes active."""
         self._active: dict[SessionPartition, None] = {}
         self._assumed: object = None
         self._is_closed = False
         self._turns = count()
 
-    def update(self, request: wire_fetch.FetchRequest) -> None:
+    def update(self, request: FetchRequest) -> None:
         """Take in what `request` adds, changes and forgets."""
         partitions = self.partitions
         for name, topic_id, asked in request.topics:
@@ -211,7 +206,7 @@ class FetchContext:
 
     def __init__(
         self,
-        request: wire_fetch.FetchRequest,
+        request: FetchRequest,
         session: FetchSession | None = None,
         *,
         incremental: bool = False,
@@ -223,21 +218,22 @@ class FetchContext:
         self.session = session
         self._incremental = incremental
 
-    def asked(self) -> list[tuple[Key, wire_fetch.FetchPartition]]:
+    def asked(self) -> Iterator[tuple[Key, FetchPartition]]:
         """Every partition to read, in the order to read them."""
         if self.session is not None:
-            return [(entry.key, entry.asked) for entry in self.session.active()]
-        return [
-            ((_topic(name, topic_id), item.partition), item)
-            for name, topic_id, partitions in self.request.topics
-            for item in partitions
-        ]
+            for partition in self.session.active():
+                yield partition.key, partition.asked
+            return
+        for name, topic_id, partitions in self.request.topics:
+            topic = _topic(name, topic_id)
+            for item in partitions:
+                yield (topic, item.partition), item
 
     def answers(
-        self, read: Iterable[tuple[Key, wire_fetch.FetchedPartition]]
-    ) -> dict[str | UUID, list[wire_fetch.FetchedPartition]]:
+        self, read: Iterable[tuple[Key, FetchedPartition]]
+    ) -> dict[str | UUID, list[FetchedPartition]]:
         """The partitions of `read` to include in the response, by topic; updates the session."""
-        topics: dict[str | UUID, list[wire_fetch.FetchedPartition]] = {}
+        topics: dict[str | UUID, list[FetchedPartition]] = {}
         session = self.session
         for key, answer in read:
             if session is not None:
@@ -273,7 +269,7 @@ class FetchSessionCache:
     def __len__(self) -> int:
         return len(self._sessions)
 
-    def open(self, request: wire_fetch.FetchRequest, *, version: int) -> FetchContext:
+    def open(self, request: FetchRequest, *, version: int) -> FetchContext:
         """How to serve `request`: sessionless, as a new session, or as the next step of one."""
         uses_topic_ids = version >= 13
         session_id, epoch = request.session_id, request.session_epoch
@@ -301,7 +297,7 @@ class FetchSessionCache:
             return NO_SESSION
         return context.session_id
 
-    def _advance(self, session: FetchSession, request: wire_fetch.FetchRequest) -> FetchContext:
+    def _advance(self, session: FetchSession, request: FetchRequest) -> FetchContext:
         session.epoch = 1 if session.epoch == EPOCH_MAX else session.epoch + 1
         session.used_s = self._clock()
         # The least recently used comes first.
@@ -324,7 +320,7 @@ class FetchSessionCache:
         session = self._sessions.get(session_id)
         return [] if session is None else list(dict.fromkeys(topic for topic, _ in session.partitions))
 
-    def _create(self, request: wire_fetch.FetchRequest, *, uses_topic_ids: bool) -> FetchSession | None:
+    def _create(self, request: FetchRequest, *, uses_topic_ids: bool) -> FetchSession | None:
         size = sum(len(partitions) for _, _, partitions in request.topics)
         if not size or not self._make_room(size):
             return None
@@ -380,9 +376,9 @@ def _topic(name: str | None, topic_id: UUID | None) -> str | UUID:
     return name or ""
 
 
-def _full(request: wire_fetch.FetchRequest, session: FetchSession) -> wire_fetch.FetchRequest:
+def _full(request: FetchRequest, session: FetchSession) -> FetchRequest:
     """`request`, asking for all that its session reads."""
-    topics: dict[str | UUID, list[wire_fetch.FetchPartition]] = {}
+    topics: dict[str | UUID, list[FetchPartition]] = {}
     for partition in sorted(session.partitions.values(), key=_TURN):
         topics.setdefault(partition.key[0], []).append(partition.asked)
     request.topics = [

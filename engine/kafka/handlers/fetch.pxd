@@ -1,7 +1,6 @@
 cimport cython
 
 cimport engine.kafka.call as kafka_call
-cimport engine.kafka.fetch_session as fetch_session
 cimport engine.partition.delayed_fetch as delayed_fetch
 cimport engine.partition.partition as partition_module
 cimport engine.storage.log as storage_log
@@ -15,7 +14,7 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef dict _available
     cdef long long _bytes_max
     cdef list _caught_up
-    cdef fetch_session.FetchContext _context
+    cdef object _context
     cdef bint _follower_fetching
     cdef long long _found_bytes
     cdef bint _is_timed_out
@@ -28,20 +27,20 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef wire_fetch.FetchRequest _request
     cdef list _requested
     cdef dict _served
-    cdef fetch_session.FetchSession _session
+    cdef object _session
     cdef int _topic_error
     cdef object _topic_name
     cdef dict _topics
     cdef public kafka_call.Call call
 
-    @cython.locals(number="Py_ssize_t", session=fetch_session.FetchSession)
+    @cython.locals(number="Py_ssize_t")
     cdef start(self)
 
     @cython.locals(answers="list", requested="list", asked=wire_fetch.FetchPartition)
     cdef _read(self)
 
     @cython.locals(key="tuple", asked=wire_fetch.FetchPartition, answer=wire_fetch.FetchedPartition)
-    cdef _read_session(self, fetch_session.FetchSession session)
+    cdef _read_session(self, session)
 
     cdef bint _is_caught_up(
         self, partition_module.Partition partition, wire_fetch.FetchPartition asked, wire_fetch.FetchedPartition answer
@@ -64,12 +63,12 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
         long long limit,
     )
 
-    @cython.locals(call=kafka_call.Call, answers="dict", session=fetch_session.FetchSession)
+    @cython.locals(call=kafka_call.Call, answers="dict")
     cdef _answer(self)
 
 
 @cython.locals(chunks="list", size="Py_ssize_t")
 cdef _respond(kafka_call.Call call, wire_fetch.FetchResponse response)
 
-@cython.locals(request=wire_fetch.FetchRequest, context=fetch_session.FetchContext)
+@cython.locals(request=wire_fetch.FetchRequest)
 cpdef handle(kafka_call.Call call)

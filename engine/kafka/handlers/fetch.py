@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING
 from uuid import UUID
 
 # Modules, not names: their .pxd files bind the same names to C when compiled.
-import engine.kafka.fetch_session as fetch_session
 import engine.partition.delayed_fetch as delayed_fetch
 import engine.partition.partition as partition_module
 import engine.wire.fetch as wire_fetch
 from engine.kafka import leader_hints, read_replica
 from engine.kafka.dispatch import CloseConnection, HotApi
+from engine.kafka.fetch_session import FINAL_EPOCH, NO_SESSION
 from engine.partition.errors import PartitionError
 from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from engine.kafka.call import Call
-    from engine.kafka.fetch_session import Key
+    from engine.kafka.fetch_session import FetchContext, FetchSession, Key
     from engine.wire.primitives import NodeEndpoint
 
 VERSIONS = (4, 18)
@@ -97,14 +97,16 @@ class _Fetch(delayed_fetch.DelayedFetch):
     _topic_error: int
     """The error of every partition of the topic that is being read; 0: none."""
 
-    def __init__(self, call: "Call", context: fetch_session.FetchContext) -> None:
+    def __init__(
+        self, call: "Call", request: wire_fetch.FetchRequest, context: "FetchContext | None"
+    ) -> None:
+        """`context`: None if the request neither uses, opens nor closes a session."""
         delayed_fetch.DelayedFetch.__init__(self)
-        request = context.request
         limits = call.services.limits
         self.call = call
         self._context = context
         self._request = request
-        self._session = context.session
+        self._session = None if context is None else context.session
         self._isolation = request.isolation_level
         self._read_committed = request.isolation_level == READ_COMMITTED
         self._min_bytes = request.min_bytes
@@ -203,7 +205,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
             return False
         connection.hold_for(delay_s)
         connection.charge_work()
-        session_id = call.services.fetch_sessions.throttled(self._context)
+        context = self._context
+        session_id = NO_SESSION if context is None else call.services.fetch_sessions.throttled(context)
         _respond(
             call, wire_fetch.FetchResponse([], session_id=session_id, throttle_ms=connection.throttle_ms)
         )
@@ -237,7 +240,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 for asked in requested:
                     answers.append(self._visit(asked))
 
-    def _read_session(self, session: fetch_session.FetchSession) -> None:
+    def _read_session(self, session: "FetchSession") -> None:
+        assert self._context is not None
         services = self.call.services
         session.assume(
             (
@@ -446,8 +450,10 @@ class _Fetch(delayed_fetch.DelayedFetch):
     def _answer(self) -> None:
         call, session = self.call, self._session
         if session is None:
-            answers = self._topics
+            answers, session_id = self._topics, NO_SESSION
         else:
+            assert self._context is not None
+            session_id = session.session_id
             answers = self._context.answers(self._keyed)
             for key, partition in self._caught_up:
                 session.watch(key, partition)
@@ -464,7 +470,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
             connection.charge_work()
             throttle_ms = connection.throttle_ms
         nodes = self._hint(answers) if self._is_urgent and call.api_version >= HINTS_FROM else ()
-        _respond(call, wire_fetch.FetchResponse(topics, 0, self._context.session_id, throttle_ms, nodes))
+        _respond(call, wire_fetch.FetchResponse(topics, 0, session_id, throttle_ms, nodes))
 
     def _hint(self, answers: dict[str | UUID, list[wire_fetch.FetchedPartition]]) -> "Sequence[NodeEndpoint]":
         """Add the current leaders of partitions led by other brokers (KIP-951)."""
@@ -503,11 +509,14 @@ def handle(call: "Call") -> None:
             raise CloseConnection(f"replica id {request.replica_id}: fetching as a follower is not supported")
         _respond(call, wire_fetch.FetchResponse(error_code=ErrorCode.CLUSTER_AUTHORIZATION_FAILED))
         return
+    if request.session_epoch == FINAL_EPOCH and request.session_id == NO_SESSION:
+        _Fetch(call, request, None).start()
+        return
     context = call.services.fetch_sessions.open(request, version=call.api_version)
     if context.error_code:
         _respond(call, wire_fetch.FetchResponse(error_code=context.error_code))
         return
-    _Fetch(call, context).start()
+    _Fetch(call, context.request, context).start()
 
 
 API = HotApi(
