@@ -15,8 +15,15 @@ cdef class KafkaConnection(net_connection.FrameConnection):
     cdef public object meters
     cdef public long long metadata_requests_while_isolated
     cdef public dict on_lost
+    cdef object _dispatch
+    cdef int _api_key
+    cdef int _api_version
+    cdef object _api
+    cdef object _hot_handler
     cdef bint _counted
     cdef double _busy_since
 
     @cython.locals(call=kafka_call.Call, metrics=kafka_metrics.KafkaMetrics, version="int", api_key="int")
     cpdef frame_received(self, bytearray frame)
+
+    cdef _find_api(self, kafka_call.Call call)

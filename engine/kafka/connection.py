@@ -18,7 +18,7 @@ from engine.base.errors import InvariantError
 from engine.kafka import authorization, large_messages
 from engine.kafka.certificate_login import identify
 from engine.kafka.context import RequestContext, Services
-from engine.kafka.dispatch import Api, CloseConnection, ColdApi, HotApi
+from engine.kafka.dispatch import Api, CloseConnection, ColdApi, DispatchTable, HotApi
 from engine.kafka.login import FRAME_BYTES_MAX, SENT_AHEAD_BYTES_MAX, SERVED_BEFORE_LOGIN, Login
 from engine.kafka.rights import Rights
 from engine.kafka.throttle import NO_METERS, LoopTime, Throttle
@@ -38,8 +38,13 @@ class KafkaConnection(net_connection.FrameConnection):
     """A connection of one Kafka listener."""
 
     __slots__ = (
+        "_api",
+        "_api_key",
+        "_api_version",
         "_busy_since",
         "_counted",
+        "_dispatch",
+        "_hot_handler",
         "login",
         "login_required",
         "metadata_requests_while_isolated",
@@ -62,6 +67,12 @@ class KafkaConnection(net_connection.FrameConnection):
         super().__init__(listener, shared, owner)
         self.services = services
         self._counted = False
+        self._dispatch: DispatchTable | None = None
+        """The table in which `_api` was found; the audit log replaces it at run time."""
+        self._api_key = self._api_version = -1
+        self._api: Api | None = None
+        """The API with that key and version; None: they are not supported."""
+        self._hot_handler: Callable[[kafka_call.Call], None] | None = None
         self.login: Login | None = None
         """The client's SASL login; None if the listener does not require one and the client has not begun one."""
         self.login_required = False
@@ -161,18 +172,15 @@ class KafkaConnection(net_connection.FrameConnection):
         throttle = services.throttle
         if throttle is not None:
             self._charge_request(throttle, call)
-        api = services.dispatch.find(call.api_key)
         version = call.api_version
-        # ApiVersions with an unsupported version is answered in version 0 (KIP-511).
-        if api is None or (
-            not api.versions[0] <= version <= api.versions[1] and call.api_key != ApiKey.API_VERSIONS
-        ):
-            self._reject(_not_served(api, call))
+        api = self._find_api(call)
+        if api is None:
+            self._reject(_not_served(services.dispatch.find(call.api_key), call))
             return
         self.expect(call)
         try:
-            if isinstance(api, HotApi):
-                api.handle(call)
+            if self._hot_handler is not None:
+                self._hot_handler(call)
             elif isinstance(api, ColdApi):
                 self._start_cold(api, call)
             if throttle is not None:
@@ -183,6 +191,28 @@ class KafkaConnection(net_connection.FrameConnection):
             self._broken(api, call, error)
         except Exception as error:  # noqa: BLE001  # a defect costs this client its connection, not the shard
             self._defect(api, call, error)
+
+    def _find_api(self, call: kafka_call.Call) -> Api | None:
+        """The request's API, if its version is supported. Cached: most requests repeat the key and version of the last."""
+        dispatch = self.services.dispatch
+        if (
+            call.api_key == self._api_key
+            and call.api_version == self._api_version
+            and dispatch is self._dispatch
+        ):
+            return self._api
+        self._dispatch = dispatch
+        api = dispatch.find(call.api_key)
+        # ApiVersions with an unsupported version is answered in version 0 (KIP-511).
+        if (
+            api is not None
+            and not api.versions[0] <= call.api_version <= api.versions[1]
+            and call.api_key != ApiKey.API_VERSIONS
+        ):
+            api = None
+        self._api_key, self._api_version, self._api = call.api_key, call.api_version, api
+        self._hot_handler = api.handle if isinstance(api, HotApi) else None
+        return api
 
     # Throttling. Called only while something is limited.
 

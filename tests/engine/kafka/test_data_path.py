@@ -469,6 +469,23 @@ def test_a_session_says_who_is_connected(with_engine):
     with_engine(scenario)
 
 
+def test_a_replaced_dispatch_table_applies_to_open_connections(with_engine):
+    def table(producer_id):
+        async def ask(_request, _context):
+            return {"error_code": 0, "producer_id": producer_id, "producer_epoch": 0}
+
+        return DispatchTable([ColdApi(key=ApiKey.INIT_PRODUCER_ID, versions=(0, 0), handle=ask)])
+
+    async def scenario(engine, connect):
+        client = await connect()
+        request = {"transactional_id": None, "transaction_timeout_ms": 1}
+        for producer_id in (1, 2):
+            engine.services.dispatch = table(producer_id)
+            assert (await client.ask(ApiKey.INIT_PRODUCER_ID, 0, request)).producer_id == producer_id
+
+    with_engine(scenario)
+
+
 def test_a_login_replaces_the_session_for_the_requests_behind_it(with_engine):
     seen = []
 
