@@ -230,9 +230,35 @@ def encode_produce_response(
     nodes: Iterable[NodeEndpoint] = (),
 ) -> bytes:
     """Encode the body: `topics` as (name, topic_id, partitions); `nodes` are the leaders named (10+)."""
-    if version >= _FLEXIBLE_FROM:
-        return _encode_flexible(version, topics, throttle_ms, nodes)
-    return _encode_legacy(version, topics, throttle_ms)
+    if version < _FLEXIBLE_FROM:
+        return _encode_legacy(version, topics, throttle_ms)
+    if len(topics) == 1 and not nodes:
+        name, topic_id, partitions = topics[0]
+        if len(partitions) == 1:
+            part = partitions[0]
+            by_id = version >= _TOPIC_ID_FROM
+            topic = (topic_id or ZERO_UUID).bytes if by_id else (name or "").encode()
+            if part.error_code == 0 and len(topic) < 0x7F:
+                return _encode_one_success(topic, 0 if by_id else 1, part, throttle_ms)
+    return _encode_flexible(version, topics, throttle_ms, nodes)
+
+
+def _encode_one_success(topic: bytes, length_bytes: int, part: ProducedPartition, throttle_ms: int) -> bytes:
+    """`_encode_flexible` for the usual response, in a buffer of its final size; what is not written is zero."""
+    at = 1 + length_bytes + len(topic)
+    out = bytearray(at + 40)
+    out[0] = out[at] = 2  # one topic, one partition
+    if length_bytes:
+        out[1] = len(topic) + 1
+    for number in range(len(topic)):
+        out[1 + length_bytes + number] = topic[number]
+    buffers.write_i32(out, at + 1, part.partition)
+    buffers.write_i64(out, at + 7, part.base_offset)
+    buffers.write_i64(out, at + 15, part.log_append_time_ms)
+    buffers.write_i64(out, at + 23, part.log_start_offset)
+    out[at + 31] = 1  # no record errors
+    buffers.write_i32(out, at + 35, throttle_ms)
+    return bytes(out)
 
 
 def _encode_flexible(

@@ -179,6 +179,17 @@ def test_encodes_what_the_schema_decodes(version, topics, throttle, nodes):
                 assert found.current_leader.leader_epoch == part.leader_epoch
 
 
+@VERSIONS
+@pytest.mark.parametrize("name", ["", "é", "t" * 126, "t" * 127, "t" * 249])
+def test_the_response_for_one_partition_is_as_the_schema_encodes_it(version, name):
+    topic_id = UUID(int=2**127 + 1)
+    part = ProducedPartition(2**31 - 1, base_offset=2**63 - 1, log_append_time_ms=-1, log_start_offset=7)
+    fields = {"index": 2**31 - 1, "base_offset": 2**63 - 1, "log_append_time_ms": -1, "log_start_offset": 7}
+    topic = {"name": name, "topic_id": topic_id, "partition_responses": [{**fields, "error_code": 0}]}
+    expected = cold.encode_response(0, version, {"responses": [topic], "throttle_time_ms": 9})
+    assert encode_produce_response(version, [(name, topic_id, [part])], 9) == expected
+
+
 def test_golden_response():
     topics = [("t", None, [ProducedPartition(1, base_offset=5, log_start_offset=0)])]
     assert encode_produce_response(9, topics).hex() == (
