@@ -6,8 +6,8 @@ A small flush that only writes to the page cache (write caching) runs on the loo
 thread and back costs several times as much as the write. Such a write can still block, when the kernel throttles writers or the
 file system's journal is busy; after one that did, the thread takes them all for a while.
 
-The loop's side: `queue` and `puts` (under `lock`, see `Log.append`), `wake_soon`, `run`. Everything else is the thread's while it is
-not `idle`.
+The loop's side: `queue` and `puts` (under `lock` unless the thread is `idle`, see `Log.append`), `wake_soon`, `run`. Everything else is
+the thread's while it is not `idle`.
 """
 
 import asyncio
@@ -65,7 +65,7 @@ class Flusher:
         self._wake = threading.Lock()
         """Held while there is nothing to do. A semaphore's hand-over costs the loop half as much again."""
         self._wake.acquire()
-        self._wake_scheduled = False
+        self.wake_scheduled = False
         self._waits_since = 0.0
         """Since when something can have waited for the next flush; a reading of `time.perf_counter`."""
         self._outcomes_sent = 0
@@ -91,8 +91,8 @@ class Flusher:
 
     def wake_soon(self) -> None:
         """Flush at the end of this turn of the loop, so that one flush takes the whole turn."""
-        if self.idle and not self._wake_scheduled:
-            self._wake_scheduled = True
+        if self.idle and not self.wake_scheduled:
+            self.wake_scheduled = True
             self._loop.call_soon(self._end_turn)
 
     def _end_turn(self) -> None:
@@ -100,7 +100,7 @@ class Flusher:
         if began < self._thread_only_until or not self._suits_loop():
             self._wake_now()
             return
-        self._wake_scheduled = False
+        self.wake_scheduled = False
         with self.lock:
             chunks, self.queue = self.queue, []
             for chunk in chunks:
@@ -132,7 +132,7 @@ class Flusher:
         self._on_flushed(flushed)
 
     def _wake_now(self) -> None:
-        self._wake_scheduled = False
+        self.wake_scheduled = False
         if self.idle:
             self.idle = False
             self._waits_since = time.perf_counter()

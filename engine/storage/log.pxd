@@ -58,8 +58,11 @@ cdef class Log:
     cdef public set unread
 
     @cython.locals(base_offset="long long", next_offset="long long", size="long long",
-                   segment=segment_room.Segment, index=index_room.SegmentIndex, chunk=chunk_room.Chunk)
+                   segment=segment_room.Segment, index=index_room.SegmentIndex)
     cpdef append(self, batch, batch_header.BatchHeader header)
+
+    @cython.locals(chunk=chunk_room.Chunk)
+    cdef _enqueue(self, batch, segment_room.Segment segment, long long base_offset, long long next_offset, long long size)
 
     @cython.locals(position="long long", segment=segment_room.Segment)
     cpdef flushed(self, chunk_room.Chunk chunk)

@@ -269,15 +269,11 @@ class Log:
             index = self.context.indexes.load(segment)
         next_offset = base_offset + header.last_offset_delta + 1
         flusher = self._flusher
-        with flusher.lock:
-            chunk = self.open_chunk
-            if chunk is None or chunk.segment is not segment:
-                chunk = Chunk(self, segment, segment.size, base_offset)
-                self.open_chunk = chunk
-                flusher.queue.append(chunk)
-            chunk.buffers.append(batch)
-            chunk.size += size
-            chunk.end_offset = next_offset
+        if flusher.idle:  # only the loop can wake the thread
+            self._enqueue(batch, segment, base_offset, next_offset, size)
+        else:
+            with flusher.lock:
+                self._enqueue(batch, segment, base_offset, next_offset, size)
         segment.note(index, base_offset, next_offset, size, header.max_timestamp)
         self.end_offset = next_offset
         if header.leader_epoch > self.epochs.latest:
@@ -285,8 +281,25 @@ class Log:
         space.pending_bytes += size
         if space.pending_bytes >= space.pending_bytes_hard_max:
             space.refusing = True
-        if flusher.idle:
+        if flusher.idle and not flusher.wake_scheduled:
             flusher.wake_soon()
+
+    def _enqueue(
+        self,
+        batch: bytearray | memoryview | bytes,
+        segment: Segment,
+        base_offset: int,
+        next_offset: int,
+        size: int,
+    ) -> None:
+        chunk = self.open_chunk
+        if chunk is None or chunk.segment is not segment:
+            chunk = Chunk(self, segment, segment.size, base_offset)
+            self.open_chunk = chunk
+            self._flusher.queue.append(chunk)
+        chunk.buffers.append(batch)
+        chunk.size += size
+        chunk.end_offset = next_offset
 
     def refusal(self) -> StorageError | None:
         """Why nothing can be appended now; None: it can, perhaps because the log may use room that clients' may not."""
