@@ -91,9 +91,7 @@ def summary(run: Mapping[str, Any], cells: Sequence[Cell]) -> str:
     )
     unsteady = sum(not cell.facts.get("steady") for cell in cells)
     if unsteady:
-        text += (
-            f" In {unsteady} cells Kafka's warm-up ended before it was steady, which can favor this broker."
-        )
+        text += f" In {unsteady} cells Kafka was not steady after its warm-up, which can favor this broker."
     table = _table(["operation", *map(size_name, sizes)], [[title, *row] for title, row in rows.items()])
     return f"{text}\n\n{table}"
 

@@ -119,6 +119,19 @@ def test_a_failing_side_ends_neither_its_cell_nor_the_run(monkeypatch):
     assert outcomes == [([FSYNC], {CACHED: 2, KAFKA: 2})] * 2
 
 
+@pytest.mark.parametrize(("counted_jit", "expected"), [(0, True), (39, False)])
+def test_kafka_is_steady_only_if_its_compiler_stays_idle(monkeypatch, counted_jit, expected):
+    jit = iter([0, 0, 0, 0, counted_jit])
+    monkeypatch.setattr(run, "_load", lambda *_: nullcontext(lambda seconds: figures(jit=next(jit))))
+    monkeypatch.setattr(run.os, "sync", lambda: None)
+    timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 60}
+    cell = Cell("small", facts={"workload": "small", "brokers": 1})
+    run._measure_cell(
+        cell, Plan(cells=["small"], brokers=[1], has_kafka_fsync=False, **timing), {KAFKA: None}, 60
+    )
+    assert (cell.failures, cell.facts["steady"]) == ({}, expected)
+
+
 @pytest.fixture
 def root(tmp_path):
     """Documents with markers, and a saved run of one cell."""

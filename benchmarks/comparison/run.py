@@ -4,13 +4,12 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from functools import partial
 
 from benchmarks.comparison import clusters
 from benchmarks.comparison.clusters import Cluster
 from benchmarks.comparison.schedule import Plan
-from benchmarks.comparison.topics import temporary_topic
-from benchmarks.comparison.windows import run_window, warm_up
+from benchmarks.comparison.topics import set_overrides, temporary_topic
+from benchmarks.comparison.windows import is_jit_quiet, run_window, warm_up
 from benchmarks.comparison.workloads import WORKLOADS, Workload
 from benchmarks.machine import Figures, measure
 from benchmarks.report import Cell
@@ -75,12 +74,16 @@ def _measure_cell(cell: Cell, plan: Plan, sides: Mapping[str, Cluster], warm_up_
             with _recording_failure(cell, KAFKA):
                 seconds, steady = warm_up(windows[KAFKA], warm_up_seconds)
                 cell.facts |= {"warm_up_seconds": seconds, "steady": steady}
-                cell.notes.append(f"Kafka was {'' if steady else 'NOT '}steady after {seconds:.0f} s")
         for _ in range(plan.rounds):
             for side in [side for side in windows if side not in cell.failures]:
                 os.sync()  # or this side's fsync would wait for the dirty pages of the previous one
                 with _recording_failure(cell, side):
                     cell.add(side, [measure(windows[side], plan.window_seconds)])
+        if "steady" in cell.facts:
+            # A JVM can start compiling again after a quiet warm-up.
+            cell.facts["steady"] &= is_jit_quiet([window.value for window in cell.windows.get(KAFKA, ())])
+            state = "steady" if cell.facts["steady"] else "NOT steady"
+            cell.notes.append(f"Kafka was {state} after {cell.facts['warm_up_seconds']:.0f} s")
 
 
 @contextmanager
@@ -92,7 +95,19 @@ def _load(
             raise RuntimeError(f"a shard leads no partition of {topic.name}")
         with workload.load(topic) as run:
             run(FIRST_WINDOW_SECONDS)
-            yield partial(run_window, run, cluster.pids)
+
+            def window(seconds: float) -> Figures:
+                if workload.internal_topic is not None:
+                    set_overrides(cluster, workload.internal_topic, _durability(side))
+                return run_window(run, cluster.pids, seconds)
+
+            yield window
+
+
+def _durability(side: str) -> dict[str, str | None]:
+    """A side's topic configs, with None for those of the side that shares its cluster."""
+    changed = TOPIC_CONFIGS[CACHED if side in (FSYNC, CACHED) else KAFKA_FSYNC]
+    return {name: TOPIC_CONFIGS[side].get(name) for name in changed}
 
 
 @contextmanager

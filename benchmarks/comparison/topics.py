@@ -1,4 +1,4 @@
-"""A topic for one side of one cell."""
+"""A topic for one side of one cell, and the configs of the internal topics that the sides share."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -13,6 +13,8 @@ from tests.support.raw_kafka import RawKafka
 from tests.support.waiting import wait_until
 
 TIMEOUT_SECONDS = 60
+TOPIC_RESOURCE, TOPIC_SOURCE, SET, DELETE = 2, 1, 0, 1
+"""Protocol constants of DescribeConfigs and IncrementalAlterConfigs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,6 +48,35 @@ def temporary_topic(
         yield Topic(name=name, cluster=cluster, leader_ports=ports)
     finally:
         admin.delete_topics([name])[name].result(TIMEOUT_SECONDS)
+
+
+def set_overrides(cluster: Cluster, topic: str, overrides: Mapping[str, str | None]) -> None:
+    """Set configs of an existing topic, or delete those that are None, and wait until every broker has them."""
+    addresses = cluster.bootstrap.split(",")
+
+    def is_applied() -> bool:
+        return all(_has_overrides(address, topic, overrides) for address in addresses)
+
+    if is_applied():
+        return
+    configs = [
+        {"name": name, "config_operation": DELETE if value is None else SET, "value": value}
+        for name, value in overrides.items()
+    ]
+    resource = {"resource_type": TOPIC_RESOURCE, "resource_name": topic, "configs": configs}
+    with RawKafka(addresses[0]) as connection:
+        (result,) = connection.ask(ApiKey.INCREMENTAL_ALTER_CONFIGS, 1, {"resources": [resource]}).responses
+    if result.error_code:
+        raise RuntimeError(f"cannot alter {topic}: error {result.error_code}, {result.error_message}")
+    wait_until(is_applied, f"the configs of {topic} on every broker")
+
+
+def _has_overrides(address: str, topic: str, overrides: Mapping[str, str | None]) -> bool:
+    resource = {"resource_type": TOPIC_RESOURCE, "resource_name": topic, "configuration_keys": [*overrides]}
+    with RawKafka(address) as connection:
+        (result,) = connection.ask(ApiKey.DESCRIBE_CONFIGS, 4, {"resources": [resource]}).results
+    found = {each.name: each.value for each in result.configs if each.config_source == TOPIC_SOURCE}
+    return not result.error_code and all(found.get(name) == value for name, value in overrides.items())
 
 
 def _leader_ports(admin: AdminClient, topic: str) -> list[int]:

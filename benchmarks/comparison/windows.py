@@ -35,10 +35,15 @@ def run_window(run: RunWindow, pids: Sequence[int], seconds: float) -> Figures:
     }
 
 
+def is_jit_quiet(windows: Sequence[Figures]) -> bool:
+    """Whether the JIT compiler was nearly idle in every window."""
+    return all(window[JIT] <= STEADY_JIT_PERCENT for window in windows)
+
+
 def is_steady(windows: Sequence[Figures]) -> bool:
     """Whether the last windows agree in rate and CPU time, with the JIT compiler nearly idle."""
     last = windows[-STEADY_WINDOWS:]
-    if len(last) < STEADY_WINDOWS or any(window[JIT] > STEADY_JIT_PERCENT for window in last):
+    if len(last) < STEADY_WINDOWS or not is_jit_quiet(last):
         return False
     series = ([window[name] for window in last] for name in (RATE, CPU))
     return all(max(values) <= STEADY_SPREAD * min(values) for values in series)

@@ -7,6 +7,7 @@ from functools import partial
 
 from benchmarks.comparison import client_loads, raw_loads
 from benchmarks.comparison.topics import Topic
+from engine.model.topic_name import CONSUMER_OFFSETS, TRANSACTION_STATE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -21,6 +22,8 @@ class Workload:
     """Above 1, the bundled side is a separate broker with `--smp`, and the cell does not run replicated."""
     warm_up_seconds_max: float = float("inf")
     """For a load that would otherwise fill the disk."""
+    internal_topic: str | None = None
+    """The coordinator's topic that the load writes to. It gets each side's durability too."""
 
 
 _LIVE = {"connections": 4, "depth": 64, "rate": 1000}
@@ -47,11 +50,14 @@ WORKLOADS = {
         partitions=2,
         shards=2,
     ),
-    "commit": Workload(title="offset commit", load=client_loads.offset_commits, partitions=6),
+    "commit": Workload(
+        title="offset commit", load=client_loads.offset_commits, partitions=6, internal_topic=CONSUMER_OFFSETS
+    ),
     "transaction": Workload(
         title="transaction on 3 partitions",
         load=partial(client_loads.transactions, partitions=3),
         partitions=6,
+        internal_topic=TRANSACTION_STATE,
     ),
     # A fixed rate warms a JVM slowly, so these follow the cells that have exercised the same code.
     "catch_up": Workload(
