@@ -29,6 +29,7 @@ HOT_MODULES: list[str] = [
     "engine.wire.batch_header",
     "engine.wire.records",
     "engine.wire.key_values",
+    "engine.wire.message_codec",
     "engine.wire.produce",
     "engine.wire.fetch",
     "engine.wire.header",

@@ -1,16 +1,19 @@
-"""Readers and writers made from a message's schema, one pair a version.
+"""Readers and writers made from a message's schema, one pair a version. Hot: compiled if there is a C compiler.
 
-A reader is a list of steps, each of which reads a field (or a run of numbers at once) and returns the
-position behind it; a writer likewise. Everything hostile ends in `DecodeError`: lengths and counts are
-checked against the bytes that are left before anything is made, and one message decompresss to
+A structure's reader has a reader for each field (or for a run of numbers, which are read at once); a writer likewise.
+Everything hostile ends in `DecodeError`: lengths and counts are
+checked against the bytes that are left before anything is made, and one message decodes to
 `ELEMENTS_MAX` array elements at most.
 """
 
 import struct
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+import engine.wire.buffers as buffers
+from engine.base.threads import allow_thread_switch
 from engine.wire.errors import DecodeError, EncodeError
 from engine.wire.message_schema import NO_VERSION, Field, MessageSchema
 from engine.wire.varint import read_uvarint, skip_tagged_fields, write_uvarint
@@ -20,6 +23,8 @@ ELEMENTS_MAX = 25_000
 OffsetFetch of that many groups) keeps the loop for 0.3 s; twenty times as many kept it for ten seconds."""
 STORED_ELEMENTS_MAX = 1 << 20
 """The same for what brokers have written themselves: no more than a record of a state topic has bytes."""
+ELEMENTS_PER_SWITCH = 64
+"""Another thread may run after this many array elements: large messages are coded beside the event loop."""
 
 _NUMBERS = {
     "int8": "b",
@@ -56,24 +61,6 @@ class Message:
         return f"{type(self).__name__}({', '.join(f'{k}={v!r}' for k, v in self.__dict__.items())})"
 
 
-class _Input:
-    """The bytes being read, and how many array elements may still come."""
-
-    __slots__ = ("buf", "remaining", "size")
-
-    def __init__(self, buf: memoryview, elements_max: int) -> None:
-        self.buf = buf
-        self.size = len(buf)
-        self.remaining = elements_max
-
-
-_Read = Callable[[_Input, int], tuple[Any, int]]
-_ReadStep = Callable[[_Input, int, dict[str, Any]], int]
-_Write = Callable[[bytearray, Any], None]
-_Get = Callable[[str, Any], Any]
-_WriteStep = Callable[[bytearray, _Get], None]
-
-
 class MessageCodec:
     """One version of one message.
 
@@ -88,16 +75,16 @@ class MessageCodec:
         self._name = schema.name
         self._schema = schema
         self._version = version
-        self._read: _Read | None = None
-        self._write: _Write | None = None
+        self._read: _Reader | None = None
+        self._write: _Writer | None = None
 
     def decode(self, buf: bytes | bytearray | memoryview, at: int = 0) -> Message:
         """Read the body at `at`; what follows it is ignored. `DecodeError` for anything else."""
-        read = self._read
-        if read is None:
-            read = self._read = self._make_reader()
+        reader = self._read
+        if reader is None:
+            reader = self._read = self._make_reader()
         try:
-            message: Message = read(_Input(memoryview(buf), self._elements_max), at)[0]
+            message: Message = reader.read(_Input(memoryview(buf), at, self._elements_max))
         except (struct.error, IndexError):
             raise DecodeError(f"{self._name} is cut short") from None
         except UnicodeDecodeError:
@@ -106,315 +93,403 @@ class MessageCodec:
 
     def encode(self, body: object) -> bytes:
         """Write a body; `EncodeError` for a field no version has, or a value its type cannot hold."""
-        write = self._write
-        if write is None:
-            write = self._write = self._make_writer()
+        writer = self._write
+        if writer is None:
+            writer = self._write = self._make_writer()
         out = bytearray()
         try:
-            write(out, body)
+            writer.write(out, body)
         except (struct.error, AttributeError, TypeError, ValueError) as error:
             raise EncodeError(f"{self._name}: {error}") from error
         return bytes(out)
 
-    def _make_reader(self) -> _Read:
+    def _make_reader(self) -> "_Reader":
         schema, version = self._schema, self._version
-        return _struct_reader(schema.name, schema.fields, version, flexible=schema.is_flexible(version))[0]
+        return _StructReader(schema.name, schema.fields, version, flexible=schema.is_flexible(version))
 
-    def _make_writer(self) -> _Write:
+    def _make_writer(self) -> "_Writer":
         schema, version = self._schema, self._version
-        return _struct_writer(schema.name, schema.fields, version, flexible=schema.is_flexible(version))
+        return _StructWriter(schema.name, schema.fields, version, flexible=schema.is_flexible(version))
 
 
 # Reading
 
 
-def _struct_reader(
-    name: str, schema_fields: Sequence[Field], version: int, *, flexible: bool
-) -> tuple[_Read, int]:
-    """Return the reader and the fewest bytes the structure can take."""
-    defaults = {field.name: _absent(field) for field in schema_fields}
-    cls = type(name, (Message,), defaults)
-    present = [field for field in schema_fields if version in field.versions]
-    steps: list[_ReadStep] = []
-    bytes_min = 1 if flexible else 0
-    run: list[Field] = []
-    for field in present:
-        if field.tag is not None:
-            continue
-        if field.kind in _NUMBERS and not field.is_array:
-            run.append(field)
-            continue
-        bytes_min += _end_run(run, steps)
-        read, field_bytes_min = _field_reader(field, version, flexible=flexible)
-        bytes_min += field_bytes_min
-        steps.append(_one(field.name, read))
-    bytes_min += _end_run(run, steps)
-    if flexible:
-        tagged = {
-            field.tag: (field.name, _field_reader(field, version, flexible=flexible)[0])
-            for field in present
-            if field.tag is not None
+class _Input:
+    """The bytes being read, the position in them, and how many array elements may still come."""
+
+    __slots__ = ("at", "buf", "remaining", "size")
+
+    def __init__(self, buf: memoryview, at: int, elements_max: int) -> None:
+        self.buf = buf
+        self.at = at
+        self.size = len(buf)
+        self.remaining = elements_max
+
+    def compact_length(self) -> int:
+        """Read a length in its flexible form; -1 is null."""
+        if self.at < self.size:
+            first = buffers.read_u8(self.buf, self.at)
+            if first < 0x80:
+                self.at += 1
+                return first - 1
+        length, self.at = read_uvarint(self.buf, self.at)
+        return length - 1
+
+
+class _Reader:
+    """Reads the field `name`, which takes at least `bytes_min` bytes."""
+
+    __slots__ = ("bytes_min", "name")
+
+    def __init__(self, name: str, bytes_min: int) -> None:
+        self.name = name
+        self.bytes_min = bytes_min
+
+    def read(self, source: _Input) -> Any:  # noqa: ANN401 — a field of any type
+        raise NotImplementedError
+
+    def read_into(self, source: _Input, values: dict[str, Any]) -> None:
+        values[self.name] = self.read(source)
+
+
+class _NumbersReader(_Reader):
+    """Consecutive numbers; `read` is for a single one."""
+
+    __slots__ = ("_names", "_unpack_from")
+
+    def __init__(self, fields: Sequence[Field]) -> None:
+        layout = _layout(fields)
+        super().__init__(fields[0].name, layout.size)
+        self._names = tuple(field.name for field in fields)
+        self._unpack_from = layout.unpack_from
+
+    def read(self, source: _Input) -> object:
+        number = self._unpack_from(source.buf, source.at)[0]
+        source.at += self.bytes_min
+        return number
+
+    def read_into(self, source: _Input, values: dict[str, Any]) -> None:
+        numbers = self._unpack_from(source.buf, source.at)
+        source.at += self.bytes_min
+        for index, name in enumerate(self._names):
+            values[name] = numbers[index]
+
+
+class _UuidReader(_Reader):
+    __slots__ = ()
+
+    def read(self, source: _Input) -> object:
+        end = source.at + 16
+        if end > source.size:
+            raise DecodeError("a uuid runs past the end")
+        data = bytes(source.buf[source.at : end])
+        source.at = end
+        return None if data == _ZERO_UUID_BYTES else UUID(bytes=data)
+
+
+class _BytesReader(_Reader):
+    """Bytes or a string."""
+
+    __slots__ = ("_flexible", "_is_string", "_nullable")
+
+    def __init__(self, field: Field, *, flexible: bool, nullable: bool) -> None:
+        self._is_string = field.kind == "string"
+        self._flexible = flexible
+        self._nullable = nullable
+        super().__init__(field.name, 1 if flexible else 2 if self._is_string else 4)
+
+    def read(self, source: _Input) -> object:
+        if self._flexible:
+            length = source.compact_length()
+        elif self._is_string:
+            length = buffers.read_i16(source.buf, source.at)
+            source.at += 2
+        else:
+            length = buffers.read_i32(source.buf, source.at)
+            source.at += 4
+        if length < 0:
+            if self._nullable and length == -1:
+                return None
+            raise DecodeError(f"{self.name} may not be null")
+        at = source.at
+        if length > source.size - at:
+            raise DecodeError(f"{self.name} of {length} bytes runs past the end")
+        source.at = at + length
+        if self._is_string:
+            return buffers.read_text(source.buf, at, source.at)
+        return bytes(source.buf[at : source.at])
+
+
+class _ArrayReader(_Reader):
+    __slots__ = ("_element", "_flexible", "_nullable", "_until_switch")
+
+    def __init__(self, element: _Reader, *, flexible: bool, nullable: bool) -> None:
+        super().__init__(element.name, 1 if flexible else 4)
+        self._element = element
+        self._flexible = flexible
+        self._nullable = nullable
+        self._until_switch = 0
+
+    def read(self, source: _Input) -> object:
+        if self._flexible:
+            count = source.compact_length()
+        else:
+            count = buffers.read_i32(source.buf, source.at)
+            source.at += 4
+        if count < 0:
+            if self._nullable and count == -1:
+                return None
+            raise DecodeError(f"{self.name} may not be null")
+        source.remaining -= count
+        if count * max(1, self._element.bytes_min) > source.size - source.at or source.remaining < 0:
+            raise DecodeError(f"{count} {self.name} in {source.size - source.at} bytes")
+        elements = []
+        for _ in range(count):
+            elements.append(self._element.read(source))
+            self._until_switch -= 1
+            if self._until_switch <= 0:
+                self._until_switch = ELEMENTS_PER_SWITCH
+                allow_thread_switch()
+        return tuple(elements)
+
+
+class _NullableReader(_Reader):
+    """A structure after a signed byte, which is below zero for null (KIP-893)."""
+
+    __slots__ = ("_present",)
+
+    def __init__(self, present: _Reader) -> None:
+        super().__init__(present.name, 1)
+        self._present = present
+
+    def read(self, source: _Input) -> object:
+        is_null = buffers.read_u8(source.buf, source.at) > 0x7F
+        source.at += 1
+        return None if is_null else self._present.read(source)
+
+
+class _StructReader(_Reader):
+    __slots__ = ("_flexible", "_message_type", "_readers", "_tagged")
+
+    def __init__(self, name: str, fields: Sequence[Field], version: int, *, flexible: bool) -> None:
+        self._message_type = _message_type(name, fields)
+        self._flexible = flexible
+        self._readers = [
+            _NumbersReader(run) if _is_number(run[0]) else _field_reader(run[0], version, flexible=flexible)
+            for run in _runs(fields, version)
+        ]
+        self._tagged = {
+            field.tag: _field_reader(field, version, flexible=flexible) for field in _tagged(fields, version)
         }
-        steps.append(_tags(tagged))
+        super().__init__(name, sum(reader.bytes_min for reader in self._readers) + flexible)
 
-    def read_struct(source: _Input, at: int) -> tuple[Message, int]:
-        message = cls()
+    def read(self, source: _Input) -> object:
+        message = self._message_type()
         values = message.__dict__
-        for step in steps:
-            at = step(source, at, values)
-        return message, at
+        for reader in self._readers:
+            reader.read_into(source, values)
+        if self._flexible:
+            if buffers.read_u8(source.buf, source.at) == 0:
+                source.at += 1
+            else:
+                self._read_tagged(source, values)
+        return message
 
-    return read_struct, bytes_min
-
-
-def _absent(field: Field) -> object:
-    """Return what a field reads as that is not on the wire: a structure of defaults where it has one."""
-    has_null = field.tag is None or field.nullable != NO_VERSION
-    if field.kind or field.is_array or field.default is not None or has_null:
-        return field.default
-    return type(field.name, (Message,), {inner.name: _absent(inner) for inner in field.fields})()
-
-
-def _end_run(run: list[Field], steps: list[_ReadStep]) -> int:
-    if not run:
-        return 0
-    layout = struct.Struct(">" + "".join(_NUMBERS[field.kind] for field in run))
-    steps.append(_numbers(tuple(field.name for field in run), layout))
-    run.clear()
-    return layout.size
-
-
-def _numbers(names: tuple[str, ...], layout: struct.Struct) -> _ReadStep:
-    size = layout.size
-    unpack_from = layout.unpack_from
-
-    def step(source: _Input, at: int, values: dict[str, Any]) -> int:
-        values.update(zip(names, unpack_from(source.buf, at), strict=True))
-        return at + size
-
-    return step
-
-
-def _one(name: str, read: _Read) -> _ReadStep:
-    def step(source: _Input, at: int, values: dict[str, Any]) -> int:
-        values[name], at = read(source, at)
-        return at
-
-    return step
-
-
-def _tags(tagged: Mapping[int, tuple[str, _Read]]) -> _ReadStep:
-    def step(source: _Input, at: int, values: dict[str, Any]) -> int:
+    def _read_tagged(self, source: _Input, values: dict[str, Any]) -> None:
         buf = source.buf
-        if buf[at] == 0:
-            return at + 1
-        end = skip_tagged_fields(buf, at)
-        if tagged:
-            count, at = read_uvarint(buf, at)
+        end = skip_tagged_fields(buf, source.at)
+        if self._tagged:
+            count, at = read_uvarint(buf, source.at)
             for _ in range(count):
                 tag, at = read_uvarint(buf, at)
                 size, at = read_uvarint(buf, at)
-                if known := tagged.get(tag):
-                    values[known[0]], stop = known[1](source, at)
-                    if stop > at + size:
-                        raise DecodeError(f"tagged field {known[0]} is longer than its {size} bytes")
+                reader = self._tagged.get(tag)
+                if reader is not None:
+                    source.at = at
+                    reader.read_into(source, values)
+                    if source.at > at + size:
+                        raise DecodeError(f"tagged field {reader.name} is longer than its {size} bytes")
                 at += size
-        return end
-
-    return step
+        source.at = end
 
 
-def _field_reader(field: Field, version: int, *, flexible: bool) -> tuple[_Read, int]:
+def _field_reader(field: Field, version: int, *, flexible: bool) -> _Reader:
     nullable = version in field.nullable
-    if field.is_array:
-        if field.kind:
-            element, element_bytes_min = _primitive_reader(field, flexible=flexible, nullable=False)
-        else:
-            element, element_bytes_min = _struct_reader(field.name, field.fields, version, flexible=flexible)
-        return _array_reader(
-            field, element, element_bytes_min, flexible=flexible, nullable=nullable
-        ), 1 if flexible else 4
-    if field.kind:
-        return _primitive_reader(field, flexible=flexible, nullable=nullable)
-    read, bytes_min = _struct_reader(field.name, field.fields, version, flexible=flexible)
-    if nullable:
-        return _nullable_struct_reader(read), 1
-    return read, bytes_min
-
-
-def _nullable_struct_reader(read: _Read) -> _Read:
-    def read_nullable(source: _Input, at: int) -> tuple[Message | None, int]:
-        # KIP-893: a signed byte, below zero for null
-        if source.buf[at] > 0x7F:
-            return None, at + 1
-        message: Message
-        message, at = read(source, at + 1)
-        return message, at
-
-    return read_nullable
-
-
-def _array_reader(
-    field: Field,
-    element: _Read,
-    element_bytes_min: int,
-    *,
-    flexible: bool,
-    nullable: bool,
-) -> _Read:
-    name = field.name
-    bytes_min = max(1, element_bytes_min)
-
-    def read_array(source: _Input, at: int) -> tuple[tuple[Any, ...] | None, int]:
-        if flexible:
-            count, at = read_uvarint(source.buf, at)
-            count -= 1
-        else:
-            count = _I32.unpack_from(source.buf, at)[0]
-            at += 4
-        if count < 0:
-            if nullable and count == -1:
-                return None, at
-            raise DecodeError(f"{name} may not be null")
-        source.remaining -= count
-        if count * bytes_min > source.size - at or source.remaining < 0:
-            raise DecodeError(f"{count} {name} in {source.size - at} bytes")
-        elements = []
-        for _ in range(count):
-            value, at = element(source, at)
-            elements.append(value)
-        return tuple(elements), at
-
-    return read_array
-
-
-def _primitive_reader(field: Field, *, flexible: bool, nullable: bool) -> tuple[_Read, int]:
-    kind = field.kind
-    if kind == "uuid":
-        return _read_uuid, 16
-    if kind in _NUMBERS:
-        return _number_reader(kind), struct.calcsize(_NUMBERS[kind])
-    length_bytes = 1 if flexible else 2 if kind == "string" else 4
-    name = field.name
-    length_layout = _I16 if kind == "string" else _I32
-
-    def read(source: _Input, at: int) -> tuple[str | bytes | None, int]:
-        if flexible:
-            length, at = read_uvarint(source.buf, at)
-            length -= 1
-        else:
-            length = length_layout.unpack_from(source.buf, at)[0]
-            at += length_layout.size
-        if length < 0:
-            if nullable and length == -1:
-                return None, at
-            raise DecodeError(f"{name} may not be null")
-        end = at + length
-        if end > source.size:
-            raise DecodeError(f"{name} of {length} bytes runs past the end")
-        data = bytes(source.buf[at:end])
-        return (data.decode() if kind == "string" else data), end
-
-    return read, length_bytes
-
-
-def _number_reader(kind: str) -> _Read:
-    layout = struct.Struct(">" + _NUMBERS[kind])
-    size = layout.size
-
-    def read(source: _Input, at: int) -> tuple[Any, int]:
-        return layout.unpack_from(source.buf, at)[0], at + size
-
-    return read
-
-
-def _read_uuid(source: _Input, at: int) -> tuple[UUID | None, int]:
-    end = at + 16
-    if end > source.size:
-        raise DecodeError("a uuid runs past the end")
-    data = bytes(source.buf[at:end])
-    return (None if data == _ZERO_UUID_BYTES else UUID(bytes=data)), end
+    is_value_nullable = nullable and not field.is_array
+    reader: _Reader
+    if field.kind == "uuid":
+        reader = _UuidReader(field.name, 16)
+    elif field.kind in _NUMBERS:
+        reader = _NumbersReader([field])
+    elif field.kind:
+        reader = _BytesReader(field, flexible=flexible, nullable=is_value_nullable)
+    else:
+        reader = _StructReader(field.name, field.fields, version, flexible=flexible)
+        if is_value_nullable:
+            reader = _NullableReader(reader)
+    return _ArrayReader(reader, flexible=flexible, nullable=nullable) if field.is_array else reader
 
 
 # Writing
 
 
-def _struct_writer(name: str, schema_fields: Sequence[Field], version: int, *, flexible: bool) -> _Write:
-    known = frozenset(field.name for field in schema_fields)
-    steps: list[_WriteStep] = []
-    run: list[Field] = []
-    tagged: list[tuple[Field, _Write]] = []
-    for field in schema_fields:
-        if version not in field.versions:
-            continue
-        if field.tag is not None:
-            tagged.append((field, _field_writer(field, version, flexible=flexible)))
-            continue
-        if field.kind in _NUMBERS and not field.is_array:
-            run.append(field)
-            continue
-        _end_write_run(run, steps)
-        steps.append(_write_one(field, _field_writer(field, version, flexible=flexible)))
-    _end_write_run(run, steps)
-    if flexible:
-        steps.append(_write_tags(sorted(tagged, key=lambda pair: pair[0].tag or 0)))
+class _Writer:
+    """Writes the field `name`, or `default` where a body lacks it."""
 
-    def write_struct(out: bytearray, body: object) -> None:
-        if isinstance(body, Mapping):
-            if not body.keys() <= known:
-                raise EncodeError(f"{name} has no field {sorted(body.keys() - known)[0]}")
-            get: _Get = body.get
+    __slots__ = ("default", "name")
+
+    def __init__(self, name: str, default: object) -> None:
+        self.name = name
+        self.default = default
+
+    def write(self, out: bytearray, value: Any) -> None:  # noqa: ANN401 — a field of any type
+        raise NotImplementedError
+
+    def write_from(self, out: bytearray, values: dict[str, Any]) -> None:
+        self.write(out, values.get(self.name, self.default))
+
+
+class _NumbersWriter(_Writer):
+    """Consecutive numbers; `write` is for a single one."""
+
+    __slots__ = ("_defaults", "_pack")
+
+    def __init__(self, fields: Sequence[Field]) -> None:
+        super().__init__(fields[0].name, fields[0].default)
+        self._defaults = tuple((field.name, field.default) for field in fields)
+        self._pack = _layout(fields).pack
+
+    def write(self, out: bytearray, value: object) -> None:
+        out += self._pack(value)
+
+    def write_from(self, out: bytearray, values: dict[str, Any]) -> None:
+        out += self._pack(*[values.get(name, default) for name, default in self._defaults])
+
+
+class _UuidWriter(_Writer):
+    __slots__ = ()
+
+    def write(self, out: bytearray, value: UUID | None) -> None:
+        out += _ZERO_UUID_BYTES if value is None else value.bytes
+
+
+class _BytesWriter(_Writer):
+    """Bytes or a string."""
+
+    __slots__ = ("_flexible", "_nullable", "_pack_length")
+
+    def __init__(self, field: Field, *, flexible: bool, nullable: bool) -> None:
+        super().__init__(field.name, field.default)
+        self._flexible = flexible
+        self._nullable = nullable
+        self._pack_length = _I16.pack if field.kind == "string" else _I32.pack
+
+    def write(self, out: bytearray, value: str | bytes | bytearray | memoryview | None) -> None:
+        if value is None:
+            if self._nullable:
+                out += b"\0" if self._flexible else self._pack_length(-1)
+                return
+            value = b""
+        data = value.encode() if isinstance(value, str) else value
+        if self._flexible:
+            write_uvarint(out, len(data) + 1)
         else:
-            get = _attribute_getter(body)
-        for step in steps:
-            step(out, get)
-
-    return write_struct
+            out += self._pack_length(len(data))
+        out += data
 
 
-def _attribute_getter(body: object) -> _Get:
-    def get(name: str, default: Any) -> Any:  # noqa: ANN401 — a field of any type
-        return getattr(body, name, default)
+class _ArrayWriter(_Writer):
+    __slots__ = ("_element", "_flexible", "_nullable", "_until_switch")
 
-    return get
+    def __init__(self, field: Field, element: _Writer, *, flexible: bool, nullable: bool) -> None:
+        super().__init__(field.name, field.default)
+        self._element = element
+        self._flexible = flexible
+        self._nullable = nullable
+        self._until_switch = 0
 
-
-def _end_write_run(run: list[Field], steps: list[_WriteStep]) -> None:
-    if not run:
-        return
-    layout = struct.Struct(">" + "".join(_NUMBERS[field.kind] for field in run))
-    pairs = tuple((field.name, field.default) for field in run)
-    pack = layout.pack
-    run.clear()
-
-    def step(out: bytearray, get: _Get) -> None:
-        out += pack(*[get(name, default) for name, default in pairs])
-
-    steps.append(step)
-
-
-def _write_one(field: Field, write: _Write) -> _WriteStep:
-    name = field.name
-    default = field.default
-
-    def step(out: bytearray, get: _Get) -> None:
-        write(out, get(name, default))
-
-    return step
+    def write(self, out: bytearray, value: Sequence[object] | None) -> None:
+        if value is None:
+            if self._nullable:
+                out += b"\0" if self._flexible else b"\xff\xff\xff\xff"
+                return
+            value = ()  # a superset's null, in a version that has no null
+        if self._flexible:
+            write_uvarint(out, len(value) + 1)
+        else:
+            out += _I32.pack(len(value))
+        for element in value:
+            self._element.write(out, element)
+            self._until_switch -= 1
+            if self._until_switch <= 0:
+                self._until_switch = ELEMENTS_PER_SWITCH
+                allow_thread_switch()
 
 
-def _write_tags(tagged: Iterable[tuple[Field, _Write]]) -> _WriteStep:
-    writers = tuple((field.tag or 0, field.name, _absent(field), write) for field, write in tagged)
+class _StructFieldWriter(_Writer):
+    """A structure that is a field. Where it cannot be null, None stands for its defaults."""
 
-    def step(out: bytearray, get: _Get) -> None:
+    __slots__ = ("_nullable", "_present")
+
+    def __init__(self, field: Field, present: _Writer, *, nullable: bool) -> None:
+        super().__init__(field.name, field.default)
+        self._present = present
+        self._nullable = nullable
+
+    def write(self, out: bytearray, value: object) -> None:
+        if not self._nullable:
+            self._present.write(out, {} if value is None else value)
+        elif value is None:
+            out.append(0xFF)
+        else:
+            out.append(1)
+            self._present.write(out, value)
+
+
+class _StructWriter(_Writer):
+    __slots__ = ("_flexible", "_known", "_names", "_tagged", "_writers")
+
+    def __init__(self, name: str, fields: Sequence[Field], version: int, *, flexible: bool) -> None:
+        super().__init__(name, None)
+        self._known = frozenset(field.name for field in fields)
+        self._names = [field.name for field in fields if version in field.versions]
+        self._flexible = flexible
+        self._writers = [
+            _NumbersWriter(run) if _is_number(run[0]) else _field_writer(run[0], version, flexible=flexible)
+            for run in _runs(fields, version)
+        ]
+        self._tagged = [
+            (field.tag or 0, _absent(field), _field_writer(field, version, flexible=flexible))
+            for field in _tagged(fields, version)
+        ]
+
+    def write(self, out: bytearray, value: object) -> None:
+        values = value if type(value) is dict else self._as_dict(value)
+        if not self._known.issuperset(values):
+            raise EncodeError(f"{self.name} has no field {min(values.keys() - self._known)}")
+        for writer in self._writers:
+            writer.write_from(out, values)
+        if self._flexible:
+            if self._tagged:
+                self._write_tagged(out, values)
+            else:
+                out.append(0)
+
+    def _as_dict(self, body: object) -> dict[str, Any]:
+        if isinstance(body, Mapping):
+            return dict(body)
+        return {name: getattr(body, name) for name in self._names if hasattr(body, name)}
+
+    def _write_tagged(self, out: bytearray, values: dict[str, Any]) -> None:
         count = 0
         section = bytearray()
-        for tag, name, default, write in writers:
-            value = get(name, default)
-            if value == default or value is None:
+        for tag, default, writer in self._tagged:
+            value = values.get(writer.name)
+            if value is None or value == default:
                 continue
             data = bytearray()
-            write(data, value)
+            writer.write(data, value)
             count += 1
             write_uvarint(section, tag)
             write_uvarint(section, len(data))
@@ -422,82 +497,61 @@ def _write_tags(tagged: Iterable[tuple[Field, _Write]]) -> _WriteStep:
         write_uvarint(out, count)
         out += section
 
-    return step
 
-
-def _field_writer(field: Field, version: int, *, flexible: bool) -> _Write:
+def _field_writer(field: Field, version: int, *, flexible: bool) -> _Writer:
     nullable = version in field.nullable
-    if field.is_array:
-        if field.kind:
-            element = _primitive_writer(field, flexible=flexible, nullable=False)
+    writer: _Writer
+    if field.kind == "uuid":
+        writer = _UuidWriter(field.name, field.default)
+    elif field.kind in _NUMBERS:
+        writer = _NumbersWriter([field])
+    elif field.kind:
+        writer = _BytesWriter(field, flexible=flexible, nullable=nullable and not field.is_array)
+    else:
+        writer = _StructWriter(field.name, field.fields, version, flexible=flexible)
+        if not field.is_array:
+            writer = _StructFieldWriter(field, writer, nullable=nullable)
+    return _ArrayWriter(field, writer, flexible=flexible, nullable=nullable) if field.is_array else writer
+
+
+# Schemas
+
+
+def _is_number(field: Field) -> bool:
+    return field.kind in _NUMBERS and not field.is_array
+
+
+def _layout(numbers: Iterable[Field]) -> struct.Struct:
+    return struct.Struct(">" + "".join([_NUMBERS[field.kind] for field in numbers]))
+
+
+def _runs(fields: Iterable[Field], version: int) -> list[list[Field]]:
+    """The untagged fields of a version: consecutive numbers together, every other field alone."""
+    runs: list[list[Field]] = []
+    for field in fields:
+        if version not in field.versions or field.tag is not None:
+            continue
+        if runs and _is_number(field) and _is_number(runs[-1][0]):
+            runs[-1].append(field)
         else:
-            element = _struct_writer(field.name, field.fields, version, flexible=flexible)
-        return _array_writer(element, flexible=flexible, nullable=nullable)
-    if field.kind:
-        return _primitive_writer(field, flexible=flexible, nullable=nullable)
-    write = _struct_writer(field.name, field.fields, version, flexible=flexible)
-    return _struct_field_writer(write, marked=nullable)
+            runs.append([field])
+    return runs
 
 
-def _struct_field_writer(write: _Write, *, marked: bool) -> _Write:
-    def write_struct(out: bytearray, value: object) -> None:
-        if not marked:
-            write(out, {} if value is None else value)
-        elif value is None:
-            out.append(0xFF)
-        else:
-            out.append(1)
-            write(out, value)
-
-    return write_struct
+def _tagged(fields: Iterable[Field], version: int) -> list[Field]:
+    """The tagged fields of a version, by tag."""
+    tagged = [field for field in fields if version in field.versions and field.tag is not None]
+    return sorted(tagged, key=attrgetter("tag"))
 
 
-def _array_writer(element: _Write, *, flexible: bool, nullable: bool) -> _Write:
-    def write_array(out: bytearray, values: Sequence[object] | None) -> None:
-        if values is None and not nullable:
-            # a superset's null, in a version that has no null: empty
-            values = ()
-        if values is None:
-            out += b"\0" if flexible else b"\xff\xff\xff\xff"
-            return
-        if flexible:
-            write_uvarint(out, len(values) + 1)
-        else:
-            out += _I32.pack(len(values))
-        for value in values:
-            element(out, value)
-
-    return write_array
+def _message_type(name: str, fields: Iterable[Field]) -> type[Message]:
+    """A class whose attributes are the fields' defaults."""
+    return type(name, (Message,), {field.name: _absent(field) for field in fields})
 
 
-def _primitive_writer(field: Field, *, flexible: bool, nullable: bool) -> _Write:
-    kind = field.kind
-    if kind == "uuid":
-        return _write_uuid
-    if kind in _NUMBERS:
-        pack = struct.Struct(">" + _NUMBERS[kind]).pack
-
-        def write_number(out: bytearray, value: object) -> None:
-            out += pack(value)
-
-        return write_number
-    length_pack = _I16.pack if kind == "string" else _I32.pack
-
-    def write(out: bytearray, value: str | bytes | bytearray | memoryview | None) -> None:
-        if value is None:
-            if nullable:
-                out += b"\0" if flexible else length_pack(-1)
-                return
-            value = b""
-        data = value.encode() if isinstance(value, str) else value
-        if flexible:
-            write_uvarint(out, len(data) + 1)
-        else:
-            out += length_pack(len(data))
-        out += data
-
-    return write
-
-
-def _write_uuid(out: bytearray, value: UUID | None) -> None:
-    out += _ZERO_UUID_BYTES if value is None else value.bytes
+def _absent(field: Field) -> object:
+    """Return what a field reads as that is not on the wire: a structure of defaults where it has one."""
+    has_null = field.tag is None or field.nullable != NO_VERSION
+    if field.kind or field.is_array or field.default is not None or has_null:
+        return field.default
+    return _message_type(field.name, field.fields)()

@@ -1,0 +1,149 @@
+cimport cython
+
+cimport engine.wire.buffers as buffers
+
+
+@cython.final
+cdef class _Input:
+    cdef object buf
+    cdef Py_ssize_t at
+    cdef Py_ssize_t size
+    cdef long long remaining
+
+    @cython.locals(first="int")
+    cdef long long compact_length(self) except *
+
+
+cdef class _Reader:
+    cdef public str name
+    cdef public Py_ssize_t bytes_min
+
+    cdef read(self, _Input source)
+    cdef read_into(self, _Input source, dict values)
+
+
+cdef class _NumbersReader(_Reader):
+    cdef tuple _names
+    cdef object _unpack_from
+
+    cdef read(self, _Input source)
+
+    @cython.locals(numbers="tuple", index="Py_ssize_t")
+    cdef read_into(self, _Input source, dict values)
+
+
+cdef class _UuidReader(_Reader):
+    cdef read(self, _Input source)
+
+
+cdef class _BytesReader(_Reader):
+    cdef bint _flexible
+    cdef bint _is_string
+    cdef bint _nullable
+
+    @cython.locals(length="long long", at="Py_ssize_t")
+    cdef read(self, _Input source)
+
+
+cdef class _ArrayReader(_Reader):
+    cdef _Reader _element
+    cdef bint _flexible
+    cdef bint _nullable
+    cdef int _until_switch
+
+    @cython.locals(count="long long", _="long long", elements="list")
+    cdef read(self, _Input source)
+
+
+cdef class _NullableReader(_Reader):
+    cdef _Reader _present
+
+    cdef read(self, _Input source)
+
+
+cdef class _StructReader(_Reader):
+    cdef bint _flexible
+    cdef object _message_type
+    cdef list _readers
+    cdef dict _tagged
+
+    @cython.locals(reader=_Reader, values="dict")
+    cdef read(self, _Input source)
+
+    @cython.locals(reader=_Reader)
+    cdef _read_tagged(self, _Input source, dict values)
+
+
+cdef class _Writer:
+    cdef object default
+    cdef str name
+
+    cdef write(self, bytearray out, value)
+    cdef write_from(self, bytearray out, dict values)
+
+
+cdef class _NumbersWriter(_Writer):
+    cdef tuple _defaults
+    cdef object _pack
+
+    cdef write(self, bytearray out, value)
+    cdef write_from(self, bytearray out, dict values)
+
+
+cdef class _UuidWriter(_Writer):
+    cdef write(self, bytearray out, value)
+
+
+cdef class _BytesWriter(_Writer):
+    cdef bint _flexible
+    cdef bint _nullable
+    cdef object _pack_length
+
+    cdef write(self, bytearray out, value)
+
+
+cdef class _ArrayWriter(_Writer):
+    cdef _Writer _element
+    cdef bint _flexible
+    cdef bint _nullable
+    cdef int _until_switch
+
+    cdef write(self, bytearray out, value)
+
+
+cdef class _StructFieldWriter(_Writer):
+    cdef bint _nullable
+    cdef _Writer _present
+
+    cdef write(self, bytearray out, value)
+
+
+cdef class _StructWriter(_Writer):
+    cdef bint _flexible
+    cdef frozenset _known
+    cdef list _names
+    cdef list _tagged
+    cdef list _writers
+
+    @cython.locals(writer=_Writer, values="dict")
+    cdef write(self, bytearray out, value)
+
+    cdef dict _as_dict(self, body)
+
+    @cython.locals(writer=_Writer)
+    cdef _write_tagged(self, bytearray out, dict values)
+
+
+cdef class MessageCodec:
+    cdef object _elements_max
+    cdef object _name
+    cdef _Reader _read
+    cdef object _schema
+    cdef object _version
+    cdef _Writer _write
+
+    @cython.locals(reader=_Reader)
+    cpdef decode(self, buf, at=*)
+
+    @cython.locals(writer=_Writer, out="bytearray")
+    cpdef encode(self, body)
