@@ -1,5 +1,10 @@
 """Which partition of an internal topic a group or transactional id lives on: Kafka's own rule, so that Kafka's tools agree."""
 
+from functools import lru_cache
+
+CACHED_KEYS_MAX = 4_096
+CACHED_KEY_LENGTH_MAX = 256
+
 
 def java_string_hash(text: str) -> int:
     """Java's `String.hashCode`: over UTF-16 code units, wrapped to a signed 32-bit int."""
@@ -10,6 +15,10 @@ def java_string_hash(text: str) -> int:
     return value - (1 << 32) if value & 0x80000000 else value
 
 
+_cached_hash = lru_cache(CACHED_KEYS_MAX)(java_string_hash)
+
+
 def partition_for(key: str, partition_count: int) -> int:
     """The partition of `key`, 0 … `partition_count` - 1."""
-    return (java_string_hash(key) & 0x7FFFFFFF) % partition_count
+    value = _cached_hash(key) if len(key) <= CACHED_KEY_LENGTH_MAX else java_string_hash(key)
+    return (value & 0x7FFFFFFF) % partition_count

@@ -20,6 +20,10 @@ ELEMENTS_MAX = 1_000
 ITEMS_A_TURN = 200
 """Groups, transactions or partitions that a listing's handler looks at in one turn of the loop."""
 
+_SCALARS = (int, str, bytes, type(None))
+_MAPPINGS = (dict, Mapping)
+"""Concrete types come first: a check against an abstract class runs Python code."""
+
 
 class Rows:
     """An array of a response whose elements are made while it is encoded: `row` of each position in `columns`.
@@ -66,19 +70,19 @@ def is_large(body: object) -> bool:
 
 def _elements_left(value: object, remaining: int) -> int:
     """`remaining` without the elements in `value`; below zero as soon as there are too many."""
-    if isinstance(value, Mapping):
+    if isinstance(value, (list, tuple)):
+        remaining -= len(value)
+        if remaining >= 0 and value and isinstance(value[0], _MAPPINGS):
+            for element in value:
+                remaining = _elements_left(element, remaining)
+                if remaining < 0:
+                    break
+    elif isinstance(value, _MAPPINGS):
         for field in value.values():
-            if isinstance(field, (list, tuple, Mapping, Rows)):
+            if not isinstance(field, _SCALARS):
                 remaining = _elements_left(field, remaining)
                 if remaining < 0:
                     break
     elif isinstance(value, Rows):
         remaining -= len(value)
-    elif isinstance(value, (list, tuple)):
-        remaining -= len(value)
-        if remaining >= 0 and value and isinstance(value[0], Mapping):
-            for element in value:
-                remaining = _elements_left(element, remaining)
-                if remaining < 0:
-                    break
     return remaining
