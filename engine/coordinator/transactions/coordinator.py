@@ -8,6 +8,7 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TypeVar
@@ -35,6 +36,9 @@ from engine.model.ids import TopicPartition
 from engine.wire.error_codes import ErrorCode
 
 _log = logging.getLogger(__name__)
+
+HOLD_SECONDS_MAX = 0.1
+"""How long `add` waits for the previous transaction to complete."""
 
 PairRequestT = TypeVar("PairRequestT", InitRequest, EndRequest)
 
@@ -105,12 +109,21 @@ class TransactionCoordinator:
         except CoordinatorError as error:
             return ProducerAnswer(error=error.code)
 
-    async def add(self, request: AddRequest) -> ErrorCode:
-        """AddPartitionsToTxn and AddOffsetsToTxn; answers when the partitions are stored. The caller has checked that they exist."""
+    async def add(self, request: AddRequest, *, waits: bool = True) -> ErrorCode:
+        """AddPartitionsToTxn and AddOffsetsToTxn; answers when the partitions are stored. The caller has checked that they exist.
+
+        `waits`: hold the request briefly instead of answering CONCURRENT_TRANSACTIONS, after which clients back off for 20 ms or more.
+        """
         try:
             runtime = self.runtime.find(request.transactional_id)
             if runtime is None:
                 return ErrorCode.INVALID_PRODUCER_ID_MAPPING
+            code = await runtime.ask(ErrorCode, runtime.shard.add, request)
+            if code is not ErrorCode.CONCURRENT_TRANSACTIONS or not waits:
+                return code
+            with suppress(TimeoutError):
+                async with asyncio.timeout(HOLD_SECONDS_MAX):
+                    await runtime.ask(ErrorCode, runtime.shard.when_settled, request.transactional_id)
             return await runtime.ask(ErrorCode, runtime.shard.add, request)
         except CoordinatorError as error:
             return error.code

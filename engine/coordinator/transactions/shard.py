@@ -76,6 +76,8 @@ class TransactionShard:
         """Ids whose record is being written."""
         self._unmarked: dict[str, _Unmarked] = {}
         """Of each transaction in Prepare*."""
+        self._held: dict[str, int] = {}
+        """The token of the `when_settled` that waits for each id."""
         self._timers: Timers[str] = Timers()
         """By transactional id: the end of an ongoing transaction, or the next attempt to write markers."""
         self._knows_topics_at = 0.0
@@ -139,6 +141,19 @@ class TransactionShard:
         after, answer = decisions.end(known, request, stamp_ms(self._clock))
         self._answer(token, request.transactional_id, after, answer)
 
+    def when_settled(self, token: int, transactional_id: str) -> None:
+        """Answers NONE once the id has no write or markers in progress, or a later call replaces this one.
+
+        The caller bounds the wait.
+        """
+        self._outbox.reply(self._held.pop(transactional_id, None), ErrorCode.NONE)
+        self._held[transactional_id] = token
+        self._release(transactional_id)
+
+    def _release(self, transactional_id: str) -> None:
+        if transactional_id not in self._pending and transactional_id not in self._unmarked:
+            self._outbox.reply(self._held.pop(transactional_id, None), ErrorCode.NONE)
+
     def verify(self, request: AddRequest) -> dict[TopicPartition, ErrorCode]:
         """Which partitions are in the producer's ongoing transaction: for their leaders, before they take its records."""
         return decisions.verify(self.table.transactions.get(request.transactional_id), request)
@@ -182,6 +197,7 @@ class TransactionShard:
         self._follow(change.transactional_id)
         if not is_overdue:
             self._outbox.reply(change.token, change.answer)
+        self._release(change.transactional_id)
 
     def write_failed(self, number: int, error: ErrorCode) -> None:
         """See `Shard`."""
@@ -190,6 +206,7 @@ class TransactionShard:
         self._follow(change.transactional_id)
         if not is_overdue:
             self._fail(change, error)
+        self._release(change.transactional_id)
 
     def _fail(self, change: _Change, error: ErrorCode) -> None:
         is_pair = isinstance(change.answer, ProducerAnswer)

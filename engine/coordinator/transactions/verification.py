@@ -103,7 +103,7 @@ class Verification:
         for pause_s in (0, *PAUSES_S):
             await asyncio.sleep(pause_s)
             if all(map(self._is_known, request.partitions)):
-                code = await self._coordinator.add(request)
+                code = await self._coordinator.add(request, waits=False)
                 if code is not ErrorCode.CONCURRENT_TRANSACTIONS:
                     break
         return code

@@ -14,7 +14,7 @@ def test_a_partition_is_added_once_its_coordinator_has_heard_of_it():
     known, added = set(), []
 
     class Coordinator:
-        async def add(self, request):
+        async def add(self, request, *, waits):
             added.extend(request.partitions)
             return ErrorCode.NONE
 

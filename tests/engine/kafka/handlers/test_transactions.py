@@ -153,6 +153,23 @@ def test_a_transaction(version):
     run(scenario)
 
 
+def test_adding_waits_for_the_markers_of_the_previous_transaction(monkeypatch):
+    async def scenario(world):
+        await world.init()
+        assert await world.add() == [0, 0]
+        world.gate.clear()
+        assert await world.end(3) == 0
+        monkeypatch.setattr("engine.coordinator.transactions.coordinator.HOLD_SECONDS_MAX", 0.001)
+        assert await world.add() == [ErrorCode.CONCURRENT_TRANSACTIONS] * 2
+        monkeypatch.setattr("engine.coordinator.transactions.coordinator.HOLD_SECONDS_MAX", 600)
+        asyncio.get_running_loop().call_soon(world.gate.set)
+        async with asyncio.timeout(30):
+            assert await world.add() == [0, 0]
+        assert len(world.markers) == 1
+
+    run(scenario)
+
+
 def test_older_clients_know_a_fenced_producer_by_its_epoch():
     async def scenario(world):
         await world.init()
