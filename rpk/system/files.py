@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import stat
 
 from rpk.out.byte_order_mark import MARK, text_encoding
 from rpk.out.errors import NotFound, OperationFailed, UsageError
@@ -62,7 +63,7 @@ def write_text(path: str, text: str, *, mode: int = PRIVATE_MODE) -> bool:
     """Replace `path` by `text`; True when it changed.
 
     A new file gets `mode`; an existing one keeps its mode and owner. A symbolic link is followed. Where the
-    file cannot be renamed over (a bind mount: EBUSY, EXDEV) it is rewritten in place.
+    file cannot be renamed over (a bind mount: EBUSY, EXDEV) it is rewritten in place. A pipe or device is only written to.
     """
     return write_bytes(path, text.encode("utf-8", "surrogateescape"), mode=mode)
 
@@ -116,11 +117,28 @@ def shorten_text(path: str, text: str) -> None:
 
 def write_bytes(path: str, data: bytes, *, mode: int = PRIVATE_MODE) -> bool:
     """As `write_text`, for bytes."""
-    path = os.path.realpath(path)
     try:
+        if _is_stream(path):
+            with open(path, "ab") as file:
+                file.write(data)
+            return True
+        path = os.path.realpath(path)
         return _replace(path, data, mode)
     except OSError as error:
         raise refused("write", path, error) from error
+
+
+def _is_stream(path: str) -> bool:
+    """Whether the path is a pipe, a character device or an open descriptor, none of which may be renamed over."""
+    if os.path.abspath(path).startswith(("/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/")):
+        return True
+    try:
+        kind = stat.S_IFMT(os.stat(path).st_mode)
+    except FileNotFoundError:
+        return False
+    if kind in (stat.S_IFBLK, stat.S_IFSOCK):
+        raise OSError(errno.EINVAL, "not a regular file")
+    return kind in (stat.S_IFIFO, stat.S_IFCHR)
 
 
 def refused(what: str, path: str, error: OSError) -> OperationFailed:

@@ -102,3 +102,17 @@ def test_an_interrupted_write_leaves_nothing_that_blocks_the_next(tmp_path, monk
     (tmp_path / f"state.json.{os.getpid()}.tmp").write_text("of a killed process")
     assert files.write_text(str(path), "two")
     assert path.read_text() == "two"
+
+
+def test_pipes_and_open_descriptors_are_written_to_and_not_replaced(tmp_path):
+    pipe, log = tmp_path / "pipe", tmp_path / "log"
+    os.mkfifo(pipe)
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+        assert files.write_text(str(pipe), "through the pipe")
+        assert reader.read() == b"through the pipe"
+    assert pipe.is_fifo()
+    log.write_text("earlier, ")
+    with log.open("a") as redirected:
+        files.write_text(f"/dev/fd/{redirected.fileno()}", "exported, ")
+        redirected.write("later")
+    assert log.read_text() == "earlier, exported, later"
