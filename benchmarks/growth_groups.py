@@ -77,7 +77,11 @@ def scrape(directory: Path, groups: int) -> Figures:
 
 def group_join(directory: Path, members: int) -> Figures:
     """Members join one after another, subscribed to a topic with a partition for each."""
-    with BrokerProcess(directory) as broker, RawKafka(broker.bootstrap, seconds=TIMEOUT_SECONDS) as client:
+    limit = {"topic_partitions_per_shard": members + 1000}  # the offsets topic counts too
+    with (
+        BrokerProcess(directory, cluster=limit) as broker,
+        RawKafka(broker.bootstrap, seconds=TIMEOUT_SECONDS) as client,
+    ):
         create_topic(broker.bootstrap, TOPIC, members)
         _wait_for_coordinator([client])
         usage = Usage(broker.pid)
