@@ -44,6 +44,20 @@ def diagnose(run: Run, client: KafkaClient, group: str, seconds: float) -> Diagn
     return Diagnosis(measured, causes(measured))
 
 
+def reassurance(seen: Measured) -> str:
+    """Describe a group for which `diagnose` found no cause."""
+    if seen.lag:
+        written, read = seen.rate("end"), seen.rate("committed")
+        text = f"The group is keeping up: {written:.0f} records written and {read:.0f} committed per second."
+        if seen.self_assigned:
+            text += " Its consumers assign their own partitions and commit without joining."
+        return text
+    text = "There is no lag."
+    if any(place.empty for place in seen.after.values()):
+        text += " The lag shown by rpk group describe consists of transaction markers and aborted records."
+    return text
+
+
 def measure(run: Run, client: KafkaClient, name: str, seconds: float) -> Measured:
     """Read the group's offsets; if it lags, sample its state for `seconds` and read them again."""
     described = describe(client, name)

@@ -9,7 +9,7 @@ from typer import Argument, Option
 from rpk.client.kafka import connect
 from rpk.config.durations import parse_duration
 from rpk.config.run import current
-from rpk.group.diagnosis import diagnose
+from rpk.group.diagnosis import diagnose, reassurance
 from rpk.group.lag_causes import FATAL
 from rpk.out.errors import Unhealthy
 from rpk.out.tables import Column, Pairs, Table, Text
@@ -77,17 +77,7 @@ def command(
         columns = (Column("SEVERITY", "severity"), Column("CAUSE", "cause"), Column("FINDING", "finding"))
         lines = [line for each in found for line in (f"{each.finding}: {each.evidence}", f"  {each.fix}")]
         run.out.document(data, summary, Table(columns, rows), Text(*lines, title="DETAILS AND FIXES"))
-    elif seen.lag:
-        text = f"The group is keeping up: {written:.0f} records written and {read:.0f} committed per second."
-        if seen.self_assigned:
-            text += " Its consumers assign their own partitions and commit without joining."
-        run.out.document(data, summary, Text(text))
     else:
-        text = "There is no lag."
-        if any(place.empty for place in seen.after.values()):
-            text += (
-                " The lag shown by rpk group describe consists of transaction markers and aborted records."
-            )
-        run.out.document(data, summary, Text(text))
+        run.out.document(data, summary, Text(reassurance(seen)))
     if bad:
         raise Unhealthy(f"group {group} is lagging: {bad[0].finding}", cause=bad[0].evidence, hint=bad[0].fix)

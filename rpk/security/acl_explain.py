@@ -6,15 +6,13 @@ from typing import Annotated
 
 from typer import Argument, Option
 
-from engine.security.acls import plain_host
-from rpk.client.kafka import connect
-from rpk.client.kafka_errors import granting_command
 from rpk.config.run import current
-from rpk.out.errors import Unhealthy, UsageError
+from rpk.out.errors import Unhealthy
 from rpk.out.tables import Column, Pairs, Table
-from rpk.security.access import ANYWHERE, Access, Question, operation_text, type_text
-from rpk.security.acl_questions import ResourceArgument, read_access, read_question
-from rpk.security.acl_selection import COLUMNS, engine_row, principal_text, revoking_command
+from rpk.security.access import ANYWHERE
+from rpk.security.acl_explanation import explanation
+from rpk.security.acl_questions import ResourceArgument, read_question
+from rpk.security.acl_selection import COLUMNS
 
 EXAMPLES = (
     ("rpk security acl explain app write topic:orders", "check whether user app can write to orders"),
@@ -55,87 +53,21 @@ def command(
     Admin API; Apache Kafka does not expose its superusers, which the output notes.
     """
     run = current()
-    who = principal_text(principal)
-    question = read_question(operation, resource)
-    try:
-        address = ANYWHERE if host in {None, "*"} else plain_host(str(host))
-    except ValueError:
-        raise UsageError(f"--host {host} is not an IP address") from None
-    with connect(run) as client:
-        access = read_access(run, client, question, who)
-    verdict = access.verdict(who, address, question)
-    allowed, reason = _answer(access, who, address, question)
-    exempt = verdict.allowed or who in (access.superusers or ())
-    commands = [] if exempt else _remedy(access, who, address, question)
-    rule = engine_row(verdict.acl) if verdict.acl is not None else None
-    misses = [{**engine_row(acl), "why": why} for acl, why in access.near_misses(who, address, question)]
+    found = explanation(run, principal, operation, resource, host)
+    misses = found["near_misses"]
     run.out.document(
-        {
-            "allowed": allowed,
-            "reason": reason,
-            "rule": rule,
-            "commands": commands,
-            "near_misses": misses,
-            "unread": access.unread,
-            "principal": who,
-            "host": address,
-            "operation": operation_text(question.operation),
-            "resource_type": type_text(question.resource_type),
-            "resource_name": question.name,
-        },
+        found,
         Pairs(
             [
-                ("VERDICT", "allowed" if allowed else "denied"),
-                ("REASON", reason),
-                *(("NOT READ", text) for text in access.unread),
-                *(("TO ALLOW IT", text) for text in commands),
+                ("VERDICT", "allowed" if found["allowed"] else "denied"),
+                ("REASON", found["reason"]),
+                *(("NOT READ", text) for text in found["unread"]),
+                *(("TO ALLOW IT", text) for text in found["commands"]),
             ]
         ),
         *([Table((*COLUMNS, Column("WHY", "why")), misses, title="NEAR MISSES")] if misses else []),
     )
-    if not allowed:
-        where = "" if address == ANYWHERE else f" from {address}"
-        raise Unhealthy(
-            f"{who} may not {operation_text(question.operation)} {question.resource}{where}", name="DENIED"
-        )
-
-
-def _answer(access: Access, who: str, host: str, question: Question) -> tuple[bool, str]:
-    """Whether it is allowed as things are, and why."""
-    acl = access.verdict(who, host, question).acl
-    if acl is None:
-        by_acls = "no ACL allows it"
-    else:
-        row = engine_row(acl)
-        name = "" if row["resource_type"] == "CLUSTER" else f" {row['resource_name']}"
-        where = "" if acl.host == ANYWHERE else f" from {acl.host}"
-        pattern = "" if row["resource_pattern_type"] == "LITERAL" else ", prefixed"
-        by_acls = (
-            f"an ACL {'allows' if row['permission'] == 'ALLOW' else 'denies'} {acl.principal} "
-            f"{operation_text(acl.operation)} on {type_text(acl.resource_type)}{name}{pattern}{where}"
-        )
-    allowed = access.verdict(who, host, question).allowed
-    if access.enforced is False:
-        return True, f"ACLs are not enforced, so all operations are allowed; if enforced: {by_acls}"
-    if who in (access.superusers or ()):
-        return True, f"{who} is a superuser and bypasses ACLs"
-    if not allowed and access.superusers is None:
-        by_acls += f"; still allowed if {who} is a superuser, but the superuser list cannot be read"
-    return allowed, by_acls
-
-
-def _remedy(access: Access, who: str, host: str, question: Question) -> list[str]:
-    """The fewest and narrowest changes after which it is allowed."""
-    commands = [revoking_command(acl) for acl in access.denying(who, host, question)]
-    if not access.is_allowed_but_for_denials(who, host, question):
-        kind = type_text(question.resource_type)
-        commands.append(
-            granting_command(
-                who,
-                operation_text(question.operation),
-                kind,
-                question.name,
-                None if host == ANYWHERE else host,
-            )
-        )
-    return commands
+    if not found["allowed"]:
+        where = "" if found["host"] == ANYWHERE else f" from {found['host']}"
+        what = read_question(operation, resource).resource
+        raise Unhealthy(f"{found['principal']} may not {found['operation']} {what}{where}", name="DENIED")

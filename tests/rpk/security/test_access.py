@@ -10,7 +10,7 @@ from engine.security.acls import EVERYBODY, Acl, AclIndex, Operation, Pattern, P
 from rpk.client.acls import OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES
 from rpk.out.errors import UsageError
 from rpk.security.access import ANYWHERE, Access, Question
-from rpk.security.acl_explain import _remedy
+from rpk.security.acl_explanation import _remedy
 from rpk.security.acl_questions import read_question
 from rpk.security.acl_selection import Selection
 from tests.support.properties import examples

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from rpk.wasm import logs
+from rpk.wasm import log_lines
 
-PARTITION = (logs.TOPIC, 0)
+PARTITION = (log_lines.TOPIC, 0)
 
 
 class Message:
@@ -60,7 +60,7 @@ class Run:
 )
 def test_the_last_lines_are_looked_for_from_the_end(start, end, count, expected, starts):
     source = Source(end)
-    found = logs._last_lines(Run(), source, PARTITION, b"mask", start, end, count)
+    found = log_lines._last_lines(Run(), source, PARTITION, b"mask", start, end, count)
     assert [line["at"] for line in found] == expected
     assert source.starts == starts
 
@@ -85,9 +85,9 @@ def test_a_name_that_is_wrong_is_no_silent_transform(invoke, monkeypatch, name, 
 
 def test_lines_up_to_an_end_and_without_one():
     source = Source(3_500)
-    found = logs._lines(Run(), source, PARTITION, b"mask", 0, 2_001)
+    found = log_lines._lines(Run(), source, PARTITION, b"mask", 0, 2_001)
     assert [line["at"] for line in found] == [0, 1000, 2000]
-    following = logs._lines(Run(), source, PARTITION, b"mask", 2_500, None)
+    following = log_lines._lines(Run(), source, PARTITION, b"mask", 2_500, None)
     assert next(following)["at"] == 3000
     source.end = 4_001
     assert next(following)["at"] == 4000

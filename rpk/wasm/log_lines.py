@@ -1,0 +1,157 @@
+"""Reads a transform's log from the topic that holds the logs of all transforms. Prints nothing."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from contextlib import closing
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from rpk.client.kafka import connect
+from rpk.client.model import EARLIEST, LATEST
+from rpk.config.run import Run
+from rpk.out.errors import NotFound, RpkError, TransientError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from rpk.client.model import TopicPartition
+    from rpk.client.record_consumer import RecordConsumer
+
+TOPIC = "_redpanda.transform_logs"
+LEVELS = {1: "TRACE", 5: "DEBUG", 9: "INFO", 13: "WARN", 17: "ERROR"}
+FETCH_S = 0.5
+TAIL_OFFSETS = 2_000
+"""Where --tail looks first; ten times as far back until there are enough lines."""
+
+
+def read(
+    run: Run,
+    name: str,
+    first_ms: int | None = None,
+    last_ms: int | None = None,
+    *,
+    follow: bool = False,
+    head: int | None = None,
+    tail: int | None = None,
+) -> Iterator[dict[str, Any]]:
+    """Yield the lines between two times: all, the first `head` or the last `tail`; with `follow`, later ones too."""
+    partition = _partition(run, name)
+    if partition is None:
+        return
+    from rpk.client.record_consumer import ConsumerOptions, RecordConsumer
+
+    with closing(RecordConsumer(run, ConsumerOptions(read_committed=True))) as source:
+        start, end = _range(source, partition, first_ms, last_ms)
+        key = name.encode()
+        if tail:
+            yield from _last_lines(run, source, partition, key, start, end, tail)
+            start = end
+        if start < end or follow:
+            yield from islice(_lines(run, source, partition, key, start, None if follow else end), head)
+
+
+def _partition(run: Run, name: str) -> TopicPartition | None:
+    """Where the lines of this transform are; None where there are none of any."""
+    with connect(run) as client:
+        try:
+            (topic,) = client.named_topics([TOPIC])
+        except NotFound:
+            return None
+        except RpkError as error:
+            if error.name == "UNKNOWN_TOPIC_OR_PARTITION":
+                return None
+            raise
+    from kafka.partitioner.default import murmur2
+
+    return TOPIC, (murmur2(name.encode()) & 0x7FFFFFFF) % len(topic.partitions)
+
+
+def _range(
+    source: RecordConsumer, partition: TopicPartition, first_ms: int | None, last_ms: int | None
+) -> tuple[int, int]:
+    """Offsets of the first line and behind the last one that are there now."""
+    end = source.offsets_at([partition], LATEST)[partition]
+    start = source.offsets_at([partition], EARLIEST if first_ms is None else first_ms)[partition]
+    if last_ms is not None:
+        until = source.offsets_at([partition], last_ms)[partition]
+        end = until if until >= 0 else end
+    return end if start < 0 else start, end
+
+
+def _last_lines(
+    run: Run, source: RecordConsumer, partition: TopicPartition, key: bytes, start: int, end: int, count: int
+) -> Iterable[dict[str, Any]]:
+    """The last `count` lines below `end`, without reading all that transforms ever logged."""
+    looked_at = TAIL_OFFSETS
+    while start < end:
+        first = max(start, end - looked_at)
+        found = deque(_lines(run, source, partition, key, first, end), maxlen=count)
+        if len(found) == count or first == start:
+            return found
+        looked_at *= 10
+    return ()
+
+
+def _lines(
+    run: Run, source: RecordConsumer, partition: TopicPartition, key: bytes, start: int, end: int | None
+) -> Iterator[dict[str, Any]]:
+    """Those from `start` to `end`; without an end, also those that come."""
+    import json
+
+    source.reached.pop(partition, None)
+    source.assign({partition: start})
+    deadline = time.monotonic() + run.timeout_s()
+    while True:
+        for message in source.fetch(FETCH_S):
+            deadline = time.monotonic() + run.timeout_s()
+            offset = message.offset()
+            if end is not None and offset >= end:
+                return
+            if message.key() == key:
+                try:
+                    line = json.loads(message.value())
+                except ValueError:
+                    line = None
+                if isinstance(line, dict):
+                    yield line
+            if end is not None and offset == end - 1:
+                return  # a broker answers a fetch at the end only after a while
+        if end is None:
+            continue
+        if source.reached.get(partition, -1) >= end:
+            return
+        if time.monotonic() > deadline:
+            raise TransientError(f"timed out reading {TOPIC}", cause="no records in time", name="TIMED_OUT")
+
+
+def text_of(line: dict[str, Any]) -> str:
+    """Return what the transform printed."""
+    body = line.get("body")
+    return str(body.get("stringValue", "")) if isinstance(body, dict) else ""
+
+
+def time_of(line: dict[str, Any]) -> str:
+    """Return the time in ISO 8601, or `-`."""
+    from datetime import UTC, datetime
+
+    try:
+        moment = datetime.fromtimestamp(int(line.get("timeUnixNano", 0)) / 1e9, UTC)
+    except (ValueError, TypeError, OverflowError, OSError):
+        return "-"
+    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def level_of(line: dict[str, Any]) -> str:
+    """Return the name of the level, or `-`."""
+    number = line.get("severityNumber")
+    return LEVELS.get(number, str(number)) if isinstance(number, int) else "-"
+
+
+def node_of(line: dict[str, Any]) -> str:
+    """Return `node=ID`."""
+    for each in line.get("attributes") or ():
+        if isinstance(each, dict) and each.get("key") == "node" and isinstance(each.get("value"), dict):
+            return f"node={each['value'].get('intValue', '-')}"
+    return "node=-"
