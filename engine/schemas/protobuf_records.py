@@ -59,13 +59,18 @@ class ProtobufRecords:
 
     def read(self, data: bytes) -> Any:  # noqa: ANN401 - a class made from the schema
         """The message. Raises ValueError."""
+        name, at = self.locate(data)
+        return self._parsed(name, data[at:])
+
+    def locate(self, data: bytes) -> tuple[str, int]:
+        """The name of the message that the indexes select, and where the message starts. Raises ValueError."""
         place, at = _read_place(data)
         name = self._names.get(place)
         if name is None:
             raise ValueError(
                 f"its schema has no message at the indexes {list(place)}; register the .proto file of its producer"
             )
-        return self._parsed(name, data[at:])
+        return name, at
 
     def read_bare(self, data: bytes) -> Any:  # noqa: ANN401 - a class made from the schema
         """A message that was written without its place. Raises ValueError."""

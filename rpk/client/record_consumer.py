@@ -97,8 +97,8 @@ class RecordConsumer:
             "socket.timeout.ms": options.fetch_max_wait_ms + SOCKET_TIMEOUT_MS,
             # The client pauses a second after its queue was full for a moment; a pipe is emptied faster.
             "fetch.queue.backoff.ms": 2,
-            "queued.min.messages": 1_000_000,
-            "queued.max.messages.kbytes": 32 << 10,
+            "queued.min.messages": options.prefetch_records,
+            "queued.max.messages.kbytes": options.prefetch_bytes >> 10,
             "partition.assignment.strategy": options.balancer,
             "error_cb": self._on_error,
         }

@@ -63,6 +63,12 @@ class SchemaRecords:
         schema, payload = tagged
         return self._records(schema, None).decode(payload)
 
+    def message_name(self, data: bytes, headers: Headers | None, side: str) -> str | None:
+        """The Protobuf message of a key or value that `decode` accepted; None for other schema types."""
+        tagged = split_tag(data, headers, side)
+        locate = tagged and getattr(self._records(tagged[0], None), "locate", None)
+        return str(locate(tagged[1])[0]) if tagged and locate else None
+
     def _latest_id(self, subject: str) -> int:
         if subject not in self._latest:
             try:

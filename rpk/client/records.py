@@ -37,6 +37,8 @@ class ConsumerOptions:
     fetch_max_partition_bytes: int = 1 << 20
     read_committed: bool = False
     rack: str = ""
+    prefetch_bytes: int = 32 << 20
+    prefetch_records: int = 1_000_000
 
 
 def software() -> dict[str, str]:

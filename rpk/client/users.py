@@ -33,8 +33,9 @@ RESOURCE_NOT_FOUND = 91
 class Users:
     """Requests about users. All raise RpkError."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: Run, *, kafka_only: bool = False) -> None:
         self._run = run
+        self._kafka_only = kafka_only
 
     def names(self) -> list[str]:
         """Of all who can log in with a password."""
@@ -126,6 +127,9 @@ class Users:
 
     def _ask(self, by_admin: Callable[[AdminClient], T], by_kafka: Callable[[KafkaClient], T]) -> T:
         run = self._run
+        if self._kafka_only:
+            with kafka.connect(run) as other:
+                return by_kafka(other)
         try:
             with admin.connect(run) as client:
                 return by_admin(client)
