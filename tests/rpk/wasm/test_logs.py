@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from rpk.wasm import log_lines
+from rpk.wasm import log_lines, logs
 
 PARTITION = (log_lines.TOPIC, 0)
 
@@ -74,7 +74,7 @@ def test_a_name_that_is_wrong_is_no_silent_transform(invoke, monkeypatch, name, 
         def __exit__(self, *_):
             pass
 
-    monkeypatch.setattr(logs, "_partition", lambda *_: None)
+    monkeypatch.setattr(log_lines, "_partition", lambda *_: None)
     monkeypatch.setattr(logs, "WRITTEN_S", 0)
     monkeypatch.setattr("rpk.client.admin.connect", lambda *_: Admin())
     monkeypatch.setattr("rpk.wasm.deployed.listed", lambda _: [{"name": "mask"}])
