@@ -63,6 +63,7 @@ ROOT = Group(
         ),
         Reference("acl", "rpk.security.acl_commands", "Manage ACLs.", hidden=True),
         Command("cheat", "rpk.cli.cheat", "Show examples for common tasks."),
+        Command("console", "rpk.console.command", "Serve a web console for your clusters.", flags="KA"),
         Command("doctor", "rpk.doctor.command", "Diagnose problems and suggest fixes.", flags="KA"),
         Command("explain", "rpk.cli.explain", "Explain a Kafka error, HTTP status or exit status."),
         Command("help", "rpk.cli.help_command", "Show help for a command, or list the exit statuses."),

@@ -23,6 +23,7 @@ CHANGE_NOTHING = {
 }  # fmt: skip
 """Those that only look or print; a new command is here or has the flag."""
 EXEMPT = {
+    "console": "it shows the plan of each change, and --read-only refuses them all",
     "container run": "its cluster is gone when the command ends",
     "topic consume": "reading is what it is for; a group's offsets are moved by group seek",
 }

@@ -1,0 +1,1 @@
+"""The operations of the console, one module for each screen."""

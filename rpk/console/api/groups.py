@@ -1,0 +1,190 @@
+"""Consumer groups: lag, members, diagnosis, offset resets and deletion."""
+
+from __future__ import annotations
+
+import time
+
+from rpk.client import kafka
+from rpk.client.model import TopicPartition
+from rpk.console.call import (
+    POLL_S,
+    Call,
+    Json,
+    Name,
+    Names,
+    Params,
+    Plan,
+    Step,
+    checked,
+    counted,
+    exact,
+    problem,
+)
+from rpk.group import diagnosis
+from rpk.group.lag import PartitionLag, lags, position
+from rpk.group.seek import by_time, check_empty, timestamp_of
+from rpk.out.errors import NotFound, RpkError
+
+SAMPLING_S = 6.0
+
+
+class GroupParams(Params, frozen=True):
+    """One group."""
+
+    group: Name
+
+
+class GroupsParams(Params, frozen=True):
+    """The groups on one page of the list."""
+
+    groups: Names
+
+
+class SeekParams(Params, frozen=True):
+    """`to` is as for `rpk group seek --to`; without `topic`, all of the group's topics are reset."""
+
+    group: Name
+    to: Name
+    topic: str = ""
+
+
+def names(call: Call, _params: Params) -> Json:
+    """List all groups; `details` adds the lag of the visible ones."""
+    with kafka.connect(call.run, timeout_s=POLL_S) as client:
+        listings, errors = client.groups.list()
+    if errors and not listings:
+        raise next(iter(errors.values()))
+    return {
+        "groups": [{"name": each.name, "state": each.state, "type": each.type} for each in listings],
+        "problems": [problem(error) for error in errors.values()],
+    }
+
+
+def details(call: Call, params: GroupsParams) -> Json:
+    """Return the members, topics and total lag of each group that can be described in time."""
+    rows: list[Json] = []
+    with kafka.connect(call.run) as client:
+        for name in params.groups:
+            if client.deadline.over:
+                break
+            try:
+                group = diagnosis.describe(client, name)
+                found = lags(client, group)
+            except RpkError as error:
+                rows.append({"name": name, "error": error.message})
+                continue
+            topics = sorted({each.topic for each in found})
+            rows.append({"name": name, "members": len(group.members), "topics": topics, "lag": _total(found)})
+    return {"time": time.time(), "groups": rows}
+
+
+def _total(partitions: list[PartitionLag]) -> str | None:
+    """Return null if a partition is unavailable, since the sum would understate the lag."""
+    known = [each for each in partitions if each.error != "UNKNOWN_TOPIC_OR_PARTITION"]
+    return None if any(each.error for each in known) else str(sum(each.lag or 0 for each in known))
+
+
+def describe(call: Call, params: GroupParams) -> Json:
+    """Return a group with its members and the lag of each partition."""
+    with kafka.connect(call.run, timeout_s=POLL_S) as client:
+        group = diagnosis.describe(client, params.group)
+        found = lags(client, group)
+    return {
+        "time": time.time(),
+        "state": group.state,
+        "assignor": group.protocol,
+        "coordinator": group.coordinator,
+        "lag": _total(found),
+        "members": [
+            {
+                "id": each.member_id,
+                "client_id": each.client_id,
+                "host": each.host,
+                "assigned": [position(key) for key in each.assigned],
+            }
+            for each in group.members
+        ],
+        "partitions": [
+            {
+                "topic": each.topic,
+                "partition": each.partition,
+                "committed": exact(each.current_offset),
+                "end": exact(each.log_end_offset),
+                "lag": exact(each.lag),
+                "client_id": each.member.client_id if each.member else None,
+                "error": each.error,
+            }
+            for each in found
+        ],
+    }
+
+
+def why(call: Call, params: GroupParams) -> Json:
+    """Return the answer of `rpk group why`."""
+    with kafka.connect(call.run, timeout_s=call.run.timeout_s() + SAMPLING_S) as client:
+        seen, causes = diagnosis.diagnose(call.run, client, params.group, SAMPLING_S)
+    return {
+        "findings": [each._asdict() for each in causes],
+        "summary": "" if causes else diagnosis.reassurance(seen),
+    }
+
+
+def seek(call: Call, params: SeekParams) -> Plan:
+    """Plan an offset reset. The previewed offsets are the ones committed, even if the topics have grown since."""
+    name, timestamp = params.group, timestamp_of(params.to)
+    topics = [params.topic] if params.topic else []
+    with kafka.connect(call.run) as client:
+        check_empty(client, name)
+        committed = {key: checked(each) for key, each in client.groups.offsets(name).items()}
+        wanted = by_time(client, name, committed, timestamp, topics, allow_new=False)
+    if not wanted:
+        raise NotFound(f"group {name} has no committed offsets to reset")
+
+    def apply(call: Call) -> Json:
+        with kafka.connect(call.run) as client:
+            check_empty(client, name)
+            errors = [error for error in client.groups.commit(name, wanted).values() if error]
+        if errors:
+            errors[0].message = f"{len(errors)} of {len(wanted)} offsets were not reset: {errors[0].message}"
+            raise errors[0]
+        return {"message": f"Reset {counted(len(wanted), 'offset')} of {name}."}
+
+    before: dict[TopicPartition, int] = {key: each.offset for key, each in committed.items()}
+    moves = [offset - before[key] for key, offset in wanted.items() if key in before]
+    skipped, repeated = sum(max(0, each) for each in moves), sum(max(0, -each) for each in moves)
+    return Plan(
+        summary=f"Reset the offsets of {name}",
+        steps=[Step(position(key), exact(before.get(key)), str(wanted[key])) for key in sorted(wanted)],
+        warnings=[
+            *([f"The group will skip up to {counted(skipped, 'record')}."] if skipped else []),
+            *([f"The group will consume up to {counted(repeated, 'record')} again."] if repeated else []),
+        ],
+        command=call.command(
+            "group seek", [name], "--to", params.to, *(["--topics", params.topic] if topics else [])
+        ),
+        apply=apply,
+    )
+
+
+def delete(call: Call, params: GroupParams) -> Plan:
+    """Plan the deletion of an empty group."""
+    name = params.group
+    with kafka.connect(call.run) as client:
+        diagnosis.describe(client, name)
+        check_empty(client, name)
+        offsets = client.groups.offsets(name)
+
+    def apply(call: Call) -> Json:
+        with kafka.connect(call.run) as client:
+            checked(client.groups.delete([name])[name])
+        return {"message": f"Deleted group {name}."}
+
+    return Plan(
+        summary=f"Delete group {name}",
+        steps=[Step(position(key), str(checked(offsets[key]).offset), None) for key in sorted(offsets)],
+        warnings=[
+            "Its committed offsets are deleted, so its consumers will start according to auto.offset.reset."
+        ],
+        command=call.command("group delete", [name]),
+        apply=apply,
+    )

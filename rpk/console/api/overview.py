@@ -1,0 +1,166 @@
+"""The state of a cluster: its APIs, brokers, traffic, findings and partition moves."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+from prometheus_client.parser import text_string_to_metric_families
+
+from rpk.client import admin, kafka, registry
+from rpk.client.members import members
+from rpk.client.model import LATEST
+from rpk.config.run import Run
+from rpk.console.call import POLL_S, Call, Json, Params, checked
+from rpk.doctor.checks import Clients, diagnose
+from rpk.out.errors import AuthError, RpkError
+
+PROBE_TIMEOUT = "2s"
+_BYTES = "redpanda_kafka_request_bytes_total"
+_LATENCY = "redpanda_kafka_request_latency_seconds_bucket"
+
+
+class TrafficParams(Params, frozen=True):
+    """`metrics`: the cluster has an Admin API to read them from."""
+
+    metrics: bool
+
+
+def probe_admin(run: Run) -> object:
+    """Make a request that the Admin API refuses if it requires authentication."""
+    with admin.connect(run) as client:
+        return client.brokers.all()
+
+
+def probe_registry(run: Run) -> object:
+    """The same for the Schema Registry."""
+    with registry.connect(run) as client:
+        return client.get("/config")
+
+
+def features(call: Call, _params: Params) -> Json:
+    """Report which optional APIs exist, and why the others are hidden."""
+    call.run.options.timeout = call.run.options.timeout or PROBE_TIMEOUT
+
+    def absence(probe: Callable[[Run], object]) -> str | None:
+        try:
+            probe(call.run)
+        except AuthError:
+            pass  # it exists, and its screens say what is refused
+        except RpkError as error:
+            return error.message
+        return None
+
+    with ThreadPoolExecutor(2) as pool:
+        no_admin, no_registry = pool.map(absence, (probe_admin, probe_registry))
+    return {
+        "admin": no_admin is None,
+        "registry": no_registry is None,
+        "absent": [*filter(None, (no_admin, no_registry))],
+    }
+
+
+def brokers(call: Call, _params: Params) -> Json:
+    """List the brokers with their partitions and disks. One that holds replicas but is not in the metadata is down."""
+    with kafka.connect(call.run, timeout_s=POLL_S) as client:
+        metadata = client.metadata()
+        disks = client.log_dirs.describe(topics={})
+    partitions = [partition for topic in metadata.topics for partition in topic.partitions]
+    leaders = Counter(partition.leader for partition in partitions)
+    replicas = Counter(node for partition in partitions for node in partition.replicas)
+    listed = {broker.node_id: broker for broker in metadata.brokers}
+    rows = []
+    for node in sorted({*listed, *replicas}):
+        own = [disk for disk in disks if disk.broker == node]
+        sized = [disk for disk in own if disk.total_bytes > 0 and not disk.directory.startswith("remote://")]
+        is_silent = any(disk.error and disk.error.retryable and not disk.directory for disk in own)
+        rows.append(
+            {
+                "id": node,
+                "address": listed[node].address if node in listed else None,
+                "rack": listed[node].rack if node in listed else None,
+                "up": node in listed and not is_silent,
+                "leaders": leaders[node],
+                "replicas": replicas[node],
+                "disk_bytes": sum(disk.total_bytes for disk in sized) or None,
+                "free_bytes": sum(disk.usable_bytes for disk in sized),
+            }
+        )
+    return {
+        "cluster_id": metadata.cluster_id,
+        "brokers": rows,
+        "topics": sum(not topic.internal for topic in metadata.topics),
+        "partitions": len(partitions),
+        "leaderless": leaders[-1],
+        "under_replicated": sum(len(each.in_sync) < len(each.replicas) for each in partitions),
+    }
+
+
+def traffic(call: Call, params: TrafficParams) -> Json:
+    """Sample the counters from which the page computes rates and percentiles."""
+    sample = _from_metrics(call.run) if params.metrics else _from_offsets(call.run)
+    return {"time": time.time(), **sample}
+
+
+def _from_metrics(run: Run) -> Json:
+    found: dict[int, Json] = {}
+    with admin.connect(run, timeout_s=POLL_S) as client:
+        for member in members(client):
+            if member.address:
+                found[member.node_id] = _counters(client.diagnostics.metrics(address=member.address))
+    return {"brokers": found}
+
+
+def _counters(metrics: str) -> Json:
+    """Sum one broker's bytes by direction, and its produce latency buckets by their upper bound."""
+    totals = {"produce": 0.0, "consume": 0.0}
+    buckets = []
+    for line in metrics.splitlines():
+        if line.startswith(_LATENCY) and 'redpanda_request="produce"' in line:
+            buckets.append(line)
+        elif line.startswith(_BYTES):
+            # There are two for each partition, too many for the parser. Topic names cannot contain quotes.
+            direction = line.partition('redpanda_request="')[2].partition('"')[0]
+            if direction in totals:
+                totals[direction] += float(line.rpartition("}")[2].split()[0])
+    latency: dict[str, float] = {}
+    for family in text_string_to_metric_families("\n".join(buckets)):
+        for sample in family.samples:
+            latency[sample.labels["le"]] = latency.get(sample.labels["le"], 0) + sample.value
+    return {**totals, "latency": latency}
+
+
+def _from_offsets(run: Run) -> Json:
+    """Without metrics, the growth of the end offsets is the produce rate."""
+    with kafka.connect(run, timeout_s=POLL_S) as client:
+        topics = [topic for topic in client.metadata().topics if not topic.internal]
+        keys = [(topic.name, each.index) for topic in topics for each in topic.partitions if each.leader >= 0]
+        ends = client.offsets.list(dict.fromkeys(keys, LATEST))
+    return {"offsets": str(sum(checked(end).offset for end in ends.values())), "partitions": len(keys)}
+
+
+def findings(call: Call, _params: Params) -> Json:
+    """Return the findings of `rpk doctor`, without those about the console's own host."""
+    # The cluster's own verdict names the cause of the connection errors, so it comes first.
+    found = sorted(diagnose(Clients(call.run.settings)), key=lambda each: each.area != "cluster")
+    return {"findings": [each.as_data() for each in found]}
+
+
+def moves(call: Call, _params: Params) -> Json:
+    """List the partition moves in progress."""
+    with admin.connect(call.run, timeout_s=POLL_S) as client:
+        found = client.partitions.moves()
+    rows = [
+        {
+            "topic": each["topic"],
+            "partition": each["partition"],
+            "from": [replica["node_id"] for replica in each.get("previous_replicas") or ()],
+            "to": [replica["node_id"] for replica in each.get("current_replicas") or ()],
+            "size_bytes": each["partition_size"],
+            "moved_bytes": each["bytes_moved"],
+        }
+        for each in found
+    ]
+    return {"moves": rows}

@@ -1,0 +1,187 @@
+"""The Schema Registry: subjects, versions, differences and compatibility."""
+
+from __future__ import annotations
+
+import difflib
+from typing import Annotated, Literal
+
+import msgspec
+
+from rpk.client import registry
+from rpk.client.registry import RegistryClient, segment
+from rpk.console.api.overview import probe_registry
+from rpk.console.call import Call, Int32, Json, Name, Params, Plan, Step, counted
+from rpk.console.records.fields import indented
+from rpk.out.errors import NotFound, OperationFailed
+from rpk.registry.schema_check import checked as compatibility
+from rpk.registry.schema_file import parse_references
+from rpk.registry.settings import LEVELS, one_of
+
+DIFF_LINES_MAX = 10_000
+_FILES = {"AVRO": "schema.avsc", "PROTOBUF": "schema.proto", "JSON": "schema.json"}
+
+
+class SubjectParams(Params, frozen=True):
+    """One subject."""
+
+    subject: Name
+
+
+class VersionParams(SubjectParams, frozen=True):
+    """One version of a subject."""
+
+    version: Int32
+
+
+class DiffParams(VersionParams, frozen=True):
+    """A version, and the one to compare it with."""
+
+    base: Int32
+
+
+class LevelParams(SubjectParams, frozen=True):
+    """A compatibility level."""
+
+    level: Name
+
+
+class SchemaParams(SubjectParams, frozen=True):
+    """A schema. References are `NAME:SUBJECT:VERSION,…`; without a colon, the command line would take them for a file."""
+
+    schema: str
+    type: Literal["AVRO", "PROTOBUF", "JSON"]
+    references: Annotated[str, msgspec.Meta(pattern="^$|:")] = ""
+
+    def body(self) -> Json:
+        """Return what the registry is sent."""
+        return {
+            "schema": self.schema,
+            "schemaType": self.type,
+            "references": parse_references(self.references),
+        }
+
+
+def _path(subject: str) -> str:
+    return f"/subjects/{segment(subject)}"
+
+
+def _level(client: RegistryClient, subject: str) -> str:
+    return str(client.get(f"/config/{segment(subject)}", defaultToGlobal=True)["compatibilityLevel"])
+
+
+def subjects(call: Call, _params: Params) -> Json:
+    """List the subjects."""
+    with registry.connect(call.run) as client:
+        return {"subjects": sorted(client.get_all("/subjects"))}
+
+
+def subject(call: Call, params: SubjectParams) -> Json:
+    """Return a subject's versions and compatibility level."""
+    with registry.connect(call.run) as client:
+        versions = sorted(client.get_all(f"{_path(params.subject)}/versions"))
+        return {"versions": versions, "level": _level(client, params.subject), "levels": LEVELS}
+
+
+def version(call: Call, params: VersionParams) -> Json:
+    """Return one version, indented if it is JSON."""
+    with registry.connect(call.run) as client:
+        found = client.get(f"{_path(params.subject)}/versions/{params.version}")
+    references = found.get("references") or ()
+    return {
+        "id": found["id"],
+        "type": found.get("schemaType") or "AVRO",
+        "schema": indented(found["schema"]) or found["schema"],
+        "references": ",".join(f"{each['name']}:{each['subject']}:{each['version']}" for each in references),
+    }
+
+
+def diff(call: Call, params: DiffParams) -> Json:
+    """Return the lines of a unified diff between two versions, including their references."""
+    sides = []
+    for number in (params.base, params.version):
+        found = version(call, VersionParams(params.subject, number))
+        references = [f"references: {found['references']}"] if found["references"] else []
+        sides.append([*references, *found["schema"].splitlines()])
+    if max(map(len, sides)) > DIFF_LINES_MAX:
+        raise OperationFailed(
+            f"the console does not compare schemas of more than {DIFF_LINES_MAX:,} lines",
+            hint="print them with rpk registry schema get --print-schema, and use diff",
+        )
+    return {"lines": list(difflib.unified_diff(sides[0], sides[1], n=8, lineterm=""))[2:]}
+
+
+def check(call: Call, params: SchemaParams) -> Json:
+    """Check whether the subject would accept a schema."""
+    with registry.connect(call.run) as client:
+        status, messages = compatibility(client, params.subject, params.body())
+    return {"status": status, "messages": messages}
+
+
+def register(call: Call, params: SchemaParams) -> Plan:
+    """Plan a new version, which must be compatible."""
+    call.require_authentication("Schema Registry", probe_registry)
+    name, body = params.subject, params.body()
+    with registry.connect(call.run) as client:
+        status, messages = compatibility(client, name, body)
+        if status in ("incompatible", "invalid"):
+            raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
+        try:
+            existing = client.ask(_path(name), body)["version"]
+        except NotFound:
+            existing = None
+    if existing is not None:
+        raise OperationFailed(f"this schema is already version {existing} of {name}")
+
+    def apply(call: Call) -> Json:
+        with registry.connect(call.run) as client:
+            answer = client.change("POST", f"{_path(name)}/versions", body)
+        return {"message": f"Registered schema {answer['id']} under {name}."}
+
+    references = ["--references", params.references] if params.references else []
+    return Plan(
+        summary=f"Register a schema under {name}",
+        steps=[Step(name, None, f"a new {params.type} version")],
+        command=call.command("registry schema create", [name], "--schema", _FILES[params.type], *references),
+        apply=apply,
+    )
+
+
+def set_level(call: Call, params: LevelParams) -> Plan:
+    """Plan a subject's compatibility level."""
+    call.require_authentication("Schema Registry", probe_registry)
+    name, level = params.subject, one_of("level", params.level, LEVELS)
+    with registry.connect(call.run) as client:
+        before = _level(client, name)
+
+    def apply(call: Call) -> Json:
+        with registry.connect(call.run) as client:
+            client.change("PUT", f"/config/{segment(name)}", {"compatibility": level})
+        return {"message": f"The compatibility level of {name} is {level}."}
+
+    return Plan(
+        summary=f"Change the compatibility level of {name}",
+        steps=[Step("compatibility", before, level)],
+        command=call.command("registry compatibility-level set", [name], "--level", level),
+        apply=apply,
+    )
+
+
+def delete(call: Call, params: SubjectParams) -> Plan:
+    """Plan a soft delete."""
+    call.require_authentication("Schema Registry", probe_registry)
+    name = params.subject
+    with registry.connect(call.run) as client:
+        versions = client.get_all(f"{_path(name)}/versions")
+
+    def apply(call: Call) -> Json:
+        with registry.connect(call.run) as client:
+            client.change("DELETE", _path(name))
+        return {"message": f"Deleted subject {name}."}
+
+    return Plan(
+        summary=f"Delete subject {name}",
+        steps=[Step(name, counted(len(versions), "version"), None)],
+        warnings=["This is a soft delete: existing records can still be decoded."],
+        command=call.command("registry subject delete", [name]),
+        apply=apply,
+    )

@@ -1,0 +1,217 @@
+"""Users and ACLs."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from typing import Annotated, Literal
+
+import msgspec
+
+from rpk.client.acls import EVERY_ACL, Acl
+from rpk.client.kafka_errors import flag_value
+from rpk.client.registry_acls import REGISTRY, SUBJECT, is_registry_acl
+from rpk.client.users import Users
+from rpk.config.passwords import new_password
+from rpk.console.api.overview import probe_registry
+from rpk.console.call import Call, Json, Name, Params, Plan, Step, checked, counted
+from rpk.out.errors import NotFound, OperationFailed, UsageError
+from rpk.security.acl_explanation import explanation
+from rpk.security.acl_selection import label, principal_text
+from rpk.security.acl_subsystems import Subsystems
+
+_RESOURCE_FLAGS = {
+    "topic": "--topic",
+    "group": "--group",
+    "transactional_id": "--transactional-id",
+    SUBJECT: "--registry-subject",
+}
+_SINGLETON_FLAGS = {"cluster": "--cluster", REGISTRY: "--registry-global"}
+Operation = Literal[
+    "all", "read", "write", "create", "delete", "alter", "describe", "cluster_action", "describe_configs",
+    "alter_configs", "idempotent_write",
+]  # fmt: skip
+
+
+class UserParams(Params, frozen=True):
+    """One user."""
+
+    user: Name
+
+
+class NewUserParams(UserParams, frozen=True):
+    """An empty password is generated."""
+
+    mechanism: Literal["SCRAM-SHA-256", "SCRAM-SHA-512"]
+    password: str = ""
+
+
+class NewAclsParams(Params, frozen=True):
+    """One ACL for each operation."""
+
+    principal: Name
+    permission: Literal["allow", "deny"]
+    operations: Annotated[list[Operation], msgspec.Meta(max_length=20)]
+    resource_type: Literal["topic", "group", "transactional_id", "cluster"]
+    resource_name: str
+    pattern: Literal["literal", "prefixed"]
+    host: Name = "*"
+
+
+class AclParams(Params, frozen=True):
+    """The fields of an existing ACL, in the order of `Acl`."""
+
+    acl: list[str]
+
+
+class QuestionParams(Params, frozen=True):
+    """The arguments of `rpk security acl explain`."""
+
+    principal: Name
+    operation: Name
+    resource: Name
+    host: str = ""
+
+
+def users(call: Call, _params: Params) -> Json:
+    """List the SCRAM users."""
+    return {"users": sorted(_users(call).names())}
+
+
+def _users(call: Call) -> Users:
+    """Use the Kafka API for a user who logged in: it checks their permissions, which an open Admin API would not."""
+    return Users(call.run, kafka_only=call.anonymous is not None)
+
+
+def create_user(call: Call, params: NewUserParams) -> Plan:
+    """Plan a new user. A generated password is shown once, with the result."""
+    name = params.user
+    if name in _users(call).names():
+        raise OperationFailed(f"user {name} already exists")
+
+    def apply(call: Call) -> Json:
+        password = params.password or new_password()
+        _users(call).create(name, password, params.mechanism)
+        return {"message": f"Created user {name}.", "password": None if params.password else password}
+
+    flags = ["--mechanism", params.mechanism, *(["--password-stdin"] if params.password else [])]
+    return Plan(
+        summary=f"Create user {name}",
+        steps=[
+            Step(name, None, f"{params.mechanism}, {'your' if params.password else 'a generated'} password")
+        ],
+        command=call.command("security user create", [name], *flags),
+        apply=apply,
+    )
+
+
+def delete_user(call: Call, params: UserParams) -> Plan:
+    """Plan the deletion of a user."""
+    name = params.user
+    if name not in _users(call).names():
+        raise NotFound(f"user {name} does not exist")
+
+    def apply(call: Call) -> Json:
+        _users(call).delete(name)
+        return {"message": f"Deleted user {name}."}
+
+    is_own = name == call.run.settings.text("user")
+    return Plan(
+        summary=f"Delete user {name}",
+        steps=[Step(name, "user", None)],
+        warnings=[
+            "Clients can no longer authenticate as this user. Its ACLs remain.",
+            *(["The console itself is connected as this user, and will be locked out."] if is_own else []),
+        ],
+        confirmation=name if is_own else "",
+        command=call.command("security user delete", [name]),
+        apply=apply,
+    )
+
+
+def acls(call: Call, _params: Params) -> Json:
+    """List the ACLs of the Kafka API and the Schema Registry."""
+    with Subsystems(call.run) as subsystems:
+        return {"acls": [acl._asdict() for acl in subsystems.describe([EVERY_ACL])]}
+
+
+def explain(call: Call, params: QuestionParams) -> Json:
+    """Return the answer of `rpk security acl explain`."""
+    return explanation(call.run, params.principal, params.operation, params.resource, params.host or None)
+
+
+def create_acls(call: Call, params: NewAclsParams) -> Plan:
+    """Plan new ACLs."""
+    is_cluster = params.resource_type == "cluster"
+    if not params.operations:
+        raise UsageError("no operation is selected")
+    if not is_cluster and not params.resource_name:
+        raise UsageError("the resource name is empty", hint="use * for all resources of this type")
+    name, pattern = ("kafka-cluster", "literal") if is_cluster else (params.resource_name, params.pattern)
+    principal = principal_text(params.principal)
+    wanted = [
+        Acl(params.resource_type, name, pattern, principal, params.host, operation, params.permission)
+        for operation in dict.fromkeys(params.operations)
+    ]
+    is_misleading = "*" in name and (name, pattern) != ("*", "literal")
+    return Plan(
+        summary=f"Create {counted(len(wanted), 'ACL')} for {principal}",
+        steps=[Step(principal, None, _described(acl)) for acl in wanted],
+        warnings=[f"The asterisk in {name} is not a wildcard: only a literal * is."] if is_misleading else [],
+        command=call.command("security acl create", (), *_flags(wanted)),
+        apply=lambda call: _change(call, "create", wanted),
+    )
+
+
+def delete_acl(call: Call, params: AclParams) -> Plan:
+    """Plan the deletion of one ACL. It must exist as given, because the same fields as a filter could match many."""
+    with Subsystems(call.run) as subsystems:
+        existing = subsystems.describe([EVERY_ACL])
+    acl = next((each for each in existing if [field or "" for field in each] == params.acl), None)
+    if acl is None:
+        raise NotFound("the ACL does not exist", hint="reload the list")
+    if is_registry_acl(acl):
+        call.require_authentication("Schema Registry", probe_registry)
+    if acl.resource_type not in {*_RESOURCE_FLAGS, *_SINGLETON_FLAGS}:
+        raise OperationFailed(f"rpk cannot delete ACLs on resources of type {acl.resource_type}")
+    return Plan(
+        summary=f"Delete the ACL {label(acl)}",
+        steps=[Step(acl.principal or "", _described(acl), None)],
+        command=call.command("security acl delete", (), *_flags([acl]), "--no-confirm"),
+        apply=lambda call: _change(call, "delete", [acl]),
+    )
+
+
+def _change(call: Call, action: Literal["create", "delete"], changed: Sequence[Acl]) -> Json:
+    with Subsystems(call.run) as subsystems:
+        for error in subsystems.change(action, changed):
+            checked(error)
+    return {"message": f"{action.title()}d {counted(len(changed), 'ACL')}."}
+
+
+def _described(acl: Acl) -> str:
+    prefixed = "s starting with" if acl.pattern == "prefixed" else ""
+    resource = "" if acl.resource_type in _SINGLETON_FLAGS else f"{prefixed} {acl.resource_name}"
+    host = "" if acl.host == "*" else f" from {acl.host}"
+    return f"{acl.permission} {acl.operation} on {acl.resource_type}{resource}{host}"
+
+
+def _flags(alike: Sequence[Acl]) -> list[str]:
+    """Return the flags that select these ACLs, which differ only in their operations."""
+    acl = alike[0]
+    flags = [f"--{acl.permission}-principal", _one(acl.principal), f"--{acl.permission}-host", _one(acl.host)]
+    flags += ["--operation", ",".join(each.operation for each in alike)]
+    if acl.resource_type in _SINGLETON_FLAGS:
+        return [*flags, _SINGLETON_FLAGS[acl.resource_type]]
+    return [
+        *flags,
+        _RESOURCE_FLAGS[acl.resource_type],
+        _one(acl.resource_name),
+        "--resource-pattern-type",
+        acl.pattern,
+    ]
+
+
+def _one(value: str | None) -> str:
+    """Return a value for a flag that splits at commas; `Call.command` adds the shell's quoting."""
+    return shlex.split(flag_value(value or ""))[0]

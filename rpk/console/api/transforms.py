@@ -1,0 +1,95 @@
+"""Data transforms: their lag, logs and state."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from rpk.client import admin
+from rpk.console.api.overview import probe_admin
+from rpk.console.call import POLL_S, Call, Json, Name, Params, Plan, Step
+from rpk.wasm import log_lines
+from rpk.wasm.deployed import listed, named, problem
+
+LOG_LINES = 200
+_STATES = {"pause": "paused", "resume": "running", "delete": None}
+
+
+class TransformParams(Params, frozen=True):
+    """One transform."""
+
+    transform: Name
+
+
+class ChangeParams(TransformParams, frozen=True):
+    """What to do with a transform."""
+
+    action: Literal["pause", "resume", "delete"]
+
+
+def deployed(call: Call, _params: Params) -> Json:
+    """List the transforms, without their environment, which may hold secrets."""
+    with admin.connect(call.run, timeout_s=POLL_S) as client:
+        found = listed(client)
+    rows = [
+        {
+            "name": each["name"],
+            "input": each["input_topic"],
+            "outputs": each["output_topics"],
+            "dead_letters": each.get("dead_letter_topic") or None,
+            "language": each.get("language"),
+            "paused": bool(each.get("is_paused")),
+            "lag": str(sum(status.get("lag", 0) for status in each["status"])),
+            "partitions": [
+                {
+                    "partition": status.get("partition"),
+                    "broker": status.get("node_id"),
+                    "status": status.get("status"),
+                    "lag": str(status.get("lag", 0)),
+                    "problem": problem(each, status),
+                }
+                for status in each["status"]
+            ],
+        }
+        for each in found
+    ]
+    return {"transforms": rows}
+
+
+def logs(call: Call, params: TransformParams) -> Json:
+    """Return the last lines of a transform's log."""
+    lines = log_lines.read(call.run, params.transform, tail=LOG_LINES)
+    return {
+        "lines": [
+            {
+                "time": log_lines.time_of(each),
+                "level": log_lines.level_of(each),
+                "text": log_lines.text_of(each),
+            }
+            for each in lines
+        ],
+    }
+
+
+def change(call: Call, params: ChangeParams) -> Plan:
+    """Plan to pause, resume or delete a transform."""
+    call.require_authentication("Admin API", probe_admin)
+    name, action = params.transform, params.action
+    with admin.connect(call.run) as client:
+        before = "paused" if named(client, name).get("is_paused") else "running"
+
+    def apply(call: Call) -> Json:
+        with admin.connect(call.run) as client:
+            if action == "delete":
+                client.transforms.delete(name)
+            else:
+                client.transforms.set_paused(name, paused=action == "pause")
+        return {"message": f"{action.title()}d transform {name}."}
+
+    is_delete = action == "delete"
+    return Plan(
+        summary=f"{action.title()} transform {name}",
+        steps=[Step(name, before, _STATES[action])],
+        warnings=["Its code and offsets are deleted. Its topics remain."] if is_delete else [],
+        command=call.command(f"transform {action}", [name], *(["--no-confirm"] if is_delete else [])),
+        apply=apply,
+    )

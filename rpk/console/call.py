@@ -1,0 +1,115 @@
+"""What an operation works with, and the forms in which it answers."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Annotated, Any, NamedTuple, TypeVar
+
+import msgspec
+
+from rpk.config.run import Run
+from rpk.out.errors import AuthError, RpkError
+
+POLL_S = 4.0
+"""Timeout of what the page asks for repeatedly: with a broker down, a partial answer is better than a late one."""
+
+Json = dict[str, Any]
+Name = Annotated[str, msgspec.Meta(min_length=1, max_length=4096)]
+Names = Annotated[tuple[Name, ...], msgspec.Meta(max_length=100)]
+Int32 = Annotated[int, msgspec.Meta(ge=0, lt=1 << 31)]
+Offset = Annotated[str, msgspec.Meta(pattern="^[0-9]{1,18}$")]
+"""As text, because JavaScript rounds integers above 2^53."""
+
+T = TypeVar("T")
+
+
+class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The parameters of an operation, validated before it runs."""
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """One request to one cluster, on a worker thread."""
+
+    run: Run
+    cluster_flags: tuple[str, ...]
+    anonymous: Run | None = None
+    """The same cluster without any credentials; set only if the user logged in."""
+
+    def command(self, words: str, arguments: Sequence[str] = (), *flags: str) -> str:
+        """Return the command line `rpk WORDS ARGUMENTS FLAGS` for this cluster, quoted for a shell."""
+        options = [*flags, *self.cluster_flags]
+        looks_like_flag = any(each.startswith("-") for each in arguments)
+        rest = [*options, "--", *arguments] if looks_like_flag else [*arguments, *options]
+        return " ".join(map(_quoted, ["rpk", *words.split(), *rest]))
+
+    def require_authentication(self, api: str, probe: Callable[[Run], object]) -> None:
+        """Raise AuthError if a user who logged in would gain rights through an API that `probe` finds open to anyone."""
+        if self.anonymous is None:
+            return
+        try:
+            probe(self.anonymous)
+        except AuthError:
+            return
+        raise AuthError(
+            f"the console does not make changes through the {api} of this cluster",
+            cause="it accepts requests without authentication, so it would not check your permissions",
+            hint="require authentication with rpk security enable",
+            name="API_NOT_PROTECTED",
+        )
+
+
+def _quoted(word: str) -> str:
+    """Quote for a shell. A terminal would obey pasted control characters, so they are escaped, as bash and zsh read them."""
+    if word.isprintable():
+        return shlex.quote(word)
+    plain = (
+        chr(byte) if 32 <= byte < 127 and byte not in b"\\'" else f"\\x{byte:02x}" for byte in word.encode()
+    )
+    return f"$'{''.join(plain)}'"
+
+
+class Step(NamedTuple):
+    """One row of a plan; None means that there is no such value."""
+
+    what: str
+    old: str | None
+    new: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """A validated change. The console keeps it, so that `apply` does exactly what was shown."""
+
+    summary: str
+    command: str
+    apply: Callable[[Call], Json]
+    """Returns at least `message`. Raises RpkError."""
+    steps: Sequence[Step] = ()
+    warnings: Sequence[str] = ()
+    confirmation: str = ""
+    """What the user must type first, for a change that destroys data."""
+
+
+def checked(result: T | RpkError) -> T:
+    """Return one item's result from a batch request, or raise its error."""
+    if isinstance(result, RpkError):
+        raise result
+    return result
+
+
+def problem(error: RpkError) -> Mapping[str, str | None]:
+    """Return an error as the page shows it."""
+    return {"name": error.name, "message": error.message, "cause": error.cause, "hint": error.hint}
+
+
+def exact(number: int | None) -> str | None:
+    """Return an offset or a count as text; see `Offset`."""
+    return None if number is None else str(number)
+
+
+def counted(count: int, noun: str) -> str:
+    """Return `1 record` or `2,000 records`."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,1 @@
+"""Reads, searches and presents the records of a topic for the console."""

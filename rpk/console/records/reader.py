@@ -1,0 +1,155 @@
+"""Reads ranges of offsets of one topic, with little memory."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Self
+
+from rpk.client import kafka
+from rpk.client.model import EARLIEST, LATEST
+from rpk.client.record_consumer import RecordConsumer
+from rpk.client.records import ConsumerOptions
+from rpk.config.run import Run
+from rpk.console.call import POLL_S
+from rpk.out.errors import NotFound, RpkError, TransientError
+from rpk.topic.bounds import PartitionBounds
+from rpk.topic.consume_session import ConsumeSession, Selection
+
+FETCH_BYTES = 512 << 10
+PREFETCH_BYTES = 2 << 20
+PREFETCH_RECORDS = 10_000
+RANGE_WAIT_MS = 10
+"""A fetch that waits at the end of a partition delays the next range."""
+TAIL_WAIT_MS = 200
+IDLE_S = 30.0
+"""Long enough for a read from object storage."""
+GAP_MAX = 1000
+"""Selected records that are closer than this are read as one range."""
+
+Record = Any
+"""A message of librdkafka."""
+
+
+class Reader:
+    """A consumer without a group. One thread at a time; use as a context manager."""
+
+    def __init__(
+        self, run: Run, topic: str, *, read_committed: bool = False, wait_ms: int = RANGE_WAIT_MS
+    ) -> None:
+        self._run = run
+        self._topic = topic
+        self._read_committed = read_committed
+        options = ConsumerOptions(
+            read_committed=read_committed,
+            fetch_max_bytes=FETCH_BYTES,
+            fetch_max_partition_bytes=FETCH_BYTES,
+            fetch_max_wait_ms=wait_ms,
+            prefetch_bytes=PREFETCH_BYTES,
+            prefetch_records=PREFETCH_RECORDS,
+        )
+        self._source = RecordConsumer(run, options)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_exception: object) -> None:
+        self._source.close()
+
+    def extents(
+        self, only: int | None, from_ms: int = EARLIEST
+    ) -> tuple[dict[int, range], dict[int, RpkError]]:
+        """Return the offsets of each partition from a time on, and the errors of unavailable partitions.
+
+        Raises RpkError if the topic or the partition `only` does not exist, or no partition is available.
+        """
+        with kafka.connect(self._run, timeout_s=POLL_S) as client:
+            (topic,) = client.named_topics([self._topic])
+            wanted = [each for each in topic.partitions if only in (None, each.index)]
+            if not wanted:
+                raise NotFound(f"topic {topic.name} has no partition {only}")
+            errors: dict[int, RpkError] = {
+                each.index: TransientError(f"partition {topic.name}/{each.index} has no leader")
+                for each in wanted
+                if each.leader < 0
+            }
+
+            def offsets_at(time_ms: int) -> dict[int, int]:
+                client.renew(self._run.timeout_s(POLL_S))
+                keys = {(topic.name, each.index): time_ms for each in wanted if each.index not in errors}
+                found = client.offsets.list(keys, read_committed=self._read_committed)
+                errors.update({key[1]: each for key, each in found.items() if isinstance(each, RpkError)})
+                return {key[1]: each.offset for key, each in found.items() if not isinstance(each, RpkError)}
+
+            starts, ends = offsets_at(from_ms), offsets_at(LATEST)
+        if not ends:
+            raise next(iter(errors.values()))
+        # The start is negative if no record is that recent.
+        return {
+            index: range(end if starts[index] < 0 else starts[index], end) for index, end in ends.items()
+        }, errors
+
+    def read(self, ranges: Mapping[int, range]) -> Iterator[Sequence[Record]]:
+        """Yield the records in these ranges, and an empty batch while none arrive.
+
+        A range ends at a fetch position, never at an empty poll: its last offsets may be markers or compacted.
+        """
+        session = self._session(
+            {index: (each.start, each.stop) for index, each in ranges.items() if each}, IDLE_S
+        )
+        yield from session
+        if session.progress.late:
+            raise TransientError(
+                f"the brokers returned no records of {self._topic} for {IDLE_S:g} s",
+                hint="check the cluster with rpk doctor",
+            )
+
+    def follow(self, starts: Mapping[int, int]) -> Iterator[Sequence[Record]]:
+        """Yield records from these offsets on, without end."""
+        yield from self._session({index: (start, None) for index, start in starts.items()}, 0)
+
+    def pick(self, places: Sequence[tuple[int, int]]) -> Iterator[Record | None]:
+        """Yield the records at these partitions and offsets in that order, and None while waiting.
+
+        Raises NotFound at the first one that no longer exists.
+        """
+        for partition, offsets in runs(places, GAP_MAX):
+            missing = set(offsets)
+            extent = self._source_extent(partition)
+            wanted = range(max(offsets[0], extent.start), min(offsets[-1] + 1, extent.stop))
+            for records in self.read({partition: wanted}):
+                yield None
+                for record in records:
+                    if record.offset() in missing:
+                        missing.remove(record.offset())
+                        yield record
+            if missing:
+                raise NotFound(
+                    f"{self._topic}/{partition} has no record at offset {min(missing)}",
+                    cause="it was deleted or compacted, or the offset is that of a transaction marker",
+                )
+
+    def _source_extent(self, partition: int) -> range:
+        key = (self._topic, partition)
+        return range(
+            self._source.offsets_at([key], EARLIEST)[key], self._source.offsets_at([key], LATEST)[key]
+        )
+
+    def _session(self, limits: Mapping[int, tuple[int, int | None]], idle_s: float) -> ConsumeSession:
+        bounds = {
+            (self._topic, index): PartitionBounds(start=start, floor=start, end=end)
+            for index, (start, end) in limits.items()
+        }
+        self._source.reached.clear()
+        self._source.assign({key: each.start for key, each in bounds.items()})
+        return ConsumeSession(self._source, Selection(idle_s=idle_s), bounds)
+
+
+def runs(places: Sequence[tuple[int, int]], gap_max: int) -> list[tuple[int, list[int]]]:
+    """Sort (partition, offset) pairs into runs of offsets that are at most `gap_max` apart."""
+    found: list[tuple[int, list[int]]] = []
+    for partition, offset in sorted(set(places)):
+        if found and found[-1][0] == partition and offset - found[-1][1][-1] <= gap_max:
+            found[-1][1].append(offset)
+        else:
+            found.append((partition, [offset]))
+    return found

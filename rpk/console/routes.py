@@ -1,0 +1,242 @@
+"""The console's HTTP API. Every request is a POST of JSON; `api/table.py` lists the operations."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any, Literal, TypeVar, get_type_hints
+
+import msgspec
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import Response
+from starlette.routing import Route
+
+from rpk import __version__
+from rpk.client import kafka
+from rpk.config.settings import Sasl
+from rpk.config.token import user_of
+from rpk.console.access import Access, Session
+from rpk.console.api.table import CHANGES, QUERIES, STREAMS
+from rpk.console.call import Call, Name, Params, problem
+from rpk.console.clusters import Cluster, Clusters
+from rpk.console.plans import Plans
+from rpk.console.workers import EventStream, Workers, as_error
+from rpk.out.errors import AuthError, NotFound, RpkError, TransientError, UsageError
+
+SESSION_HEADER = "x-rpk-session"
+"""Not a cookie: browsers send those to every port of a host, and with requests that other pages trigger."""
+BODY_BYTES_MAX = 4 << 20
+LOGIN_BYTES_MAX = 32 << 10
+BODY_S = 30.0
+_STATUS_BY_NAME = {"LOGIN_REQUIRED": 401, "TOKEN_REQUIRED": 401, "TOO_LARGE": 413, "TOO_MANY_LOGINS": 429}
+_STATUS_BY_EXIT_CODE = {2: 400, 3: 503, 4: 403, 5: 404, 70: 500}
+
+T = TypeVar("T")
+
+
+class _Envelope(Params, frozen=True):
+    cluster: Name
+    params: msgspec.Raw = msgspec.Raw(b"{}")
+
+
+class _Login(Params, frozen=True):
+    cluster: Name
+    user: str
+    password: str
+    # Not GSSAPI, which would use the Kerberos ticket of the console's own account.
+    mechanism: Literal["SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", "OAUTHBEARER"]
+
+
+class _Confirmed(Params, frozen=True):
+    plan: str
+
+
+class Api:
+    """Authenticates requests, enforces read-only mode, and runs operations on worker threads."""
+
+    def __init__(self, clusters: Clusters, access: Access, *, read_only: bool) -> None:
+        self._clusters = clusters
+        self._access = access
+        self._read_only = read_only
+        self._plans = Plans()
+        self._requests = Workers("requests", threads=16, admitted_max=128)
+        self._logins = Workers("logins", threads=2, admitted_max=16)
+        self._streams = Workers("searches, exports and live tails", threads=8, admitted_max=8)
+
+    def routes(self) -> list[Route]:
+        """Return the routes, relative to the page."""
+        table = {
+            "session": self._describe,
+            "login": self._log_in,
+            "logout": self._log_out,
+            "query/{name}": self._query,
+            "stream/{name}": self._stream,
+            "plan/{name}": self._plan,
+            "apply": self._apply,
+        }
+        return [Route(f"/api/{path}", endpoint, methods=["POST"]) for path, endpoint in table.items()]
+
+    async def _describe(self, request: Request) -> Response:
+        needs_login = self._access.needs_login
+        session = self._access.session(_key(request)) if needs_login else self._session(request)
+        logins = session.logins if session else {}
+        clusters = [
+            {
+                "name": name,
+                "user": logins[name].user if name in logins else None,
+                "mechanism": self._clusters.get(name).settings.text("sasl.mechanism").upper(),
+            }
+            for name in self._clusters.names()
+        ]
+        return _json(
+            {"version": __version__, "read_only": self._read_only, "login": needs_login, "clusters": clusters}
+        )
+
+    async def _log_in(self, request: Request) -> Response:
+        if not self._access.needs_login:
+            raise NotFound("this console uses an access token instead of logins")
+        asked = _decode(await _body(request, LOGIN_BYTES_MAX), _Login)
+        is_token = asked.mechanism == "OAUTHBEARER"
+        login = Sasl(user_of(asked.password) if is_token else asked.user, asked.password, asked.mechanism)
+        if not login.password or not (login.user or is_token):
+            raise UsageError("a user name and a password are required")
+        run = self._clusters.run_with(self._clusters.get(asked.cluster).settings_for(login))
+        address = request.client.host if request.client else ""
+        self._access.count_attempt(address, login.user)
+
+        def verify() -> None:
+            with kafka.connect(run) as client:
+                client.metadata(())
+
+        try:
+            await self._logins.run(verify)
+        except RpkError as error:
+            error.hint = None  # it is about rpk's settings, which this user does not control
+            raise
+        return _json({"session": self._access.log_in(_key(request), address, asked.cluster, login)})
+
+    async def _log_out(self, request: Request) -> Response:
+        self._access.log_out(_key(request))
+        return _json({})
+
+    async def _query(self, request: Request) -> Response:
+        _, _, call, raw = await self._open(request)
+        operation, params = _operation(QUERIES, request, raw)
+        return _json(await self._requests.run(lambda: operation(call, params)))
+
+    async def _stream(self, request: Request) -> Response:
+        _, _, call, raw = await self._open(request)
+        operation, params = _operation(STREAMS, request, raw)
+        return EventStream(self._streams, operation(call, params))
+
+    async def _plan(self, request: Request) -> Response:
+        session, cluster, call, raw = await self._open(request)
+        self._require_writable()
+        operation, params = _operation(CHANGES, request, raw)
+        plan = await self._requests.run(lambda: operation(call, params))
+        return _json(
+            {
+                "id": self._plans.add(plan, session, _identity(cluster), len(raw)),
+                "summary": plan.summary,
+                "steps": [step._asdict() for step in plan.steps],
+                "warnings": plan.warnings,
+                "command": plan.command,
+                "confirmation": plan.confirmation,
+            }
+        )
+
+    async def _apply(self, request: Request) -> Response:
+        session, cluster, call, raw = await self._open(request)
+        self._require_writable()
+        plan = self._plans.take(_decode(raw, _Confirmed).plan, session, _identity(cluster))
+        return _json(await self._requests.run(lambda: plan.apply(call)))
+
+    def _require_writable(self) -> None:
+        if self._read_only:
+            raise AuthError(
+                "this console is read-only", hint="restart it without --read-only", name="READ_ONLY"
+            )
+
+    def _session(self, request: Request) -> Session:
+        session = self._access.session(_key(request))
+        if session is not None:
+            return session
+        if self._access.needs_login:
+            raise AuthError("you are not logged in", name="LOGIN_REQUIRED")
+        raise AuthError(
+            "the access token is missing or wrong",
+            hint="open the link that rpk console printed",
+            name="TOKEN_REQUIRED",
+        )
+
+    async def _open(self, request: Request) -> tuple[Session, Cluster, Call, bytes]:
+        """Authenticate, then read the request."""
+        session = self._session(request)
+        envelope = _decode(await _body(request, BODY_BYTES_MAX), _Envelope)
+        cluster, run_with = self._clusters.get(envelope.cluster), self._clusters.run_with
+        if not self._access.needs_login:
+            call = Call(run_with(cluster.settings), cluster.flags)
+        elif login := session.logins.get(cluster.name):
+            call = Call(
+                run_with(cluster.settings_for(login)), cluster.flags, run_with(cluster.settings_for(None))
+            )
+        else:
+            raise AuthError(f"you are not logged in to {cluster.name}", name="LOGIN_REQUIRED")
+        return session, cluster, call, bytes(envelope.params)
+
+
+async def error_response(_request: Request, failure: Exception) -> Response:
+    """Answer with an error in the form that the page shows."""
+    error = as_error(failure)
+    status = _STATUS_BY_NAME.get(error.name) or _STATUS_BY_EXIT_CODE.get(error.exit_code, 409)
+    return _json({"error": problem(error)}, status)
+
+
+def _identity(cluster: Cluster) -> tuple[str, ...]:
+    """Include the addresses, because a profile can be edited between a plan and its confirmation."""
+    return cluster.name, *map(cluster.settings.text, ("brokers", "admin.hosts", "registry.hosts"))
+
+
+def _key(request: Request) -> str:
+    return request.headers.get(SESSION_HEADER, "")
+
+
+def _json(data: object, status: int = 200) -> Response:
+    return Response(msgspec.json.encode(data), status, media_type="application/json")
+
+
+async def _body(request: Request, bytes_max: int) -> bytes:
+    body = bytearray()
+    try:
+        async with asyncio.timeout(BODY_S):
+            async for chunk in request.stream():
+                body += chunk
+                if len(body) > bytes_max:
+                    raise UsageError(f"the request exceeds {bytes_max >> 10:,} KiB", name="TOO_LARGE")
+    except (TimeoutError, ClientDisconnect):
+        raise TransientError("the request did not arrive completely") from None
+    return bytes(body)
+
+
+def _decode(data: bytes, kind: type[T]) -> T:
+    try:
+        return msgspec.json.decode(data, type=kind)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise UsageError("the request is invalid", cause=str(error)) from error
+
+
+def _operation(
+    table: Mapping[str, Callable[[Call, Any], T]], request: Request, raw: bytes
+) -> tuple[Callable[[Call, Any], T], Params]:
+    operation = table.get(request.path_params["name"])
+    if operation is None:
+        raise NotFound("the console has no such operation", hint="reload the page")
+    return operation, _decode(raw, _params_type(operation))
+
+
+@cache
+def _params_type(operation: Callable[..., object]) -> type[Params]:
+    _call, kind, _result = get_type_hints(operation).values()
+    assert issubclass(kind, Params)
+    return kind  # type: ignore[no-any-return]

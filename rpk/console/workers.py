@@ -1,0 +1,118 @@
+"""Runs blocking operations on a bounded number of threads, and streams their events."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Generator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import TypeVar
+
+import msgspec
+from starlette.responses import Response
+from starlette.types import Receive, Scope, Send
+
+from rpk.console.call import Json, problem
+from rpk.out.errors import InternalError, RpkError, TransientError
+
+logger = logging.getLogger(__name__)
+
+SEND_S = 30.0
+"""A browser that does not read a stream for this long is disconnected."""
+
+T = TypeVar("T")
+Events = Generator[Json | None, None, None]
+"""An operation that streams. It yields at least every second, None if it has no news, so that it can be canceled."""
+
+
+def as_error(failure: Exception) -> RpkError:
+    """Return what to tell the browser of a failure, and log it if it is a bug."""
+    if isinstance(failure, RpkError):
+        return failure
+    logger.error("a console request failed", exc_info=failure)
+    return InternalError("the console failed on this request", hint="its standard error has the details")
+
+
+class Workers:
+    """A pool of threads that refuses work beyond `admitted_max` running or queued tasks. Event loop only."""
+
+    def __init__(self, what: str, threads: int, admitted_max: int) -> None:
+        self._what = what
+        self._pool = ThreadPoolExecutor(threads, "console")
+        self._admitted_max = admitted_max
+        self._admitted = 0
+
+    async def run(self, work: Callable[[], T]) -> T:
+        """Return the result of `work`. Raises TransientError if the pool is full."""
+        self._admit()
+        try:
+            return await self._on_thread(work)
+        finally:
+            self._admitted -= 1
+
+    async def stream(self, events: Events, receive: Receive, send: Send) -> None:
+        """Send each event as a line of JSON, then `end` or `error`. A disconnect closes `events`."""
+        self._admit()
+        disconnected = asyncio.ensure_future(receive())  # the body was read, so nothing else can arrive
+
+        async def write(event: Json, *, more: bool) -> None:
+            async with asyncio.timeout(SEND_S):
+                body = msgspec.json.encode(event) + b"\n"
+                await send({"type": "http.response.body", "body": body, "more_body": more})
+
+        try:
+            headers = [(b"content-type", b"application/x-ndjson"), (b"x-accel-buffering", b"no")]
+            await send({"type": "http.response.start", "status": 200, "headers": headers})
+            with suppress(TimeoutError):
+                while not disconnected.done():
+                    event = await self._on_thread(lambda: _next(events))
+                    is_last = event is not None and ("end" in event or "error" in event)
+                    if event is not None:
+                        await write(event, more=not is_last)
+                    if is_last:
+                        break
+        finally:
+            disconnected.cancel()
+            try:
+                await self._on_thread(lambda: _close(events))
+            finally:
+                self._admitted -= 1
+
+    def _admit(self) -> None:
+        if self._admitted >= self._admitted_max:
+            raise TransientError(
+                f"the console is already running {self._admitted_max} {self._what}",
+                hint="try again in a moment",
+                name="BUSY",
+            )
+        self._admitted += 1
+
+    async def _on_thread(self, work: Callable[[], T]) -> T:
+        return await asyncio.get_running_loop().run_in_executor(self._pool, work)
+
+
+class EventStream(Response):
+    """The response of an operation that streams."""
+
+    def __init__(self, workers: Workers, events: Events) -> None:
+        super().__init__()
+        self._workers = workers
+        self._events = events
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Run the operation while the browser reads."""
+        await self._workers.stream(self._events, receive, send)
+
+
+def _next(events: Events) -> Json | None:
+    try:
+        return next(events, {"end": True})
+    except Exception as failure:  # noqa: BLE001 - the status was sent, so the error becomes the last event
+        return {"error": problem(as_error(failure))}
+
+
+def _close(events: Events) -> None:
+    # At shutdown, another thread may still be inside the generator.
+    with suppress(ValueError):
+        events.close()

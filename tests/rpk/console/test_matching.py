@@ -1,0 +1,81 @@
+"""Searching groups of records at once finds what searching each field finds."""
+
+import re
+from types import SimpleNamespace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from rpk.config.run import Run
+from rpk.console.records.fields import Decoder, as_text, indented
+from rpk.console.records.matching import Matcher
+from rpk.out.errors import UsageError
+from tests.support.properties import examples
+
+
+def record(key=None, value=None, headers=None):
+    return SimpleNamespace(key=lambda: key, value=lambda: value, headers=lambda: headers)
+
+
+def select(records, text, scope="any", regex=False):
+    return Matcher(text, scope, Decoder(Run(), enabled=False), regex=regex).select(records)
+
+
+fields = st.none() | st.text("ab \n", max_size=4).map(str.encode)
+atoms = st.sampled_from(
+    ["a", "b", ".", "^", "$", r"\b", r"\A", r"\z", r"\n", "a*", "[^a]", "(?-m:^)", "(a|b$)"]
+)
+
+
+@settings(max_examples=examples(300))
+@given(
+    st.lists(st.builds(record, fields, fields), max_size=4),
+    st.lists(atoms, min_size=1, max_size=3).map("".join),
+)
+def test_patterns_match_within_one_field(records, pattern):
+    oracle = re.compile(pattern.replace("$", r"\Z").replace(r"\z", r"\Z").encode())
+    expected = [
+        each
+        for each in records
+        if any(data is not None and oracle.search(data) for data in (each.key(), each.value()))
+    ]
+    assert list(map(id, select(records, pattern, regex=True))) == list(map(id, expected))
+
+
+def test_text_is_literal_and_matches_in_any_case_also_within_binary_data():
+    records = [
+        record(value=b"\xff\x00 \xc3\x84rger (a+b)"),
+        record(value=b"aab"),
+        record(key=b"x", headers=[("Trace", b"7"), ("n", None)]),
+    ]
+    assert select(records, "ärger (A+B") == records[:1]
+    assert select(records, "trace=7", "header") == select(records, "x", "key") == records[2:]
+    assert select(records, "x", "value") == select(records, "trace", "key") == []
+
+
+def test_a_pattern_that_backtracks_elsewhere_ends():
+    assert select([record(value=b"a" * 100_000 + b"!")], "^(a+)+$", regex=True) == []
+
+
+@pytest.mark.parametrize("pattern", ["(", "(?=a)", r"(a)\1", "((a{999}){999}){999}"])
+def test_invalid_patterns_are_refused(pattern):
+    with pytest.raises(UsageError, match="regular expression is invalid"):
+        select([], pattern, regex=True)
+
+
+def test_indenting_changes_no_token():
+    tokens = ['"n"', "9223372036854775807", '"n"', "1.10e400", '"\\u00e9\\/"', "-0.0"]
+    found = indented("{{{}:{},{}:{},{}:{}}}".format(*tokens))
+    assert re.findall(r'"[^"]*"|[-\d][-.\de]*', found) == tokens
+
+
+@pytest.mark.parametrize(
+    "text", ["plain", "12", '{"a":', "[" * 5000 + "]" * 5000, '{"a":' * 500 + "1" + "}" * 500], ids=len
+)
+def test_other_text_and_deep_nesting_are_not_indented(text):
+    assert indented(text) is None
+
+
+def test_binary_data_is_told_from_text():
+    assert [as_text(each) for each in (b"a\tb\r\n", b"\x00\x00\x00\x07", b"\xff")] == ["a\tb\r\n", None, None]

@@ -1,0 +1,182 @@
+"""Reading, searching, exporting and resending records, on a real broker."""
+
+import base64
+import csv
+import io
+import json
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+
+from tests.support.console import Refused
+from tests.support.sample_records import create_topic, produce
+
+START_MS = 1_700_000_000_000
+
+
+def values(page):
+    return [record["value"]["text"] for record in page["records"]]
+
+
+def consume(broker, topic, count):
+    with closing(Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "check"})) as consumer:
+        consumer.assign([TopicPartition(topic, 0, 0)])
+        return [(each.key(), each.value(), each.headers()) for each in consumer.consume(count, 60)]
+
+
+@pytest.fixture(scope="module")
+def numbers(broker):
+    """0 to 2999, a millisecond apart, on three of four partitions."""
+    topic = create_topic(broker.bootstrap, "numbers", 4, retention_ms="-1")
+    produce(
+        broker.bootstrap,
+        topic,
+        [{"value": str(at), "partition": at % 3, "timestamp": START_MS + at} for at in range(3000)],
+    )
+    return topic
+
+
+@pytest.mark.parametrize(
+    ("start", "expected"),
+    [
+        ({}, [2999, 2998, 2997, 2996]),
+        ({"oldest": True}, [0, 1, 2, 3]),
+        ({"offset": "10", "partition": 1}, [31, 34, 37, 40]),
+        ({"time": str(START_MS + 2998)}, [2998, 2999]),
+        ({"offset": "5000"}, []),
+        ({"partition": 3}, []),
+    ],
+    ids=str,
+)
+def test_where_a_page_starts(console, numbers, start, expected):
+    assert values(console.search(topic=numbers, limit=4, **start)) == list(map(str, expected))
+
+
+def test_a_search_continues_through_the_whole_topic(console, numbers):
+    found, cursor = [], None
+    while cursor != {}:
+        page = console.search(topic=numbers, text="77$", regex=True, limit=12, cursor=cursor)
+        found, cursor = found + values(page), page["cursor"]
+    assert found == [str(at) for at in range(2977, 0, -100)]
+    nothing = console.search(topic=numbers, text="absent")
+    assert (nothing["records"], nothing["read"], nothing["offsets_left"]) == ([], 3000, "0")
+
+
+def test_what_does_not_exist_is_named(console, numbers):
+    with pytest.raises(Refused, match="has no partition 9"):
+        console.search(topic=numbers, partition=9)
+    with pytest.raises(Refused, match="does not exist"):
+        console.search(topic="absent")
+    with pytest.raises(Refused, match="no record at offset 1000"):
+        console.query("record", topic=numbers, partition=0, offset="1000")
+
+
+def test_a_resumed_tail_misses_nothing_and_a_fast_one_counts_what_it_skips(console, broker):
+    topic = create_topic(broker.bootstrap, "tailed")
+    produce(broker.bootstrap, topic, [b"before"])
+    with closing(console.events("records.tail", topic=topic)) as events:
+        first = next(events)
+    assert (first["records"], first["cursor"]) == ([], {"0": "1"})
+    produce(broker.bootstrap, topic, map(str, range(500)))
+    matched = 0
+    with closing(console.events("records.tail", topic=topic, cursor=first["cursor"])) as events:
+        while matched < 500:
+            event = next(events)
+            matched += event["matched"]
+            assert len(event["records"]) <= 50
+    assert (matched, values(event)[0], event["cursor"]) == (500, "499", {"0": "501"})
+
+
+def test_records_of_confluents_serializer_are_decoded_and_searched(console, broker):
+    topic = create_topic(broker.bootstrap, "avro")
+    schema = json.dumps({"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]})
+    with SchemaRegistryClient({"url": broker.registry_url}) as registry:
+        value = AvroSerializer(registry, schema)(
+            {"id": 2**63 - 1}, SerializationContext(topic, MessageField.VALUE)
+        )
+    lookalikes = [{"key": at.to_bytes(5, "big") + b"k", "value": b"plain"} for at in range(1000, 1030)]
+    produce(broker.bootstrap, topic, [value, *lookalikes])
+    page = console.search(topic=topic, decode=True, text="9223372036854775807")
+    assert [json.loads(each) for each in values(page)] == [{"id": 2**63 - 1}]
+    assert page["undecoded"] >= 30
+    assert console.search(topic=topic, oldest=True)["records"][0]["value"]["kind"] == "binary"
+
+
+def test_an_edited_protobuf_record_keeps_its_message(console, broker):
+    topic = create_topic(broker.bootstrap, "proto")
+    schema = 'syntax = "proto3"; message First { int32 n = 1; } message Second { int32 n = 1; }'
+    console.change("schema.register", subject="proto-value", schema=schema, type="PROTOBUF")
+    console.change(
+        "record.produce", topic=topic, value={"encoding": "schema", "text": '{"n": 7}', "message": "Second"}
+    )
+    value = console.query("record", topic=topic, partition=0, offset="0", decode=True)["value"]
+    assert (value["message"], json.loads(value["text"])) == ("Second", {"n": 7})
+    assert base64.b64decode(value["base64"])[5:] == b"\x02\x02\x08\x07"
+    with pytest.raises(Refused, match="does not match its schema"):
+        console.plan("record.produce", topic=topic, value={"encoding": "schema", "text": '{"m": 7}'})
+
+
+def test_exports_are_whole_and_safe_in_a_spreadsheet(console, broker):
+    topic = create_topic(broker.bootstrap, "exported")
+    long = "x" * 5000
+    produce(
+        broker.bootstrap,
+        topic,
+        [{"key": b"\xff", "value": "=1+1", "headers": [("h", None)]}, b"skipped", long, {"key": b""}],
+    )
+
+    def export(format):
+        events = console.events(
+            "records.export", topic=topic, format=format, places=[[0, "3"], [0, "0"], [0, "2"]]
+        )
+        return "".join(event["text"] for event in events)
+
+    rows = list(csv.DictReader(io.StringIO(export("csv"))))
+    assert [(row["key"], row["key_encoding"], row["value"], row["value_encoding"]) for row in rows] == [
+        ("/w==", "base64", "'=1+1", ""),
+        ("", "null", long, ""),
+        ("", "", "", "null"),
+    ]
+    assert [json.loads(line).get("value") for line in export("jsonl").splitlines()] == ["=1+1", long, None]
+
+
+def test_dead_letters_return_unchanged_to_the_topics_in_their_headers(console, broker):
+    dead, first, second = (create_topic(broker.bootstrap, name) for name in ("dead", "first", "second"))
+    letters = [
+        (b"\xff", b"a\r\n", [("from", b"first"), ("twice", b"1"), ("twice", None)]),
+        (None, b"x" * 1_020_000, [("from", b"second")]),
+        (b"k", None, [("from", b"first")]),
+        (None, b"", [("from", b"_schemas")]),
+        (None, b"", None),
+    ]
+    produce(
+        broker.bootstrap,
+        dead,
+        [dict(zip(("key", "value", "headers"), each, strict=True)) for each in letters],
+    )
+
+    def plan(*offsets):
+        return console.plan(
+            "records.resend", topic=dead, to="from", by_header=True, places=[[0, str(at)] for at in offsets]
+        )
+
+    with pytest.raises(Refused, match="_schemas"):
+        plan(0, 3)
+    with pytest.raises(Refused, match="0/4 has no topic name"):
+        plan(0, 4)
+    planned = plan(2, 1, 0)
+    assert "null value" in planned["warnings"][0]
+    assert console.call("apply", plan=planned["id"])["message"] == "Resent 3 records to first, second."
+    assert consume(broker, first, 2) == [letters[0], letters[2]]
+    assert consume(broker, second, 1) == [letters[1]]
+
+
+def test_a_rejected_record_is_an_error(console, broker):
+    topic = create_topic(broker.bootstrap, "small", max_message_bytes="1000")
+    noise = "".join(format(hash((at, at)) & 0xFFFFFFFF, "08x") for at in range(1000))
+    with pytest.raises(Refused, match=r"not acknowledged.*MESSAGE_TOO_LARGE"):
+        console.change("record.produce", topic=topic, value={"encoding": "hex", "text": noise})

@@ -1,0 +1,38 @@
+"""The page's JavaScript is linted and type-checked, and its libraries are as their authors published them."""
+
+import shutil
+
+import pytest
+
+from tests.support.javascript import STATIC, VENDORED, node_modules, run_tool
+
+pytestmark = [
+    pytest.mark.interop,
+    pytest.mark.timeout(400),
+    pytest.mark.xdist_group("console-scripts"),
+    pytest.mark.skipif(shutil.which("npm") is None, reason="node and npm are not installed"),
+]
+ORIGINS = {
+    "preact/preact.js": "preact/dist/preact.mjs",
+    "preact/hooks.js": "preact/hooks/dist/hooks.mjs",
+    "htm/htm.js": "htm/dist/htm.mjs",
+    "uplot/uplot.js": "uplot/dist/uPlot.esm.js",
+    "uplot/uplot.css": "uplot/dist/uPlot.min.css",
+    **{f"{name}/LICENSE": f"{name}/LICENSE" for name in VENDORED},
+}
+
+
+@pytest.mark.parametrize(
+    "command", [("biome", "check", "--error-on-warnings", "static"), ("tsc",)], ids=lambda each: each[0]
+)
+def test_the_sources_pass(tmp_path, command):
+    done = run_tool(tmp_path, *command)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_libraries_are_unmodified():
+    vendor = STATIC / "vendor"
+    found = {
+        path.relative_to(vendor).as_posix(): path.read_bytes() for path in vendor.rglob("*") if path.is_file()
+    }
+    assert found == {name: (node_modules() / origin).read_bytes() for name, origin in ORIGINS.items()}
