@@ -169,6 +169,7 @@ def main():
         f"  export PATH={BIN}:$PATH\n"
         f"  seq 1 100000 | rpk topic produce {TOPIC} -o ''\n"
         f"  rpk topic consume {TOPIC} -o :end -f '%p/%o %v\\n' | head\n"
+        "  rpk console                   # the cluster in a browser\n"
         "  rpk container status          # where it listens; any Kafka client may connect\n"
         "  rpk container purge           # at the end: stop it and delete its data"
     )

@@ -7,7 +7,7 @@ import shutil
 
 from rpk.config.run import current
 from rpk.container import cluster as clusters
-from rpk.container import local_profile
+from rpk.container import console, local_profile
 from rpk.container.runtimes import runtime
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.output import DONE_FIELDS
@@ -40,6 +40,7 @@ def command() -> None:
             )
             run.out.done(sentence, purged=cluster is not None)
             return
+        console.stop(home)
         if cluster is not None:
             ways = runtime(cluster.runtime)
             with run.waiting("the local cluster to stop"):

@@ -14,6 +14,7 @@ from rpk.config.run import current
 from rpk.config.settings import Settings, Value
 from rpk.container import addresses, local_profile, node_file, runtimes, seeds, view
 from rpk.container import cluster as clusters
+from rpk.container import console as consoles
 from rpk.container import secure as access
 from rpk.container.brokers import RUNNING, START_S, brokers
 from rpk.container.cluster import SUBNET, Cluster, Node
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 EXAMPLES = (
     ("rpk container start", "one broker on 127.0.0.1:9092, or the next free port"),
     ("rpk container start -n 3", "three brokers with replication"),
+    ("rpk container start --console", "also run the web console"),
     ("rpk container start --any-port --format json", "use any free ports and print them as JSON"),
     ("rpk container start -n 3 --secure", "require TLS and authentication"),
     ("rpk container start --topic orders:12 --user app", "a topic with 12 partitions, and a user"),
@@ -38,6 +40,7 @@ OUTPUT = {
     "runtime": "string",
     "seconds": "number",
     "ca_file": "string, the CA certificate that clients must trust; null without --secure",
+    "console_url": "string, the console's link with its access token; null if it is not running",
     "brokers": "list of objects",
     "created": "list of {kind, name, change, password}; changes made by --file, --topic and --user",
 }
@@ -90,13 +93,20 @@ def command(
     no_profile: Annotated[bool, Option("--no-profile", help="Do not create or select a profile.")] = False,
     image: Annotated[str, Option(help="Image for docker and podman.")] = "",
     console_image: Annotated[str, Option(hidden=True)] = "",
-    console_port: Annotated[str, Option(hidden=True)] = "8080",
+    console_port: Annotated[
+        str | None,
+        Option(metavar="PORT", help="Port of the console, or any (default: 8080, or the next free port)."),
+    ] = None,
     pull: Annotated[bool, Option("--pull", hidden=True)] = False,
     subnet: Annotated[str, Option(help="Subnet of the container network.")] = SUBNET,
     gateway: Annotated[str, Option(hidden=True)] = "172.24.1.1",
     secure: Annotated[
         bool,
         Option("--secure", help="Require TLS and authentication, and configure the profile for both."),
+    ] = False,
+    console: Annotated[
+        bool,
+        Option("--console", help="Also run the web console until the cluster stops, and print its link."),
     ] = False,
 ) -> None:
     """Start a local cluster.
@@ -118,10 +128,9 @@ def command(
     """
     del (
         console_image,
-        console_port,
         pull,
         gateway,
-    )  # there is no console, and the gateway is the subnet's first
+    )  # the console needs no image, and the gateway is the subnet's first address
     run = current()
     asked = {
         "kafka": kafka_ports,
@@ -146,6 +155,7 @@ def command(
     node_file.check(texts)
     wanted = seeds.gather(file, topic or (), user or (), run.out.warning)
     _check_subnet(subnet)
+    console_flags = consoles.listen_flags(console_port) if console else []
     ways = runtimes.runtime(runtime or "process", image or None, run.timeout_s(START_S))
     begin = time.monotonic()
     home = clusters.home(run.environment)
@@ -190,7 +200,16 @@ def command(
             if started:
                 ways.stop(cluster)
             raise
-    report(run, cluster, time.monotonic() - begin, planted, switched=switched, started=started)
+        seconds = time.monotonic() - begin
+        if console:
+            profile = local_profile.NAME if not keeps else "" if no_profile else in_use.profile
+            try:
+                consoles.start(cluster, run.environment, console_flags, in_use, profile)
+            except RpkError:
+                for each in planted:  # a generated password is shown only once
+                    run.out.notice(each.sentence)
+                raise
+    report(run, cluster, seconds, planted, switched=switched, started=started)
 
 
 def refuse_another(cluster: Cluster, runtime: str, nodes: int | None, *, secure: bool) -> None:
@@ -341,11 +360,14 @@ def report(
     lines += [each.sentence for each in planted]
     lines += ["Try:", "  rpk topic create hello --if-not-exists", "  echo hello | rpk topic produce hello"]
     lines.append("  rpk topic consume hello -n 1")
+    console = consoles.running(cluster.directory)
+    lines.append(f"Console: {console.url}" if console else "  rpk console")
     run.out.document(
         {
             "runtime": cluster.runtime,
             "seconds": round(seconds, 3),
             "ca_file": ca_file,
+            "console_url": console and console.url,
             "brokers": rows,
             "created": [each._asdict() for each in planted],
         },

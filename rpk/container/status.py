@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from rpk.config.run import current
 from rpk.container import cluster as clusters
-from rpk.container import view
+from rpk.container import console, view
 
 EXAMPLES = (
     ("rpk container status", "show each broker's state and addresses"),
@@ -27,3 +27,5 @@ def command() -> None:
         run.out.notice("no local cluster exists; create one with rpk container start")
     rows = view.rows(cluster, run) if cluster is not None else []
     run.out.table(view.columns(rows), rows)
+    if cluster is not None and (running := console.running(cluster.directory)) is not None:
+        run.out.notice(f"console: {running.url}")

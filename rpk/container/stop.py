@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from rpk.config.run import current
 from rpk.container import cluster as clusters
-from rpk.container import selection
+from rpk.container import console, selection
 from rpk.container.brokers import RUNNING
 from rpk.container.runtimes import runtime
 from rpk.out.errors import OperationFailed
@@ -38,6 +38,7 @@ def command() -> None:
             run.out.results("broker", [ItemResult(str(node.node_id)) for node in running])
             return
         with run.waiting("the local cluster to stop"):
+            console.stop(home)
             _, ended = ways.stop(cluster)
     if not ended:
         run.out.notice("the local cluster was not running")

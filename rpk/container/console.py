@@ -1,0 +1,137 @@
+"""The `rpk console` process that runs with the local cluster.
+
+<state>/container/console.json   the process and its link
+<state>/container/console.log    its output, which starts with that link
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import NamedTuple
+
+from rpk.config.keys import KEYS
+from rpk.config.settings import Settings
+from rpk.container import secure
+from rpk.container.addresses import HOST
+from rpk.container.brokers import brokers, byte_code_kept
+from rpk.container.cluster import Cluster
+from rpk.out.errors import OperationFailed, UsageError
+from rpk.system import files, process
+from rpk.system.python import module_command
+
+START_S = 60.0
+STOP_S = 5.0
+POLL_S = 0.02
+
+
+class Console(NamedTuple):
+    """A running console."""
+
+    identity: process.Identity
+    url: str
+
+
+def listen_flags(port: str | None) -> list[str]:
+    """Translate `--console-port`; without it the console takes its usual port or the next free one. Raises UsageError."""
+    if port is None:
+        return []
+    if port != "any" and not (port.isascii() and port.isdecimal() and int(port[:6]) < 1 << 16):
+        raise UsageError(f"--console-port {port} is not a port", hint="use a number up to 65535, or any")
+    return ["--listen", f"{HOST}:{0 if port == 'any' else int(port)}"]
+
+
+def running(directory: str) -> Console | None:
+    """Return the console of the cluster in this directory, if it runs."""
+    try:
+        found = json.loads(files.read_text(_state_path(directory)) or "")
+        console = Console(process.Identity(found["pid"], found["started"]), found["url"])
+        return console if process.is_running(console.identity) else None
+    except (ValueError, KeyError, TypeError):
+        return None
+
+
+def start(
+    cluster: Cluster, environment: Mapping[str, str], flags: list[str], login: Settings, profile: str
+) -> str:
+    """Start the console unless it runs, and return its link. Raises OperationFailed.
+
+    It opens `profile` first, or without one only this cluster, with the TLS settings and credentials of `login`.
+    """
+    if (console := running(cluster.directory)) is not None and console.url:
+        return console.url
+    stop(cluster.directory)
+    overrides = {"RPK_PROFILE", *(variable for key in KEYS for variable in (key.variable, *key.legacy))}
+    own = {name: value for name, value in byte_code_kept(environment).items() if name not in overrides}
+    selection = ["--profile", profile] if profile else ["--ignore-profile"]
+    log = os.path.join(cluster.directory, "console.log")
+    files.write_text(log, "")
+    identity = process.spawn(
+        module_command("rpk.cli.main", "console", "--format", "json", *selection, *flags),
+        log_path=log,
+        directory="/",  # a project file of the working directory must not redirect it
+        environment=own if profile else own | _variables(cluster, login),
+    )
+    try:
+        _save(cluster.directory, Console(identity, ""))
+        console = Console(identity, _await_link(identity, log))
+        _save(cluster.directory, console)
+    except BaseException:
+        process.terminate(identity, grace_s=STOP_S)
+        raise
+    return console.url
+
+
+def stop(directory: str) -> None:
+    """Stop the console of the cluster in this directory, if it runs."""
+    if (console := running(directory)) is not None:
+        process.terminate(console.identity, grace_s=STOP_S)
+    with suppress(FileNotFoundError):
+        os.remove(_state_path(directory))
+
+
+def _state_path(directory: str) -> str:
+    return os.path.join(directory, "console.json")
+
+
+def _save(directory: str, console: Console) -> None:
+    state = {"pid": console.identity.pid, "started": console.identity.start_ticks, "url": console.url}
+    files.write_text(_state_path(directory), json.dumps(state) + "\n")
+
+
+def _variables(cluster: Cluster, login: Settings) -> dict[str, str]:
+    """Return the settings as variables, which unlike flags are not visible in the process list."""
+    kept = ("user", "pass", "sasl.", "tls.", "admin.tls.")
+    values = {
+        name: login.text(name)
+        for name in login.values
+        if name.startswith(kept) and not login.is_default(name)
+    }
+    values |= {
+        "brokers": brokers(cluster),
+        "admin.hosts": ",".join(f"{HOST}:{node.ports.admin}" for node in cluster.nodes),
+        "registry.hosts": ",".join(f"{HOST}:{node.ports.schema_registry}" for node in cluster.nodes),
+    }
+    if cluster.password:
+        values["registry.tls.ca"] = secure.ca_file(cluster)
+    return {key.variable: values[key.name] for key in KEYS if key.name in values}
+
+
+def _await_link(identity: process.Identity, log: str) -> str:
+    deadline_s = time.monotonic() + START_S
+    while True:
+        is_running = process.is_running(identity)
+        lines = (files.read_text(log) or "").split("\n")[:-1]
+        printed: dict[str, str] = next((json.loads(line) for line in lines if line.startswith("{")), {})
+        if "url" in printed:
+            return str(printed["url"])
+        if not is_running or time.monotonic() > deadline_s:
+            raise OperationFailed(
+                "the cluster is running, but the console did not start",
+                cause=printed.get("message"),
+                hint=f"see {log}; --console-port selects another port",
+            )
+        time.sleep(POLL_S)

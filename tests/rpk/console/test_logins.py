@@ -1,0 +1,90 @@
+"""A console for a team, and the one that runs with a local cluster."""
+
+import pytest
+import requests
+
+from engine.security.certificates import new_key, new_request
+from tests.support.authority import Authority
+from tests.support.console import ConsoleClient, ConsoleProcess, Refused
+from tests.support.local_cluster import LocalCluster
+from tests.support.ports import free_port
+
+PUBLIC_URL = "https://tools.example.com/kafka/"
+
+
+def log_in(client, user, password, mechanism="SCRAM-SHA-256"):
+    login = {"cluster": client.cluster, "user": user, "password": password, "mechanism": mechanism}
+    client.key = client.post("login", login)["session"]
+
+
+def test_users_act_with_their_own_rights_and_the_local_console_ends_with_its_cluster(tmp_path):
+    local, authority, key = LocalCluster(tmp_path), Authority(), new_key()
+    (tmp_path / "console.pem").write_text(
+        key + authority.sign(new_request(key, ["127.0.0.1"], "urn:console"))
+    )
+    (tmp_path / "ca.pem").write_text(authority.certificate)
+    try:
+        flags = (
+            "--secure",
+            "--any-port",
+            "--console",
+            "--console-port",
+            "any",
+            "--topic",
+            "mine",
+            "--topic",
+            "other",
+        )
+        link = local.json("container", "start", *flags)["console_url"]
+        assert link in local.rpk("container", "status").stderr
+        owner = ConsoleClient(link, "rpk-container")
+        password = owner.change("user.create", user="alice", mechanism="SCRAM-SHA-256")["password"]
+        resource = {"resource_type": "topic", "resource_name": "mine", "pattern": "literal"}
+        owner.change("acl.create", principal="alice", permission="allow", operations=["read"], **resource)
+        owner.change("record.produce", topic="mine", value={"encoding": "text", "text": "hello"})
+
+        port = free_port()
+        flags = ("--listen", port, "--cert", tmp_path / "console.pem", "--public-url", PUBLIC_URL)
+        with ConsoleProcess(local.environment, *flags) as shared:
+            assert shared.link == PUBLIC_URL
+            alice = ConsoleClient(
+                f"https://127.0.0.1:{port}/kafka/", "rpk-container", str(tmp_path / "ca.pem")
+            )
+            with pytest.raises(Refused, match="LOGIN_REQUIRED"):
+                alice.query("topics")
+            for wrong in (("alice", "wrong"), ("admin", ""), ("", ""), ("alice", password, "GSSAPI")):
+                with pytest.raises(Refused):
+                    log_in(alice, *wrong)
+            log_in(alice, "alice", password)
+            assert [each["name"] for each in alice.query("topics")["topics"]] == ["mine"]
+            assert alice.search(topic="mine")["records"][0]["value"]["text"] == "hello"
+            for denied in (
+                lambda: alice.search(topic="other"),
+                lambda: alice.change("record.produce", topic="mine"),
+                lambda: alice.change("topic.delete", topic="mine"),
+                lambda: alice.change("user.create", user="mallory", mechanism="SCRAM-SHA-256"),
+            ):
+                with pytest.raises(Refused, match="AUTHORIZATION_FAILED"):
+                    denied()
+            alice.post("logout")
+            with pytest.raises(Refused, match="LOGIN_REQUIRED"):
+                alice.query("topics")
+        local.rpk("container", "stop")
+        with pytest.raises(requests.ConnectionError):
+            owner.query("topics")
+    finally:
+        local.purge()
+
+
+def test_a_login_grants_nothing_through_apis_that_do_not_authenticate(console, environment):
+    console.change("user.create", user="bob", password="of bob", mechanism="SCRAM-SHA-256")
+    port = free_port()
+    with ConsoleProcess(environment, "--listen", port, "--public-url", PUBLIC_URL):
+        bob = ConsoleClient(f"http://127.0.0.1:{port}/", "test")
+        with pytest.raises(Refused):
+            log_in(bob, "nobody", "anything")
+        log_in(bob, "bob", "of bob")
+        with pytest.raises(Refused, match="API_NOT_PROTECTED"):
+            bob.plan("transform.change", transform="any", action="delete")
+        with pytest.raises(Refused, match="API_NOT_PROTECTED"):
+            bob.plan("subject.delete", subject="any")
