@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks import growth
-from benchmarks.cells import cli, cli_start, failover, object_storage, startup, transforms
+from benchmarks.cells import cli, cli_start, console, failover, object_storage, startup, transforms
 from benchmarks.comparison.run import compare
 from benchmarks.comparison.schedule import Plan
 from benchmarks.comparison.workloads import WORKLOADS
@@ -19,6 +19,7 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
     "startup": startup.start_up,
     "cli_start": cli_start.start_up,
     "cli": cli.command_line,
+    "console": console.in_a_browser,
     "failover": failover.leader_kills,
     "transforms": transforms.transformed,
     "object_storage": object_storage.object_storage,
