@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
+from uuid import UUID
 
 from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from rpk.client.registry import SUBJECT_UNKNOWN, connect, segment
@@ -13,7 +14,6 @@ from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
 if TYPE_CHECKING:
     from typing import Any
-    from uuid import UUID
 
     from engine.model.schema_tag import Headers
     from engine.schemas.source import Source
@@ -45,9 +45,12 @@ class SchemaRecords:
     def encode(self, schema: str, subject: str, message: str | None, text: bytes) -> bytes:
         """The record for its JSON.
 
-        schema: an id, or `BY_TOPIC` for the latest schema of `subject`. message: its name in a Protobuf schema. Raises ValueError for
+        schema: an id, a GUID, or `BY_TOPIC` for the latest schema of `subject`. message: its name in a Protobuf schema. Raises ValueError for
         a record that does not fit, RpkError for a schema that cannot be had.
         """
+        if schema != BY_TOPIC and not schema.isdecimal():
+            guid = UUID(schema)
+            return b"\1" + guid.bytes + self._records(guid, message).encode(text)
         number = self._latest_id(subject) if schema == BY_TOPIC else int(schema)
         return b"\0" + number.to_bytes(4, "big") + self._records(number, message).encode(text)
 

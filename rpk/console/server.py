@@ -18,6 +18,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from rpk.console.access import Access
+from rpk.console.allocator import share_one_arena
 from rpk.console.clusters import Clusters
 from rpk.console.guard import Guard
 from rpk.console.listener import Listener
@@ -77,6 +78,7 @@ def serve(
     )
     server = _Server(config)
     server.on_ready = on_ready
+    share_one_arena()
     gc.freeze()
     gc.enable()  # commands start without the collector
     server.run([listener.socket])

@@ -274,6 +274,10 @@ def test_records_stay_text_and_keep_every_digit(screen, site, request):
         screen.click("Export JSON lines")
     assert json.loads(download.value.path().read_text())["value"] == value
     screen.click("Resend selected records")
+    screen.fill(Topic=create_topic(site.brokers, "exact-small", max_message_bytes="70"))
+    screen.click("Review")
+    screen.click("Apply")
+    expect(screen.dialog.get_by_role("alert")).to_contain_text("MESSAGE_TOO_LARGE")
     screen.fill(Topic=copies)
     screen.apply("rpk topic consume exact -p 0 -o 1:2")
 

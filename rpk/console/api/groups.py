@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from rpk.client import kafka
-from rpk.client.model import TopicPartition
+from rpk.client.model import EARLIEST, TopicPartition
 from rpk.console.call import (
     POLL_S,
     Call,
@@ -137,6 +137,7 @@ def seek(call: Call, params: SeekParams) -> Plan:
         check_empty(client, name)
         committed = {key: checked(each) for key, each in client.groups.offsets(name).items()}
         wanted = by_time(client, name, committed, timestamp, topics, allow_new=False)
+        starts = by_time(client, name, committed, EARLIEST, topics, allow_new=False)
     if not wanted:
         raise NotFound(f"group {name} has no committed offsets to reset")
 
@@ -150,7 +151,8 @@ def seek(call: Call, params: SeekParams) -> Plan:
         return {"message": f"Reset {counted(len(wanted), 'offset')} of {name}."}
 
     before: dict[TopicPartition, int] = {key: each.offset for key, each in committed.items()}
-    moves = [offset - before[key] for key, offset in wanted.items() if key in before]
+    # Records that retention has deleted are not skipped by the reset.
+    moves = [offset - max(before[key], starts.get(key, 0)) for key, offset in wanted.items() if key in before]
     skipped, repeated = sum(max(0, each) for each in moves), sum(max(0, -each) for each in moves)
     return Plan(
         summary=f"Reset the offsets of {name}",

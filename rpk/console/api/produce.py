@@ -35,11 +35,11 @@ _OPTIONS = ProducerOptions(delivery_timeout_ms=DELIVERY_MS)
 
 
 class Data(Params, frozen=True):
-    """A key, value or header value. With `schema`, `text` is JSON for that schema id, or for the topic's latest."""
+    """A key, value or header value. With `schema`, `text` is JSON for that schema ID or GUID, or for the topic's latest."""
 
     encoding: Literal["null", "text", "hex", "base64", "schema"] = "null"
     text: str = ""
-    schema: Annotated[str, msgspec.Meta(pattern="^(topic|[1-9][0-9]{0,8})$")] = BY_TOPIC
+    schema: Annotated[str, msgspec.Meta(pattern="^(topic|[1-9][0-9]{0,8}|[0-9a-f-]{36})$")] = BY_TOPIC
     message: str | None = None
 
 
@@ -161,12 +161,19 @@ def resend(call: Call, params: ResendParams) -> Plan:
             if client.named_topics([params.topic])[0].topic_id != source_id:
                 raise OperationFailed(f"topic {params.topic} was recreated since this plan")
         # All are read first, so that a record that has expired meanwhile stops the change before anything is sent.
-        copies = [(target, _copy(record)) for target, record in _selected(call, params)]
+        copies = [(target, _copy(record, target)) for target, record in _selected(call, params)]
         return {"message": f"Resent {counted(len(_send(call, copies)), 'record')} to {', '.join(counts)}."}
 
     lines = [
         call.command("topic consume", [params.topic], "-p", str(partition), "-o", f"{run[0]}:{run[-1] + 1}")
-        + f" | jq -c 'del(.timestamp)' | {call.command('topic produce', [target], '-f', 'json')}"
+        + " | jq -c 'del(.timestamp)' | "
+        + call.command(
+            "topic produce",
+            [target],
+            "-f",
+            "json",
+            *(["-p", str(partition)] if target == params.topic else []),
+        )
         for target, places in targets.items()
         for partition, run in runs(places, 1)
     ]
@@ -189,7 +196,7 @@ def _selected(call: Call, params: ResendParams) -> Iterator[tuple[str, Record]]:
             if record is None:
                 continue
             headers = exact_headers(record)
-            size += _record_bytes(_copy(record))
+            size += _record_bytes(_copy(record, params.topic))
             if size > RESEND_BYTES_MAX:
                 raise OperationFailed(
                     f"the selected records exceed {RESEND_BYTES_MAX >> 20} MiB", hint="resend them in parts"
@@ -203,8 +210,16 @@ def _selected(call: Call, params: ResendParams) -> Iterator[tuple[str, Record]]:
             yield target, record
 
 
-def _copy(record: Record) -> OutgoingRecord:
-    return {"key": record.key(), "value": record.value(), "headers": list(exact_headers(record))}
+def _copy(record: Record, target: str) -> OutgoingRecord:
+    copy: OutgoingRecord = {
+        "key": record.key(),
+        "value": record.value(),
+        "headers": list(exact_headers(record)),
+    }
+    # The original's producer may use another partitioner, and the records of a key must stay in one partition.
+    if target == record.topic():
+        copy["partition"] = record.partition()
+    return copy
 
 
 def _record_bytes(record: OutgoingRecord) -> int:

@@ -10,7 +10,7 @@ import msgspec
 
 from rpk.client.model import EARLIEST
 from rpk.config.moments import parse_time
-from rpk.console.call import Call, Int32, Json, Name, Offset, Params
+from rpk.console.call import Call, Int32, Json, Name, Offset, Params, exact
 from rpk.console.records.export import CSV_HEADER, csv_line, json_line
 from rpk.console.records.fields import Decoder, details, row
 from rpk.console.records.matching import Matcher, Scope
@@ -24,7 +24,9 @@ REPORT_S = 0.25
 TAIL_ROWS_MAX = 50
 """In one event. A faster tail counts the records in between without sending them."""
 TAIL_S = 60.0
-"""The page then reconnects, which checks its session again and finds new partitions."""
+"""The page then reconnects, which checks its session again."""
+LAYOUT_S = 3.0
+"""How often a tail checks whether its topic was deleted, recreated or extended; librdkafka reports none of these."""
 SELECTION_MAX = 2000
 EXPORT_BYTES_MAX = 64 << 20
 
@@ -59,9 +61,10 @@ class SearchParams(FilterParams, frozen=True):
 
 
 class TailParams(FilterParams, frozen=True):
-    """`cursor` has the next offset of each partition; without it, the tail starts at the end."""
+    """`cursor` has the next offset of each partition of the topic `topic_id`; without it, or for null, the tail starts at the end."""
 
-    cursor: dict[int, Offset] | None = None
+    cursor: dict[int, Offset | None] | None = None
+    topic_id: Name | None = None
 
 
 class RecordParams(RecordsParams, frozen=True, kw_only=True):
@@ -128,18 +131,22 @@ def tail(call: Call, params: TailParams) -> Events:
     decoder = Decoder(call.run, enabled=params.decode)
     matcher = Matcher(params.text, params.scope, decoder, regex=params.regex)
     with Reader(call.run, params.topic, read_committed=params.committed, wait_ms=TAIL_WAIT_MS) as reader:
+        layout = topic_id, _ = reader.layout()
         extents, errors = reader.extents(params.partition)
-        known = {index: int(offset) for index, offset in (params.cursor or {}).items()}
+        cursor: dict[int, int | None] = {}
+        if params.cursor is None:
+            cursor = dict.fromkeys([*extents, *errors])
+        elif params.topic_id in (None, topic_id):
+            cursor = {index: None if at is None else int(at) for index, at in params.cursor.items()}
+        # A partition that the cursor lacks was created since, so all of its records are new.
         starts = {
-            index: each.stop
-            if params.cursor is None
-            else min(max(known.get(index, 0), each.start), each.stop)
+            index: each.stop if (at := cursor.get(index, 0)) is None else min(max(at, each.start), each.stop)
             for index, each in extents.items()
         }
-        cursor = {**known, **starts}
+        cursor.update(starts)
         rows: deque[Json] = deque(maxlen=TAIL_ROWS_MAX)
         read = matched = 0
-        report_s, end_s = 0.0, time.monotonic() + TAIL_S
+        report_s, check_s, end_s = 0.0, time.monotonic() + LAYOUT_S, time.monotonic() + TAIL_S
         for records in reader.follow(starts):
             cursor.update((record.partition(), record.offset() + 1) for record in records)
             matches = matcher.select(records)
@@ -151,11 +158,16 @@ def tail(call: Call, params: TailParams) -> Events:
                 "records": list(reversed(rows)),
                 "read": read,
                 "matched": matched,
-                "cursor": {index: str(offset) for index, offset in cursor.items()},
+                "cursor": {index: exact(offset) for index, offset in cursor.items()},
+                "topic_id": topic_id,
                 "unavailable": [error.message for error in errors.values()],
             }
             if now_s >= end_s:
                 return
+            if now_s >= check_s:
+                if reader.layout() != layout:
+                    return
+                check_s = time.monotonic() + LAYOUT_S
             rows.clear()
             read, matched, report_s = 0, 0, now_s + REPORT_S
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import re
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -11,7 +12,7 @@ from uuid import UUID
 import msgspec
 
 from engine.model.schema_tag import Headers, split_tag
-from rpk.client.header_names import text_header_names
+from rpk.client.header_names import check_header_name, text_header_names
 from rpk.client.record_schemas import SchemaRecords
 from rpk.config.run import Run
 from rpk.console.call import Json
@@ -69,6 +70,9 @@ class Decoder:
                 self._given_up = "too many records name schemas that do not exist"
             return Field(data, data, error=self._failed[schema])
         self._known.add(schema)
+        # Protobuf's printer escapes all but ASCII. It uses `json` too, so nothing else changes.
+        if b"\\u" in decoded and self._schemas.message_name(data, headers, side):
+            decoded = json.dumps(json.loads(decoded), ensure_ascii=False).encode()
         return Field(data, decoded, schema)
 
     def fields(self, record: Record, headers: Headers | None) -> tuple[Field | None, Field | None]:
@@ -87,7 +91,10 @@ class Decoder:
 def exact_headers(record: Record) -> Headers:
     """Return a record's headers. Raises OperationFailed if a name is not UTF-8."""
     with text_header_names():
-        return record.headers() or ()
+        headers: Headers = record.headers() or ()
+    for name, _ in headers:
+        check_header_name(name)
+    return headers
 
 
 def readable_headers(record: Record) -> Headers:

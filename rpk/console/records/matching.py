@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Sequence
 from itertools import chain
@@ -19,6 +20,7 @@ PATTERN_BYTES_MAX = 2 << 20
 """Memory for the compiled pattern."""
 GROUP_RECORDS = 128
 _NEEDS_OWN_BOUNDS = re.compile(r"\\[Az]|\(\?[a-zA-Z]*-")
+_PLAIN_PARTS = re.compile(r'(?P<colon>": *)|(?P<comma>, *(?="))|.', re.DOTALL)
 
 
 class Matcher:
@@ -31,7 +33,7 @@ class Matcher:
             scope in ("any", each) for each in ("key", "value", "header")
         )
         self._matches_all = not text
-        pattern = text if regex else f"(?i){re2.escape(text)}"
+        pattern = text if regex else _plain_pattern(text)
         self._search = _compiled(pattern).search
         # A call into RE2 costs more than scanning a small record. So each group is first searched as one text with a field
         # on each line, where every match within a field is also found.
@@ -62,7 +64,7 @@ class Matcher:
         if self._values and (value := record.value()) is not None:
             texts.append(self._decoded(value, record, "value") if headers or value < b"\2" else value)
         if self._headers and headers:
-            texts += [b"%b=%b" % (name.encode(), data or b"") for name, data in headers]
+            texts += [b"%b=%b" % (name.encode(errors="replace"), data or b"") for name, data in headers]
         return texts
 
     def _decoded(self, data: bytes, record: Record, side: str) -> bytes:
@@ -71,6 +73,21 @@ class Matcher:
         field = self._decoder.field(data, readable_headers(record), side)
         self.undecoded += field.error is not None
         return field.shown
+
+
+def _plain_pattern(text: str) -> str:
+    """Also match the other spellings of the text in JSON: with Unicode escapes, and with or without spaces between members."""
+
+    def spellings(part: re.Match[str]) -> str:
+        found = part.group()
+        if part.lastgroup:
+            return f"{found.rstrip()} *"
+        if found.isascii():
+            return str(re2.escape(found))
+        cases = sorted(each for each in {found, found.lower(), found.upper()} if len(each) == 1)
+        return f"(?:{'|'.join([found, *(re2.escape(json.dumps(each)[1:-1]) for each in cases)])})"
+
+    return f"(?i){_PLAIN_PARTS.sub(spellings, text)}"
 
 
 def _compiled(pattern: str) -> re2._Regexp:

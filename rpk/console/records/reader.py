@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Self
 
 from rpk.client import kafka
+from rpk.client.batch_consumer import BatchConsumer
 from rpk.client.model import EARLIEST, LATEST
 from rpk.client.record_consumer import RecordConsumer
 from rpk.client.records import ConsumerOptions
 from rpk.config.run import Run
+from rpk.console.allocator import release_free_memory
 from rpk.console.call import POLL_S
+from rpk.console.records.fetch_size import FETCH_BYTES_MAX, fetch_bytes
 from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.topic.bounds import PartitionBounds
 from rpk.topic.consume_session import ConsumeSession, Selection
 
-FETCH_BYTES = 512 << 10
+RESAMPLE_S = 2.0
+PREFETCHED_FETCH_BYTES_MIN = 16 << 10
+"""Smaller fetches use a slower consumer that does not read ahead, and has no minimum size."""
 PREFETCH_BYTES = 2 << 20
 PREFETCH_RECORDS = 10_000
 RANGE_WAIT_MS = 10
@@ -27,7 +34,7 @@ GAP_MAX = 1000
 """Selected records that are closer than this are read as one range."""
 
 Record = Any
-"""A message of librdkafka."""
+"""A message of librdkafka, or a `BatchRecord`."""
 
 
 class Reader:
@@ -39,21 +46,29 @@ class Reader:
         self._run = run
         self._topic = topic
         self._read_committed = read_committed
-        options = ConsumerOptions(
+        self._sample_s = 0.0
+        self._options = ConsumerOptions(
             read_committed=read_committed,
-            fetch_max_bytes=FETCH_BYTES,
-            fetch_max_partition_bytes=FETCH_BYTES,
+            fetch_max_bytes=FETCH_BYTES_MAX,
+            fetch_max_partition_bytes=FETCH_BYTES_MAX,
             fetch_max_wait_ms=wait_ms,
             prefetch_bytes=PREFETCH_BYTES,
             prefetch_records=PREFETCH_RECORDS,
         )
-        self._source = RecordConsumer(run, options)
+        self._source: RecordConsumer | BatchConsumer = RecordConsumer(run, self._options)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_exception: object) -> None:
         self._source.close()
+        release_free_memory()
+
+    def layout(self) -> tuple[str, set[int]]:
+        """Return the topic's ID and its partitions that have a leader. Raises RpkError if it does not exist."""
+        with kafka.connect(self._run, timeout_s=POLL_S) as client:
+            (topic,) = client.named_topics([self._topic])
+        return str(topic.topic_id), {each.index for each in topic.partitions if each.leader >= 0}
 
     def extents(
         self, only: int | None, from_ms: int = EARLIEST
@@ -93,6 +108,7 @@ class Reader:
 
         A range ends at a fetch position, never at an empty poll: its last offsets may be markers or compacted.
         """
+        self._fit_fetches({index: each.start for index, each in ranges.items() if each})
         session = self._session(
             {index: (each.start, each.stop) for index, each in ranges.items() if each}, IDLE_S
         )
@@ -105,6 +121,8 @@ class Reader:
 
     def follow(self, starts: Mapping[int, int]) -> Iterator[Sequence[Record]]:
         """Yield records from these offsets on, without end."""
+        # The last batch is the best estimate of those to come.
+        self._fit_fetches({index: start - 1 for index, start in starts.items() if start})
         yield from self._session({index: (start, None) for index, start in starts.items()}, 0)
 
     def pick(self, places: Sequence[tuple[int, int]]) -> Iterator[Record | None]:
@@ -127,6 +145,21 @@ class Reader:
                     f"{self._topic}/{partition} has no record at offset {min(missing)}",
                     cause="it was deleted or compacted, or the offset is that of a transaction marker",
                 )
+
+    def _fit_fetches(self, starts: Mapping[int, int]) -> None:
+        """Replace the consumer if the records at these offsets need much smaller fetches."""
+        if not starts or time.monotonic() < self._sample_s:
+            return
+        size = fetch_bytes(self._run, {(self._topic, index): start for index, start in starts.items()})
+        self._sample_s = time.monotonic() + RESAMPLE_S
+        if 2 * size <= self._options.fetch_max_bytes:
+            self._options = replace(self._options, fetch_max_bytes=size, fetch_max_partition_bytes=size)
+            previous = self._source
+            if size < PREFETCHED_FETCH_BYTES_MIN:
+                self._source = BatchConsumer(self._run, self._options, control_records=False)
+            else:
+                self._source = RecordConsumer(self._run, self._options)
+            previous.close()
 
     def _source_extent(self, partition: int) -> range:
         key = (self._topic, partition)

@@ -218,7 +218,8 @@ interface Streams {
     records: Row[];
     read: number;
     matched: number;
-    cursor: Record<string, string>;
+    cursor: Record<string, string | null>;
+    topic_id: string;
     unavailable: string[];
   };
   "records.export": { text: string };

@@ -1,5 +1,6 @@
 """Searching groups of records at once finds what searching each field finds."""
 
+import json
 import re
 from types import SimpleNamespace
 
@@ -52,6 +53,15 @@ def test_text_is_literal_and_matches_in_any_case_also_within_binary_data():
     assert select(records, "ärger (A+B") == records[:1]
     assert select(records, "trace=7", "header") == select(records, "x", "key") == records[2:]
     assert select(records, "x", "value") == select(records, "trace", "key") == []
+
+
+def test_text_is_found_however_json_spells_it():
+    value = {"name": "Café 😀", "n": 1}
+    spellings = [json.dumps(value), json.dumps(value, ensure_ascii=False, separators=(",", ":"))]
+    records = [record(value=each.encode()) for each in spellings]
+    for text in ("CAFÉ 😀", '"n": 1', '"n":1', '😀", "n"', spellings[1]):
+        assert select(records, text) == records
+    assert select(records, "cafè") == select(records, '"n": 2') == select(records, "é" * 1000) == []
 
 
 def test_a_pattern_that_backtracks_elsewhere_ends():

@@ -7,11 +7,18 @@ import json
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
-from confluent_kafka.schema_registry import SchemaRegistryClient
-from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_id_serializer
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
+from rpk.config.run import Run
+from rpk.console.api import records as records_api
+from rpk.console.api.records import TailParams, tail
+from rpk.console.call import Call
+from rpk.console.records.reader import Reader
+from rpk.out.errors import RpkError
 from tests.support.console import Refused
 from tests.support.sample_records import create_topic, produce
 
@@ -91,6 +98,88 @@ def test_a_resumed_tail_misses_nothing_and_a_fast_one_counts_what_it_skips(conso
     assert (matched, values(event)[0], event["cursor"]) == (500, "499", {"0": "501"})
 
 
+@pytest.fixture
+def call(environment):
+    """For operations that run in the test's process."""
+    return Call(Run(environment=environment), ())
+
+
+def test_a_tail_notices_a_deleted_topic_and_reads_its_successor_from_the_start(
+    call, console, broker, monkeypatch
+):
+    monkeypatch.setattr(records_api, "LAYOUT_S", 0)
+    topic = create_topic(broker.bootstrap, "recreated")
+    produce(broker.bootstrap, topic, [b"old"])
+    with closing(tail(call, TailParams(topic))) as events:
+        first = next(events)
+        console.change("topic.delete", topic=topic)
+        with pytest.raises(RpkError, match="does not exist"):
+            list(events)
+    produce(broker.bootstrap, create_topic(broker.bootstrap, topic), [b"a", b"b"])
+    position = {"cursor": first["cursor"], "topic_id": first["topic_id"]}
+    with closing(console.events("records.tail", topic=topic, **position)) as events:
+        assert values(next(each for each in events if each["records"]))[-1] == "a"
+
+
+def test_a_tail_does_not_replay_a_partition_that_was_unavailable_at_first(
+    call, console, numbers, monkeypatch
+):
+    monkeypatch.setattr(Reader, "extents", lambda *_: ({0: range(1000)}, {1: RpkError("no leader")}))
+    with closing(tail(call, TailParams(numbers))) as events:
+        cursor = next(events)["cursor"]
+    assert cursor == {0: "1000", 1: None}
+    with closing(console.events("records.tail", topic=numbers, partition=1, cursor=cursor)) as events:
+        event = next(events)
+    assert (event["records"], event["cursor"]["1"]) == ([], "1000")
+
+
+def test_highly_compressed_records_are_not_fetched_all_at_once(call, broker):
+    topic = create_topic(broker.bootstrap, "compressed")
+    producer = Producer({"bootstrap.servers": broker.bootstrap, "compression.type": "zstd", "linger.ms": 0})
+    for _ in range(12):
+        producer.produce(topic, b"a" * 900_000)
+        assert producer.flush(60) == 0
+    with Reader(call.run, topic) as reader:
+        fetches = [[record.offset() for record in records] for records in reader.read({0: range(1, 11)})]
+    assert [offset for each in fetches for offset in each] == list(range(1, 11))
+    assert max(map(len, fetches)) <= 3
+
+
+def test_an_edited_record_keeps_the_schema_of_its_guid_header(console, broker):
+    topic = create_topic(broker.bootstrap, "guid")
+    schemas = [
+        json.dumps({"type": "record", "name": "Guid", "fields": [{"name": "n", "type": kind}]})
+        for kind in ("int", "double")
+    ]
+    with SchemaRegistryClient({"url": broker.registry_url}) as registry:
+        for schema in schemas:
+            context = SerializationContext(topic, MessageField.VALUE, [])
+            serializer = AvroSerializer(
+                registry, schema, conf={"schema.id.serializer": header_schema_id_serializer}
+            )
+            produce(
+                broker.bootstrap,
+                topic,
+                [{"value": serializer({"n": 1}, context), "headers": context.headers}],
+            )
+        guid = console.query("record", topic=topic, partition=0, offset="0", decode=True)["value"]["schema"]
+        console.change(
+            "record.produce", topic=topic, value={"encoding": "schema", "text": '{"n": 2}', "schema": guid}
+        )
+        edited = consume(broker, topic, 3)[2][1]
+        assert (
+            repr(AvroDeserializer(registry)(edited, SerializationContext(topic, MessageField.VALUE)))
+            == "{'n': 2}"
+        )
+
+
+def test_a_resend_within_a_topic_keeps_the_partition(console, broker):
+    topic = create_topic(broker.bootstrap, "again", 2)
+    produce(broker.bootstrap, topic, [{"key": b"k", "value": b"v", "partition": at} for at in (0, 1)])
+    console.change("records.resend", topic=topic, to=topic, places=[[0, "0"], [1, "0"]])
+    assert sorted(each["partition"] for each in console.search(topic=topic)["records"]) == [0, 0, 1, 1]
+
+
 def test_records_of_confluents_serializer_are_decoded_and_searched(console, broker):
     topic = create_topic(broker.bootstrap, "avro")
     schema = json.dumps({"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]})
@@ -108,7 +197,7 @@ def test_records_of_confluents_serializer_are_decoded_and_searched(console, brok
 
 def test_an_edited_protobuf_record_keeps_its_message(console, broker):
     topic = create_topic(broker.bootstrap, "proto")
-    schema = 'syntax = "proto3"; message First { int32 n = 1; } message Second { int32 n = 1; }'
+    schema = 'syntax = "proto3"; message First { int32 n = 1; string s = 2; } message Second { int32 n = 1; }'
     console.change("schema.register", subject="proto-value", schema=schema, type="PROTOBUF")
     console.change(
         "record.produce", topic=topic, value={"encoding": "schema", "text": '{"n": 7}', "message": "Second"}
@@ -116,6 +205,8 @@ def test_an_edited_protobuf_record_keeps_its_message(console, broker):
     value = console.query("record", topic=topic, partition=0, offset="0", decode=True)["value"]
     assert (value["message"], json.loads(value["text"])) == ("Second", {"n": 7})
     assert base64.b64decode(value["base64"])[5:] == b"\x02\x02\x08\x07"
+    console.change("record.produce", topic=topic, value={"encoding": "schema", "text": '{"s": "茶"}'})
+    assert values(console.search(topic=topic, decode=True, limit=1)) == ['{"s": "茶"}']
     with pytest.raises(Refused, match="does not match its schema"):
         console.plan("record.produce", topic=topic, value={"encoding": "schema", "text": '{"m": 7}'})
 
@@ -180,3 +271,18 @@ def test_a_rejected_record_is_an_error(console, broker):
     noise = "".join(format(hash((at, at)) & 0xFFFFFFFF, "08x") for at in range(1000))
     with pytest.raises(Refused, match=r"not acknowledged.*MESSAGE_TOO_LARGE"):
         console.change("record.produce", topic=topic, value={"encoding": "hex", "text": noise})
+
+
+def test_a_reset_does_not_count_deleted_records_as_skipped(console, broker):
+    topic = create_topic(broker.bootstrap, "trimmed")
+    produce(broker.bootstrap, topic, map(str, range(10)))
+    with closing(Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "behind"})) as consumer:
+        consumer.commit(offsets=[TopicPartition(topic, 0, 1)], asynchronous=False)
+    admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+    for deleted in admin.delete_records([TopicPartition(topic, 0, 6)]).values():
+        deleted.result(60)
+    assert console.plan("group.seek", group="behind", to="start")["warnings"] == []
+    assert console.plan("group.seek", group="behind", to="end")["warnings"] == [
+        "The group will skip up to 4 records."
+    ]
+    assert values(console.search(topic=topic, offset="1")) == ["6", "7", "8", "9"]

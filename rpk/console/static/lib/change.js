@@ -35,6 +35,8 @@ function ChangeDialog({ label, title = label, operation, params, kind = "", onDo
   const [password, setPassword] = useState("");
   const [isBusy, setBusy] = useState(false);
   const isOpen = useRef(true);
+  const hasFailed = useRef(false);
+  const refresh = () => revision.set(revision.get() + 1);
 
   /** @param {() => Promise<void>} step */
   async function run(step) {
@@ -51,8 +53,13 @@ function ChangeDialog({ label, title = label, operation, params, kind = "", onDo
     run(async () => setPlan(await call(`plan/${operation}`, params(values, form))));
   const apply = () =>
     run(async () => {
-      // A change that failed may have been made in part.
-      const result = await call("apply", { plan: plan?.id }).finally(() => revision.set(revision.get() + 1));
+      const result = await call("apply", { plan: plan?.id }).catch((failure) => {
+        // It may have been made in part, but a refresh could remove this dialog with its error, so that waits.
+        hasFailed.current = true;
+        if (!isOpen.current) refresh();
+        throw failure;
+      });
+      refresh();
       notice.set({ text: result.message });
       if (result.password) return setPassword(result.password);
       onClose();
@@ -62,6 +69,7 @@ function ChangeDialog({ label, title = label, operation, params, kind = "", onDo
     if (!children) review();
     return () => {
       isOpen.current = false;
+      if (hasFailed.current) refresh();
     };
   }, []);
 

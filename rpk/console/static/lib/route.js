@@ -35,7 +35,7 @@ export function href(parts, query = {}, cluster = route.get().cluster) {
 
 /** @param {string} target */
 export function go(target, { replace = false } = {}) {
-  history[replace ? "replaceState" : "pushState"](null, "", target);
+  history[replace || target === location.hash ? "replaceState" : "pushState"](null, "", target);
   route.set(read());
 }
 

@@ -36,12 +36,10 @@ function editable(field, isOneLine = false) {
 function data(values, side, original) {
   const [encoding, text = ""] = [values[`${side}.encoding`], values[side]];
   const before = editable(original);
-  // A GUID names no id to encode with, so an edited copy uses the topic's latest schema.
-  const schema = /^\d+$/.test(original?.schema ?? "") ? original?.schema : "topic";
   if (original && encoding === before.encoding && text === before.text)
     return { encoding: "base64", text: original.base64 };
   if (side === "key" && encoding === "text" && !text && !original) return { encoding: "null" };
-  return { encoding, text, schema, message: original?.message };
+  return { encoding, text, schema: original?.schema ?? "topic", message: original?.message };
 }
 
 /** @param {{ topic: string, label: string, kind: string, original?: Queries["record"], disabled?: boolean, onDone?: () => void }} props */
@@ -52,10 +50,16 @@ export function Produce({ topic, original, ...rest }) {
    */
   function params(values, form) {
     const [encodings, texts] = [form.getAll("header.encoding"), form.getAll("header.value")];
+    const key = data(values, "key", original?.key);
+    // The original's producer may use another partitioner, and the records of a key must stay in one partition.
+    const isSameKey = original?.key
+      ? key.encoding === "base64" && key.text === original.key.base64
+      : key.encoding === "null";
+    const usual = original && isSameKey && values.topic.trim() === topic ? original.partition : null;
     return {
       topic: values.topic.trim(),
-      partition: values.partition ? Number(values.partition) : null,
-      key: data(values, "key", original?.key),
+      partition: values.partition ? Number(values.partition) : usual,
+      key,
       value: data(values, "value", original?.value),
       headers: form.getAll("header.name").map((name, at) => [name, { encoding: encodings[at], text: texts[at] }]),
     };
@@ -63,7 +67,7 @@ export function Produce({ topic, original, ...rest }) {
   return html`<${Change} operation="record.produce" params=${params} ...${rest}>
     <div class="row">
       <${Field} label="Topic" name="topic" initial=${topic} required />
-      <${Field} label="Partition" name="partition" type="number" min="0" max="1000000" placeholder="By key" />
+      <${Field} label="Partition" name="partition" type="number" min="0" max="1000000" placeholder=${original ? "Automatic" : "By key"} />
     </div>
     <${DataField} title="Key" side="key" rows=${1} original=${original} />
     <${DataField} title="Value" side="value" rows=${8} original=${original} />

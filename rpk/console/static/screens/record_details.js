@@ -3,7 +3,6 @@ import { useMemo, useState } from "preact/hooks";
 import { useQuery } from "../lib/api.js";
 import { bytesOf, download, hex, hexDump, localTime, size } from "../lib/format.js";
 import { html } from "../lib/html.js";
-import { setQuery } from "../lib/route.js";
 import { pagedTable } from "../lib/table.js";
 import { Badge, Copy, Dialog, loaded, Warnings } from "../lib/ui.js";
 import { Produce } from "./produce.js";
@@ -12,11 +11,10 @@ import { Produce } from "./produce.js";
 const SHOWN_CHARS = 32_768;
 const HEADER_CHARS = 2000;
 
-/** @param {{ topic: string, place: string, decode: boolean }} props */
-export function RecordDetails({ topic, place, decode }) {
+/** @param {{ topic: string, place: string, decode: boolean, close: () => void }} props */
+export function RecordDetails({ topic, place, decode, close }) {
   const [partition, offset = ""] = place.split(":");
   const query = useQuery("record", { topic, decode, partition: Number(partition), offset });
-  const close = () => setQuery({ record: null }, { replace: true });
   /** @type {Column<Queries["record"]["headers"][number]>[]} */
   const columns = [
     { title: "Name", cell: ({ name }) => html`<code>${name}</code>`, kind: "wrap" },

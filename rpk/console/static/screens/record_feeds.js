@@ -10,6 +10,9 @@ const RECONNECT_MS = 3000;
 /**
  * @typedef {object} SearchState
  * @property {Row[]} rows
+ * @property {number} found Matching records, including those that no longer fit in `rows`.
+ * @property {number} undecoded
+ * @property {string[]} unavailable Of all pages, because a partition that the first one could not read is never read.
  * @property {number} read Records that were examined.
  * @property {bigint} offsets In the range of the whole search.
  * @property {Streams["records.search"]} [last]
@@ -20,7 +23,15 @@ const RECONNECT_MS = 3000;
 /** @param {Params} params They must not change: a new search is a new component. */
 export function useSearch(params) {
   const [state, setState] = useState(
-    /** @type {SearchState} */ ({ rows: [], read: 0, offsets: 0n, status: "running" }),
+    /** @type {SearchState} */ ({
+      rows: [],
+      found: 0,
+      undecoded: 0,
+      unavailable: [],
+      read: 0,
+      offsets: 0n,
+      status: "running",
+    }),
   );
   const stop = useRef(() => {});
   async function more() {
@@ -31,7 +42,16 @@ export function useSearch(params) {
     try {
       for await (const last of stream("records.search", { ...params, cursor: state.last?.cursor }, current.signal)) {
         const rows = [...state.rows, ...last.records].slice(-SEARCH_ROWS_MAX);
-        now = { ...now, rows, last, read: state.read + last.read, offsets: state.offsets || BigInt(last.offsets) };
+        now = {
+          ...now,
+          rows,
+          last,
+          found: state.found + last.records.length,
+          undecoded: state.undecoded + last.undecoded,
+          unavailable: [...new Set([...state.unavailable, ...last.unavailable])],
+          read: state.read + last.read,
+          offsets: state.offsets || BigInt(last.offsets),
+        };
         setState(now);
       }
       setState({ ...now, status: "ended" });
@@ -68,14 +88,17 @@ export function useTail(params, isPaused) {
     unavailable: /** @type {string[]} */ ([]),
     error: /** @type {Problem | undefined} */ (undefined),
   });
-  const cursor = useRef(/** @type {Record<string, string> | undefined} */ (undefined));
+  const position = useRef(/** @type {Partial<Streams["records.tail"]>} */ ({}));
   const isRunning = visible.use() && !isPaused;
   useEffect(() => {
     if (!isRunning) return;
     const { signal, stop } = canceller();
     async function follow() {
-      for await (const event of stream("records.tail", { ...params, cursor: cursor.current }, signal)) {
-        cursor.current = event.cursor;
+      for await (const event of stream("records.tail", { ...params, ...position.current }, signal)) {
+        const { cursor, topic_id } = event;
+        const wasRecreated = topic_id !== (position.current.topic_id ?? topic_id);
+        position.current = { cursor, topic_id };
+        if (wasRecreated) setState((last) => ({ ...last, rows: [], matched: 0 }));
         setState(({ rows, matched }) => ({
           // Rows that were skipped must not look like a gap in the topic.
           rows:

@@ -1,5 +1,5 @@
 // The records of a topic: the search form, and its results or the live tail.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { count, counted, localTime } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { route, setQuery } from "../lib/route.js";
@@ -29,6 +29,15 @@ export function Records({ topic, partitions }) {
   const [runs, setRuns] = useState(0);
   const changes = revision.use();
   const found = features.use();
+  // The view whose table is the previous history entry while one of its records is open.
+  const listed = useRef("");
+  if (!record) listed.current = JSON.stringify(view);
+  function close() {
+    if (!route.get().query.record) return;
+    const canGoBack = listed.current === JSON.stringify(view);
+    setQuery({ record: null }, { replace: true });
+    if (canGoBack) history.back();
+  }
   if (!found) return html`<${Loading} />`;
   const decode = found.registry && !view.raw;
   const filter = {
@@ -52,7 +61,7 @@ export function Records({ topic, partitions }) {
         ? html`<${Tail} key=${key} params=${filter} isInspecting=${Boolean(record)} />`
         : html`<${Results} key=${key + changes} params=${{ ...filter, ...start }} />`
     }
-    ${record && html`<${RecordDetails} topic=${topic} place=${record} decode=${decode} />`}`;
+    ${record && html`<${RecordDetails} topic=${topic} place=${record} decode=${decode} close=${close} />`}`;
 }
 
 /** @param {{ view: Record<string, string | undefined>, partitions: number, canDecode: boolean, onSearch: () => void }} props */
@@ -103,22 +112,24 @@ function SearchText({ text, isPattern }) {
 
 /** @param {{ params: Params }} props */
 function Results({ params }) {
-  const { rows, read, offsets, last, status, error, hasMore, more, cancel } = useSearch(params);
+  const { rows, found, undecoded, unavailable, read, offsets, last, status, error, hasMore, more, cancel } =
+    useSearch(params);
   const isRunning = status === "running";
   const percent = offsets && last ? Number(((offsets - BigInt(last.offsets_left)) * 100n) / offsets) : 0;
   const isCut = status === "canceled" || last?.timed_out;
   const progress = params.text ? ` in ${counted(read, "record")} read (${hasMore ? percent : 100}% of the range)` : "";
-  const summary = `${counted(rows.length, params.text ? "result" : "record")}${progress}`;
+  const shown = found > rows.length ? `, showing the last ${count(rows.length)} loaded` : "";
+  const summary = `${counted(found, params.text ? "result" : "record")}${progress}${shown}`;
   const state = html`<span class="muted" role="status">${status === "canceled" && "Canceled: "}${last ? summary : isRunning && "Reading…"}</span>
     ${isRunning && html`<progress aria-label="Search progress" max="100" value=${percent}></progress>`}
     ${isRunning && html`<button type="button" class="small" onClick=${cancel}>Cancel</button>`}
     ${!isRunning && !error && isCut && html`<button type="button" class="small" onClick=${more}>Continue</button>`}`;
-  const undecoded = last?.undecoded
-    ? [`${counted(last.undecoded, "field")} could not be decoded, and the raw bytes were searched.`]
+  const raw = undecoded
+    ? [`${counted(undecoded, "field")} could not be decoded, and the raw bytes were searched.`]
     : [];
   const isEmpty = !rows.length && !hasMore && !error;
   return html`${error && html`<${Failure} error=${error} retry=${more} />`}
-    <${Warnings} texts=${[...(last?.unavailable ?? []).map((text) => `not read: ${text}`), ...undecoded]} />
+    <${Warnings} texts=${[...unavailable.map((text) => `not read: ${text}`), ...raw]} />
     ${isEmpty ? nothing(params, read, offsets) : html`<${RecordTable} params=${params} rows=${rows} status=${state} />`}
     ${rows.length > 0 && hasMore && html`<div class="pager"><button type="button" disabled=${isRunning} onClick=${more}>Load more</button></div>`}`;
 }

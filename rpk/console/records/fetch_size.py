@@ -1,0 +1,38 @@
+"""Sizes fetches by how well a topic compresses, because librdkafka decompresses a whole response at once."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import closing
+
+from rpk.client.batch_consumer import BatchConsumer
+from rpk.client.broken_connection import WireError
+from rpk.client.compression import decompress
+from rpk.client.model import TopicPartition
+from rpk.client.records import ConsumerOptions
+from rpk.config.run import Run
+from rpk.out.errors import RpkError
+
+FETCH_BYTES_MAX = 512 << 10
+DECOMPRESSED_BYTES = 2 << 20
+"""The target for one response. A broker always returns one whole batch, whatever its size."""
+SAMPLE_S = 1.0
+_SAMPLE = ConsumerOptions(fetch_max_bytes=32 << 10, fetch_max_partition_bytes=8 << 10, fetch_max_wait_ms=1)
+
+
+def fetch_bytes(run: Run, starts: Mapping[TopicPartition, int]) -> int:
+    """Return the fetch size for reading from these offsets, estimated from the first batches there."""
+    stored = expanded = 0
+    try:
+        with closing(BatchConsumer(run, _SAMPLE, control_records=False, request_s=SAMPLE_S)) as source:
+            source.assign(starts)
+            for batch in source.fetch_batches(0):
+                stored += len(batch.body)
+                expanded += len(decompress(batch.header.compression_type, batch.body))
+                if expanded > DECOMPRESSED_BYTES:
+                    break
+    except (RpkError, WireError) as error:  # the read that follows reports a lasting one
+        run.debug(f"the compression ratio is unknown: {error}")
+    if not expanded:
+        return FETCH_BYTES_MAX
+    return max(1, min(FETCH_BYTES_MAX, DECOMPRESSED_BYTES * stored // expanded))
