@@ -6,12 +6,14 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from rpk.config.keys import KEYS
 from rpk.config.settings import Settings
@@ -33,6 +35,8 @@ class Console(NamedTuple):
 
     identity: process.Identity
     url: str
+    target: str = ""
+    """A digest of the profile or settings with which it started."""
 
 
 def listen_flags(port: str | None) -> list[str]:
@@ -48,7 +52,7 @@ def running(directory: str) -> Console | None:
     """Return the console of the cluster in this directory, if it runs."""
     try:
         found = json.loads(files.read_text(_state_path(directory)) or "")
-        console = Console(process.Identity(found["pid"], found["started"]), found["url"])
+        console = Console(process.Identity(found["pid"], found["started"]), found["url"], found["target"])
         return console if process.is_running(console.identity) else None
     except (ValueError, KeyError, TypeError):
         return None
@@ -57,11 +61,15 @@ def running(directory: str) -> Console | None:
 def start(
     cluster: Cluster, environment: Mapping[str, str], flags: list[str], login: Settings, profile: str
 ) -> str:
-    """Start the console unless it runs, and return its link. Raises OperationFailed.
+    """Start the console and return its link. Raises OperationFailed.
 
     It opens `profile` first, or without one only this cluster, with the TLS settings and credentials of `login`.
+    A running console is kept, unless those have changed, as after `rpk security enable`, or `flags` name another port.
     """
-    if (console := running(cluster.directory)) is not None and console.url:
+    variables = {} if profile else _variables(cluster, login)
+    target = hashlib.sha256(json.dumps([profile, variables]).encode()).hexdigest()
+    console = running(cluster.directory)
+    if console is not None and console.url and console.target == target and _satisfies(console, flags):
         return console.url
     stop(cluster.directory)
     overrides = {"RPK_PROFILE", *(variable for key in KEYS for variable in (key.variable, *key.legacy))}
@@ -73,11 +81,11 @@ def start(
         module_command("rpk.cli.main", "console", "--format", "json", *selection, *flags),
         log_path=log,
         directory="/",  # a project file of the working directory must not redirect it
-        environment=own if profile else own | _variables(cluster, login),
+        environment=own | variables,
     )
     try:
         _save(cluster.directory, Console(identity, ""))
-        console = Console(identity, _await_link(identity, log))
+        console = Console(identity, _await_link(identity, log), target)
         _save(cluster.directory, console)
     except BaseException:
         process.terminate(identity, grace_s=STOP_S)
@@ -93,13 +101,18 @@ def stop(directory: str) -> None:
         os.remove(_state_path(directory))
 
 
+def _satisfies(console: Console, flags: list[str]) -> bool:
+    """Whether the console listens where the result of `listen_flags` asks."""
+    return not flags or flags[-1] in (f"{HOST}:0", urlsplit(console.url).netloc)
+
+
 def _state_path(directory: str) -> str:
     return os.path.join(directory, "console.json")
 
 
 def _save(directory: str, console: Console) -> None:
     state = {"pid": console.identity.pid, "started": console.identity.start_ticks, "url": console.url}
-    files.write_text(_state_path(directory), json.dumps(state) + "\n")
+    files.write_text(_state_path(directory), json.dumps({**state, "target": console.target}) + "\n")
 
 
 def _variables(cluster: Cluster, login: Settings) -> dict[str, str]:
