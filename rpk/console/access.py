@@ -74,6 +74,11 @@ class Access:
         if self.needs_login:
             self._sessions.pop(key, None)
 
+    def holds(self, cluster: str, login: Sasl) -> bool:
+        """Whether this very login is still in a session, whose key may have changed since."""
+        self._expire()
+        return any(each.logins.get(cluster) is login for each in self._sessions.values())
+
     def _expire(self) -> None:
         while self._sessions and next(iter(self._sessions.values())).expires_s <= time.monotonic():
             del self._sessions[next(iter(self._sessions))]

@@ -121,14 +121,28 @@ class Api:
         return _json({})
 
     async def _query(self, request: Request) -> Response:
-        _, _, call, raw = await self._open(request)
+        session, cluster, call, raw = await self._open(request)
         operation, params = _operation(QUERIES, request, raw)
-        return _json(await self._requests.run(lambda: operation(call, params)))
+        try:
+            return _json(await self._requests.run(lambda: operation(call, params)))
+        except AuthError as error:
+            if error.name != "SASL_AUTHENTICATION_FAILED" or not self._access.needs_login:
+                raise
+            # The password was changed, the user deleted or the token expired: only a new login helps.
+            session.logins.pop(cluster.name, None)
+            raise _not_logged_in(cluster) from error
 
     async def _stream(self, request: Request) -> Response:
-        _, _, call, raw = await self._open(request)
+        session, cluster, call, raw = await self._open(request)
         operation, params = _operation(STREAMS, request, raw)
-        return EventStream(self._streams, operation(call, params))
+        login = session.logins.get(cluster.name)
+
+        def refusal() -> RpkError | None:
+            return (
+                None if login is None or self._access.holds(cluster.name, login) else _not_logged_in(cluster)
+            )
+
+        return EventStream(self._streams, operation(call, params), refusal)
 
     async def _plan(self, request: Request) -> Response:
         session, cluster, call, raw = await self._open(request)
@@ -182,7 +196,7 @@ class Api:
                 run_with(cluster.settings_for(login)), cluster.flags, run_with(cluster.settings_for(None))
             )
         else:
-            raise AuthError(f"you are not logged in to {cluster.name}", name="LOGIN_REQUIRED")
+            raise _not_logged_in(cluster)
         return session, cluster, call, bytes(envelope.params)
 
 
@@ -191,6 +205,10 @@ async def error_response(_request: Request, failure: Exception) -> Response:
     error = as_error(failure)
     status = _STATUS_BY_NAME.get(error.name) or _STATUS_BY_EXIT_CODE.get(error.exit_code, 409)
     return _json({"error": problem(error)}, status)
+
+
+def _not_logged_in(cluster: Cluster) -> AuthError:
+    return AuthError(f"you are not logged in to {cluster.name}", name="LOGIN_REQUIRED")
 
 
 def _identity(cluster: Cluster) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import logging
 import mimetypes
+import signal
 import socket
 import sys
 from collections.abc import Callable
@@ -81,4 +82,8 @@ def serve(
     share_one_arena()
     gc.freeze()
     gc.enable()  # commands start without the collector
-    server.run([listener.socket])
+    try:
+        server.run([listener.socket])
+    finally:
+        # The exit waits for running operations. A second Ctrl-C abandons them, without a traceback.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)

@@ -24,6 +24,8 @@ SEND_S = 30.0
 T = TypeVar("T")
 Events = Generator[Json | None, None, None]
 """An operation that streams. It yields at least every second, None if it has no news, so that it can be canceled."""
+Refusal = Callable[[], RpkError | None]
+"""Returns why a stream may not continue, if so."""
 
 
 def as_error(failure: Exception) -> RpkError:
@@ -51,8 +53,8 @@ class Workers:
         finally:
             self._admitted -= 1
 
-    async def stream(self, events: Events, receive: Receive, send: Send) -> None:
-        """Send each event as a line of JSON, then `end` or `error`. A disconnect closes `events`."""
+    async def stream(self, events: Events, refusal: Refusal, receive: Receive, send: Send) -> None:
+        """Send each event as a line of JSON, then `end` or `error`. A disconnect or a refusal closes `events`."""
         self._admit()
         disconnected = asyncio.ensure_future(receive())  # the body was read, so nothing else can arrive
 
@@ -67,6 +69,8 @@ class Workers:
             with suppress(TimeoutError):
                 while not disconnected.done():
                     event = await self._on_thread(lambda: _next(events))
+                    if error := refusal():
+                        event = {"error": problem(error)}
                     is_last = event is not None and ("end" in event or "error" in event)
                     if event is not None:
                         await write(event, more=not is_last)
@@ -95,14 +99,15 @@ class Workers:
 class EventStream(Response):
     """The response of an operation that streams."""
 
-    def __init__(self, workers: Workers, events: Events) -> None:
+    def __init__(self, workers: Workers, events: Events, refusal: Refusal) -> None:
         super().__init__()
         self._workers = workers
         self._events = events
+        self._refusal = refusal
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Run the operation while the browser reads."""
-        await self._workers.stream(self._events, receive, send)
+        await self._workers.stream(self._events, self._refusal, receive, send)
 
 
 def _next(events: Events) -> Json | None:

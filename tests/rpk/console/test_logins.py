@@ -66,9 +66,21 @@ def test_users_act_with_their_own_rights_and_the_local_console_ends_with_its_clu
             ):
                 with pytest.raises(Refused, match="AUTHORIZATION_FAILED"):
                     denied()
+            tail = alice.events("records.tail", topic="mine")
+            next(tail)
             alice.post("logout")
             with pytest.raises(Refused, match="LOGIN_REQUIRED"):
+                list(tail)
+            with pytest.raises(Refused, match="LOGIN_REQUIRED"):
                 alice.query("topics")
+        again = ("container", "start", "--console")
+        assert local.json(*again)["console_url"] == link
+        link = local.json(*again, "--no-profile", "--console-port", str(port))["console_url"]
+        assert link.startswith(f"http://127.0.0.1:{port}/")
+        with pytest.raises(requests.ConnectionError):
+            owner.query("topics")
+        owner = ConsoleClient(link, local.addresses(0))
+        assert owner.query("users") == {"users": ["admin", "alice"]}
         local.rpk("container", "stop")
         with pytest.raises(requests.ConnectionError):
             owner.query("topics")
@@ -88,3 +100,9 @@ def test_a_login_grants_nothing_through_apis_that_do_not_authenticate(console, e
             bob.plan("transform.change", transform="any", action="delete")
         with pytest.raises(Refused, match="API_NOT_PROTECTED"):
             bob.plan("subject.delete", subject="any")
+
+        console.change("user.create", user="carol", mechanism="SCRAM-SHA-256")
+        console.change("user.delete", user="bob")
+        with pytest.raises(Refused, match="LOGIN_REQUIRED"):
+            bob.query("topics")
+        assert bob.post("session")["clusters"][0]["user"] is None
