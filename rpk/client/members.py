@@ -23,11 +23,12 @@ class Member(NamedTuple):
     error: RpkError | None = None
 
 
-def members(client: AdminClient) -> list[Member]:
+def members(client: AdminClient, *, look_for_dead: bool = True) -> list[Member]:
     """The brokers by id. Raises what the first address says if none answers.
 
     Where the settings name some of the brokers only, the others are looked for on their hosts, at the same ports. As nobody has named
     these addresses, a password is sent there only if they have a certificate of the authority that the settings name.
+    Without `look_for_dead`, brokers that the cluster reports as down are not looked for: one may be silent until the deadline.
     """
     found: dict[int, str] = {}
     errors: list[RpkError] = []
@@ -41,7 +42,7 @@ def members(client: AdminClient) -> list[Member]:
     listed = client.brokers.all()
     ports = {split_address(address)[1] for address in client.addresses}
     for broker in listed:
-        if broker["node_id"] not in found:
+        if broker["node_id"] not in found and (look_for_dead or broker.get("is_alive", True)):
             address = _look_for(client, broker, ports)
             if address:
                 found[int(broker["node_id"])] = address

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rpk.client.admin import AdminClient
 from rpk.client.http import start_deadline
 from rpk.client.kafka import KafkaClient
+from rpk.client.same_cluster import OtherCluster
 from rpk.cluster.health_requests import add_details
 from rpk.cluster.health_views import BrokerView, believed, combine
 from rpk.config.settings import Settings, Value, is_on_this_host, split_address
@@ -47,6 +48,8 @@ class Clients(NamedTuple):
     timeout_s: float | None = None
     debug: Callable[[str], None] = lambda _: None
     waiting: Callable[[str], AbstractContextManager[None]] = lambda _: NOT_SHOWN
+    check_admin: Callable[[], None] = lambda: None
+    """Raises OtherCluster if the Admin API's addresses were inherited and are not known to be of this cluster."""
 
     def kafka(self, seed: str) -> KafkaClient:
         """Create a Kafka client that bootstraps from `seed` only."""
@@ -170,8 +173,13 @@ class AdminChecks:
             self._answered.append(host)
             self._kafka_addresses[int(node["node_id"])] = _kafka_address(node, host)
         if views:
+            self._brokers = brokers.get(believed(views).address, ())
+        if views and (other := self._other_cluster()):
+            if not self._clients.settings.is_default("admin.hosts"):
+                finding = "the cluster's health was not checked"
+                yield Finding("admin api", WARNING, finding, other.message, other.hint or "")
+        elif views:
             overview, host = combine(views, refused), believed(views).address
-            self._brokers = brokers.get(host, ())
             with self._clients.admin(host, STORAGE_S) as client:
                 transforms = _transforms(client)
             with self._clients.admin(host, STORAGE_S) as client:
@@ -179,6 +187,15 @@ class AdminChecks:
             yield from cluster_findings(overview, self._brokers)
             yield from transforms
             yield from _clocks(ahead_s)
+
+    def _other_cluster(self) -> OtherCluster | None:
+        try:
+            self._clients.check_admin()
+        except OtherCluster as error:
+            return error
+        except RpkError as error:  # an unreachable address has its own finding
+            self._clients.debug(f"cluster ids cannot be compared: {error.message}")
+        return None
 
     def explain(self, seed: str, error: RpkError) -> Finding | None:
         """Return the cause of a failed Kafka connection, if the Admin API reveals it."""

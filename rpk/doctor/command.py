@@ -8,6 +8,7 @@ from typing import Annotated
 
 from typer import Option
 
+from rpk.config.address_sources import ADMIN
 from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.finding import FATAL, Finding, finding_of, ranked
@@ -72,7 +73,10 @@ def _collect(run: Run, root: str, topics: Sequence[str]) -> list[Finding]:
         findings = [finding_of(error, "settings")]
     else:
         timeout_s = None if run.options.timeout is None else run.timeout_s()
-        findings = diagnose(Clients(settings, timeout_s, run.debug, run.waiting), topics, _local_ports(run))
+        clients = Clients(
+            settings, timeout_s, run.debug, run.waiting, lambda: run.check_addresses(run, ADMIN)
+        )
+        findings = diagnose(clients, topics, _local_ports(run))
     return ranked([*findings, *_check_host(run, root)])
 
 

@@ -29,6 +29,8 @@ class Subsystems(ExitStack):
     def __init__(self, run: Run) -> None:
         super().__init__()
         self._run = run
+        self.warnings: list[str] = []
+        """Why the results of `describe` are incomplete."""
 
     @cached_property
     def _kafka(self) -> Acls:
@@ -63,8 +65,12 @@ class Subsystems(ExitStack):
         try:
             return registry_acls.describe(self._registry(), filters)
         except RpkError as error:
-            tell = self._run.debug if error.name in _NO_ACLS_THERE else self._run.out.warning
-            tell(f"the Schema Registry's ACLs are omitted: {error.message}")
+            omitted = f"the Schema Registry's ACLs are omitted: {error.message}"
+            if error.name in _NO_ACLS_THERE:
+                self._run.debug(omitted)
+            else:
+                self._run.out.warning(omitted)
+                self.warnings.append(omitted)
             return []
 
     def change(self, action: Literal["create", "delete"], acls: Sequence[Acl]) -> list[RpkError | None]:

@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from itertools import compress
 
 from prometheus_client.parser import text_string_to_metric_families
 
 from rpk.client import admin, kafka, registry
 from rpk.client.members import members
 from rpk.client.model import LATEST
+from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.console.call import POLL_S, Call, Json, Params, checked
 from rpk.doctor.checks import Clients, diagnose
 from rpk.out.errors import AuthError, RpkError
 
-PROBE_TIMEOUT = "2s"
+PROBE_S = 2
+PROBES_MAX = 8
+_SILENT = ("TIMED_OUT", "DIAL_TIMED_OUT")
 _BYTES = "redpanda_kafka_request_bytes_total"
 _LATENCY = "redpanda_kafka_request_latency_seconds_bucket"
 
@@ -42,19 +47,21 @@ def probe_registry(run: Run) -> object:
 
 def features(call: Call, _params: Params) -> Json:
     """Report which optional APIs exist, and why the others are hidden."""
-    call.run.options.timeout = call.run.options.timeout or PROBE_TIMEOUT
+    call.run.options.timeout = call.run.options.timeout or f"{PROBE_S}s"
 
-    def absence(probe: Callable[[Run], object]) -> str | None:
+    def absence(api: Api, probe: Callable[[Run], object]) -> str | None:
         try:
             probe(call.run)
         except AuthError:
             pass  # it exists, and its screens say what is refused
         except RpkError as error:
-            return error.message
+            # One frozen broker uses up the probe's time, while the others still serve the API.
+            if error.name not in _SILENT or call.run.settings.is_default(api.key):
+                return error.message
         return None
 
     with ThreadPoolExecutor(2) as pool:
-        no_admin, no_registry = pool.map(absence, (probe_admin, probe_registry))
+        no_admin, no_registry = pool.map(absence, (ADMIN, REGISTRY), (probe_admin, probe_registry))
     return {
         "admin": no_admin is None,
         "registry": no_registry is None,
@@ -105,12 +112,31 @@ def traffic(call: Call, params: TrafficParams) -> Json:
 
 
 def _from_metrics(run: Run) -> Json:
-    found: dict[int, Json] = {}
-    with admin.connect(run, timeout_s=POLL_S) as client:
-        for member in members(client):
-            if member.address:
-                found[member.node_id] = _counters(client.diagnostics.metrics(address=member.address))
-    return {"brokers": found}
+    """Read every broker that responds, and name the others."""
+    run.check_addresses(run, ADMIN)
+    with admin.connect_to(run, _responding(run), run.timeout_s(POLL_S)) as client:
+        listed = members(client, look_for_dead=False)
+        found = {
+            each.node_id: _counters(client.diagnostics.metrics(address=each.address))
+            for each in listed
+            if each.address
+        }
+    return {"brokers": found, "missing": [each.node_id for each in listed if not each.address]}
+
+
+def _responding(run: Run) -> Sequence[str]:
+    """Return the Admin API addresses without the silent ones, which would use up the deadline of all."""
+    addresses = run.settings.admin_addresses
+    if len(addresses) == 1:
+        return addresses
+
+    def responds(address: str) -> bool:
+        with admin.connect_to(run, [address], PROBE_S) as client, suppress(RpkError):
+            return bool(client.brokers.node_config(address))
+        return False
+
+    with ThreadPoolExecutor(PROBES_MAX) as pool:
+        return list(compress(addresses, pool.map(responds, addresses))) or addresses
 
 
 def _counters(metrics: str) -> Json:
@@ -143,8 +169,10 @@ def _from_offsets(run: Run) -> Json:
 
 def findings(call: Call, _params: Params) -> Json:
     """Return the findings of `rpk doctor`, without those about the console's own host."""
+    run = call.run
+    clients = Clients(run.settings, check_admin=lambda: run.check_addresses(run, ADMIN))
     # The cluster's own verdict names the cause of the connection errors, so it comes first.
-    found = sorted(diagnose(Clients(call.run.settings)), key=lambda each: each.area != "cluster")
+    found = sorted(diagnose(clients), key=lambda each: each.area != "cluster")
     return {"findings": [each.as_data() for each in found]}
 
 

@@ -132,7 +132,8 @@ def delete_user(call: Call, params: UserParams) -> Plan:
 def acls(call: Call, _params: Params) -> Json:
     """List the ACLs of the Kafka API and the Schema Registry."""
     with Subsystems(call.run) as subsystems:
-        return {"acls": [acl._asdict() for acl in subsystems.describe([EVERY_ACL])]}
+        found = subsystems.describe([EVERY_ACL])
+    return {"acls": [acl._asdict() for acl in found], "warnings": subsystems.warnings}
 
 
 def explain(call: Call, params: QuestionParams) -> Json:

@@ -8,7 +8,7 @@ from rpk.client import admin
 from rpk.console.api.overview import probe_admin
 from rpk.console.call import POLL_S, Call, Json, Name, Params, Plan, Step
 from rpk.wasm import log_lines
-from rpk.wasm.deployed import listed, named, problem
+from rpk.wasm.deployed import listed, named, problem, stopped_at
 
 LOG_LINES = 200
 _STATES = {"pause": "paused", "resume": "running", "delete": None}
@@ -75,7 +75,8 @@ def change(call: Call, params: ChangeParams) -> Plan:
     call.require_authentication("Admin API", probe_admin)
     name, action = params.transform, params.action
     with admin.connect(call.run) as client:
-        before = "paused" if named(client, name).get("is_paused") else "running"
+        found = named(client, name)
+    before = "paused" if found.get("is_paused") else "stopped" if stopped_at(found) else "running"
 
     def apply(call: Call) -> Json:
         with admin.connect(call.run) as client:

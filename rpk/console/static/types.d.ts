@@ -97,7 +97,13 @@ interface Queries {
     leaderless: number;
     under_replicated: number;
   };
-  traffic: { time: number; brokers?: Record<string, Counters>; offsets?: string; partitions?: number };
+  traffic: {
+    time: number;
+    brokers?: Record<string, Counters>;
+    missing?: number[];
+    offsets?: string;
+    partitions?: number;
+  };
   findings: { findings: Finding[] };
   moves: {
     moves: {
@@ -180,7 +186,7 @@ interface Queries {
   "schema.diff": { lines: string[] };
   "schema.check": { status: string; messages: string[] };
   users: { users: string[] };
-  acls: { acls: Acl[] };
+  acls: { acls: Acl[]; warnings: string[] };
   "acl.explain": {
     allowed: boolean;
     reason: string;

@@ -84,7 +84,8 @@ function Traffic({ metrics }) {
   const { data, error, retry } = useQuery("traffic", { metrics }, EVERY_MS);
   const samples = remember(`traffic ${metrics}`, data);
   const times = samples.map(({ time }) => time);
-  if (error && !samples.length)
+  // A chart would present its last sample as the current rate.
+  if (error)
     return html`<section class="card"><h2>Throughput</h2><${Failure} error=${error} retry=${retry} /></section>`;
   if (!metrics) {
     const totals = samples.map(({ time, offsets }) => ({ time, total: offsets }));
@@ -96,9 +97,11 @@ function Traffic({ metrics }) {
   const bytes = (/** @type {"produce" | "consume"} */ name) => steps.map((step) => (step ? step[name] : null));
   const latency = (/** @type {number} */ quantile) =>
     steps.map((step) => (step ? quantileOf(step.buckets, quantile) : null));
-  return html`<${Chart} title="Throughput" isBytes times=${times} format=${(/** @type {number} */ value) => `${size(value)}/s`}
+  const missing = data?.missing ?? [];
+  const scope = missing.length ? ` (without broker${missing.length > 1 ? "s" : ""} ${missing.join(", ")})` : "";
+  return html`<${Chart} title="Throughput${scope}" isBytes times=${times} format=${(/** @type {number} */ value) => `${size(value)}/s`}
       lines=${[{ label: "Produced", values: bytes("produce") }, { label: "Consumed", values: bytes("consume") }]} />
-    <${Chart} title="Produce latency" times=${times} format=${duration}
+    <${Chart} title="Produce latency${scope}" times=${times} format=${duration}
       lines=${[{ label: "p50", values: latency(0.5) }, { label: "p99", values: latency(0.99) }]} />`;
 }
 

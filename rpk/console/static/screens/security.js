@@ -105,10 +105,11 @@ function Acls() {
         html`<${Change} label="Delete" title="Delete ACL" kind="small danger" operation="acl.delete" params=${() => ({ acl: fieldsOf(acl) })} />`,
     },
   ]);
-  return loaded(query, ({ acls }) =>
-    acls.length
-      ? html`<div class="toolbar">${list.filter}</div>${rows}`
-      : html`<${Empty} title="No ACLs">Where authorization is enabled, only superusers have access.<//>`,
+  const empty = html`<${Empty} title="No ACLs">Where authorization is enabled, only superusers have access.<//>`;
+  return loaded(
+    query,
+    ({ acls, warnings }) => html`<${Warnings} texts=${warnings} />
+    ${acls.length ? html`<div class="toolbar">${list.filter}</div>${rows}` : empty}`,
   );
 }
 
@@ -154,7 +155,7 @@ function Explain() {
     unread,
     near_misses: misses,
   }) => html`<section class="card" role="status">
-      <p><${Badge} tone=${allowed ? "good" : "bad"}>${allowed ? "Allowed" : "Denied"}<//> ${sentence(reason)}</p>
+      <p><${Badge} tone=${unread.length ? "warn" : allowed ? "good" : "bad"}>${allowed ? "Allowed" : "Denied"}${unread.length > 0 && " (unconfirmed)"}<//> ${sentence(reason)}</p>
       ${commands.length > 0 && html`<div class="field"><span>To grant it</span><${Command} text=${commands.join("\n")} /></div>`}
     </section>
     <${Warnings} texts=${unread.map((text) => `not read: ${text}`)} />
