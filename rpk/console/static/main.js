@@ -30,6 +30,7 @@ const SCREENS = [
 function takeToken() {
   const token = /^#token=([\w-]+)$/.exec(location.hash)?.[1];
   if (!token) return;
+  session.set(undefined); // the link may be of a new console, with other clusters
   go("#/", { replace: true });
   adoptKey(token);
 }

@@ -40,7 +40,7 @@ export function Overview() {
     ${!isExplained && loaded(state, () => summary)}
     <section class="card">
       <h2>Health</h2>
-      ${loaded(doctor, ({ findings }) => health(findings, isImpaired), "Checking the cluster…")}
+      ${loaded(doctor, ({ findings }) => health(findings, isImpaired, hasAdmin), "Checking the cluster…")}
     </section>
     ${
       data &&
@@ -56,12 +56,13 @@ export function Overview() {
 /**
  * @param {Finding[]} findings
  * @param {boolean} isImpaired
+ * @param {boolean | undefined} hasAdmin
  */
-function health(findings, isImpaired) {
+function health(findings, isImpaired, hasAdmin) {
   if (findings.length) return html`<${Findings} findings=${findings} />`;
   if (isImpaired)
     return html`<p><${Badge} tone="warn">Degraded<//> A broker or replica is unavailable or catching up.</p>`;
-  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> found no problems.</p>`;
+  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> found no problems.${hasAdmin === false && " Without an Admin API, it checks only the connections to the brokers."}</p>`;
 }
 
 /** @type {Column<Queries["brokers"]["brokers"][number]>[]} */
