@@ -62,8 +62,8 @@ check: lint
 	CI= $(BIN)/python -m pytest -n auto --dist loadgroup --no-broker --hypothesis-profile check \
 		-m "not (soak or interop or chaos or root)" -q -rfE
 
-test: $(FAST) lint
-	@tests/support/install-peers.sh
+test: $(FAST) $(DEV)
+	@tests/support/install-peers.sh & $(MAKE) --no-print-directory lint; status=$$?; wait; exit $$status
 	$(BIN)/python -m pytest -n 3 --dist loadgroup --maxfail 20
 
 dist: develop

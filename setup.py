@@ -6,6 +6,7 @@ failing compiler into a warning, so that the package installs everywhere.
 Every build also gets its version and commit (tools/package_version.py), which `rpk --version` prints.
 """
 
+import multiprocessing
 import os
 import sys
 from importlib.util import find_spec
@@ -96,6 +97,8 @@ class BuildExtensions(build_ext):
                 self.extensions,
                 build_dir="build/cython",
                 language_level=3,
+                # Workers that are not forked would run this script again.
+                nthreads=os.cpu_count() if multiprocessing.get_start_method() == "fork" else 0,
                 # Python's meaning is kept: bounds are checked, since the bytes are hostile and an IndexError is how a
                 # codec learns of a short frame; division floors; annotations are documentation, types are in the .pxd.
                 compiler_directives={"annotation_typing": False, "embedsignature": True},

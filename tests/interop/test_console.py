@@ -28,7 +28,9 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("npm") is None, reason="node and npm are not installed"),
     pytest.mark.skipif(BROWSER is None, reason="chromium is not installed"),
 ]
-on_both = pytest.mark.parametrize("site", ["bundled", "apache-kafka"], indirect=True)
+on_both = pytest.mark.parametrize(
+    "site", ["bundled", pytest.param("apache-kafka", marks=pytest.mark.soak)], indirect=True
+)
 
 
 @dataclass

@@ -86,7 +86,8 @@ def is_let_in(invoke):
         assert result.status == 0, result.stderr
 
 
-@pytest.mark.parametrize("written", [False, pytest.param(True, marks=pytest.mark.soak)])
+@pytest.mark.soak
+@pytest.mark.parametrize("written", [False, True])
 def test_enable_is_killed_anywhere_and_goes_on_or_back(broker, invoke, home, monkeypatch, written):
     before = state(invoke, home)
     number = 1
