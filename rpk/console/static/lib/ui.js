@@ -3,6 +3,7 @@ import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hook
 import { sentence } from "./format.js";
 import { html } from "./html.js";
 import { href, route } from "./route.js";
+import { session } from "./store.js";
 
 /** @param {{ title: string, parent?: [string, string], badges?: Children, actions?: Children }} props */
 export function Heading({ title, parent, badges, actions }) {
@@ -37,9 +38,10 @@ export function Stats({ items }) {
   </dl>`;
 }
 
-/** @param {{ title: string, children?: Children }} props */
-export function Empty({ title, children }) {
-  return html`<div class="empty"><p class="lead">${title}</p>${children}</div>`;
+/** @param {{ title: string, authorized?: boolean, children?: Children }} props `authorized`: the list depends on ACLs. */
+export function Empty({ title, authorized, children }) {
+  const note = authorized && session.get()?.login && html`<p>Or your ACLs do not allow you to describe any.</p>`;
+  return html`<div class="empty"><p class="lead">${title}</p>${note}${children}</div>`;
 }
 
 export function Loading({ text = "Loading…" }) {

@@ -54,7 +54,7 @@ function GroupList() {
     { title: "Members", cell: ({ name }) => count(details.get(name)?.members), kind: "number" },
     { title: "Lag (at most)", cell: ({ name }) => count(details.get(name)?.lag), kind: "number" },
   ]);
-  const empty = html`<${Empty} title="No consumer groups">
+  const empty = html`<${Empty} title="No consumer groups" authorized>
     <p>A group appears when its first consumer joins:</p>
     <${Command} text="rpk topic consume hello --group my-group" />
   <//>`;

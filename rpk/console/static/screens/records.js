@@ -155,7 +155,11 @@ function Tail({ params, isInspecting }) {
   const [isPaused, setPaused] = useState(false);
   const { rows, matched, isConnected, unavailable, error } = useTail(params, isPaused || isInspecting);
   const [tone, label] =
-    isPaused || isInspecting ? ["", "Paused"] : isConnected ? ["good", "Live"] : ["warn", "Connecting"];
+    isPaused || isInspecting
+      ? ["", "Paused"]
+      : isConnected
+        ? ["good", "Live"]
+        : ["warn", error ? "Retrying" : "Connecting"];
   const state = html`<${Badge} tone=${tone}>${label}<//>
     <button type="button" class="small" onClick=${() => setPaused(!isPaused)}>${isPaused ? "Resume" : "Pause"}</button>
     <span class="muted">${counted(matched, "new record")}${matched > rows.length && `, showing the last ${count(rows.length)}`}</span>`;

@@ -47,7 +47,7 @@ function SubjectList() {
       subjects.length
         ? html`<div class="toolbar">${list.filter}<span class="muted end">${counted(subjects.length, "subject")}</span></div>
             ${list.render([{ title: "Subject", cell: (subject) => link("schemas", subject), kind: "wrap" }])}`
-        : html`<${Empty} title="No schemas yet">
+        : html`<${Empty} title="No schemas yet" authorized>
             <p>Register one here, or from a terminal:</p>
             <${Command} text="rpk registry schema create orders-value --schema order.avsc" />
           <//>`,

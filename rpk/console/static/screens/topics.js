@@ -42,7 +42,7 @@ function TopicList() {
     { title: "Records/s", cell: ({ name }) => approximate(rateOf(name)), kind: "number" },
     { title: "Cleanup", cell: ({ name }) => details.get(name)?.cleanup ?? UNKNOWN },
   ]);
-  const empty = html`<${Empty} title="No topics yet">
+  const empty = html`<${Empty} title="No topics yet" authorized>
     <p>Create one here, or from a terminal:</p>
     <${Command} text="rpk topic create hello && echo hello | rpk topic produce hello" />
   <//>`;
