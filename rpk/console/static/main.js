@@ -51,7 +51,8 @@ function App() {
   const home = current?.clusters.find((each) => each.user) ?? current?.clusters[0];
   const isUnset = !cluster || !parts[0];
   useEffect(() => {
-    if (home && isUnset) go(href(["overview"], {}, cluster || home.name), { replace: true });
+    // A link's token may have arrived since this render.
+    if (home && isUnset && session.get()) go(href(["overview"], {}, cluster || home.name), { replace: true });
   }, [home, isUnset]);
 
   if (error?.name === "TOKEN_REQUIRED") return html`<${Token} />`;
