@@ -322,6 +322,13 @@ _TABLE: list[TopicProperty] = [
         cluster_default="default_leaders_preference",
     ),
     _property(
+        "placement.racks",
+        "list",
+        matching(r"|[^\s,][^,\n]*(,\s*[^\s,][^,\n]*)*", "empty or a list of racks"),
+        "The only racks that can hold the topic's replicas. If unset or empty, any broker can hold them."
+        " It does not apply to object storage.",
+    ),
+    _property(
         "redpanda.iceberg.delete",
         "boolean",
         boolean,
@@ -574,6 +581,7 @@ SINCE_VERSION_22 = frozenset(
         "errors.deadletterqueue.group.enable",
         "internal.segment.bytes",
         "max.decompressed.message.bytes",
+        "placement.racks",
         "remote.copy.lag.bytes",
         "remote.copy.lag.ms",
         "remote.log.copy.disable",

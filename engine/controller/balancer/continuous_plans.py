@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from engine.controller.balancer.plans import MovePlan, candidates_by_id
 from engine.controller.decisions.allocator import keeps_spread, replacement
 from engine.controller.decisions.commands import ReplicaMove
+from engine.controller.decisions.racks import allowed_nodes
 from engine.controller.tables.brokers import Broker
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import PartitionMetadata
@@ -73,7 +74,7 @@ def plan_disk_moves(
             break
         fitting = [
             node
-            for node in open_
+            for node in allowed_nodes(state, state.topics.by_name[topic].configs, open_)
             if node not in each.replicas
             and keeps_spread(known, each.replicas, full, node)
             and not DiskUse(used_bytes=use[node] + size, total_bytes=disks[node].total_bytes).above(percent)
@@ -117,7 +118,8 @@ def plan_replacements(
                 continue  # one replica at a time
             stay = [known[node] for node in each.replicas if node != source and node in known]
             living = sum(node in alive for node in each.replicas)
-            candidates = [replace(known[node], held=held.get(node, 0)) for node in open_]
+            allowed = allowed_nodes(state, state.topics.by_name[topic].configs, open_)
+            candidates = [replace(known[node], held=held.get(node, 0)) for node in allowed]
             to = replacement(candidates, stay) if 2 * living > len(each.replicas) else None
             if to is None or not keeps_spread(known, each.replicas, source, to):
                 stuck.append((topic, each.index))

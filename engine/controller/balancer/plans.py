@@ -1,9 +1,9 @@
 """Pure plans of replica moves and leadership transfers, from the cluster state and the brokers that are up.
 
-Reasons to move a replica, in this order: its broker is being decommissioned; a topic of the engine's own has fewer
-replicas than it should have now that there are more brokers; an operator requested a rebalance; a broker joined
-(`partition_autobalancing_mode` node_add) and has fewer replicas than the others. A plan is small and made again when
-some of its moves have finished, so it needs no forecast.
+Reasons to move a replica, in this order: its broker is being decommissioned; its broker is outside the topic's
+`placement.racks`; a topic of the engine's own has fewer replicas than it should have now that there are more brokers;
+an operator requested a rebalance; a broker joined (`partition_autobalancing_mode` node_add) and has fewer replicas
+than the others. A plan is small and made again when some of its moves have finished, so it needs no forecast.
 """
 
 from collections import Counter
@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 from engine.controller.decisions.allocator import Candidate, keeps_spread, odd_factor, replacement
 from engine.controller.decisions.commands import ReplicaMove
+from engine.controller.decisions.racks import allowed_nodes, misplaced_nodes
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import READ_REPLICA, TopicMetadata
 from engine.model.ids import NodeId
@@ -63,6 +64,7 @@ def plan_moves(
     """
     planner = _Planner(state, [node for node in alive if node not in avoid])
     planner.drain_decommissioned()
+    planner.move_into_racks()
     planner.replicate_internal(internal_factor)
     if even and not planner.moves:
         planner.spread()
@@ -75,6 +77,7 @@ class _Planner:
     def __init__(self, state: ClusterState, alive: Collection[int]) -> None:
         self.moves: list[ReplicaMove] = []
         self.stuck: list[tuple[str, int]] = []
+        self._state = state
         self._topics = list(state.topics.by_name.values())
         self._held = Counter(state.topics.replicas_by_node)
         self._room = MOVES_MAX - sum(
@@ -95,10 +98,25 @@ class _Planner:
                 source = next((node for node in each.replicas if node in self._leaving), None)
                 if source is None or each.previous:
                     continue
-                to = None if each.disabled else self._replacement(each.replicas, source)
+                to = None if each.disabled else self._replacement(topic, each.replicas, source)
                 if to is None:
                     self.stuck.append((topic.name, each.index))
                 elif len(self.moves) < self._room:
+                    self._move(topic.name, each.index, each.replicas, source, to)
+
+    def move_into_racks(self) -> None:
+        """Move replicas that were placed before their topic got its `placement.racks`."""
+        planned = {(move.topic, move.partition) for move in self.moves}
+        for topic in self._topics:
+            outside = misplaced_nodes(self._state, topic.configs)
+            for each in topic.partitions if outside else ():
+                if len(self.moves) >= self._room:
+                    return
+                source = next((node for node in each.replicas if node in outside), None)
+                if source is None or each.previous or each.forced or each.disabled:
+                    continue
+                to = self._replacement(topic, each.replicas, source)
+                if to is not None and (topic.name, each.index) not in planned:
                     self._move(topic.name, each.index, each.replicas, source, to)
 
     def replicate_internal(self, factor: int) -> None:
@@ -112,7 +130,7 @@ class _Planner:
                     continue
                 replicas = each.replicas
                 while len(replicas) < reachable:
-                    to = self._replacement(replicas, -1)
+                    to = self._replacement(topic, replicas, -1)
                     if to is None:
                         break
                     self._held[to] += 1
@@ -131,15 +149,16 @@ class _Planner:
                 if each.previous or each.disabled:
                     continue
                 source = max(each.replicas, key=lambda node: self._held[node])
-                to = self._replacement(each.replicas, source)
+                to = self._replacement(topic, each.replicas, source)
                 if to is None or to in each.replicas or self._held[source] - self._held[to] < 2:
                     continue
                 if keeps_spread(self._known, each.replicas, source, to):
                     self._move(topic.name, each.index, each.replicas, source, to)
 
-    def _replacement(self, replicas: tuple[int, ...], source: int) -> int | None:
+    def _replacement(self, topic: TopicMetadata, replicas: tuple[int, ...], source: int) -> int | None:
         stay = [self._known[node] for node in replicas if node != source and node in self._known]
-        candidates = [replace(self._known[node], held=self._held[node]) for node in self._open]
+        allowed = allowed_nodes(self._state, topic.configs, self._open)
+        candidates = [replace(self._known[node], held=self._held[node]) for node in allowed]
         return replacement(candidates, stay)
 
     def _move(self, topic: str, index: int, replicas: tuple[int, ...], source: int, to: int) -> None:

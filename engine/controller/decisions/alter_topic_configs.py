@@ -13,6 +13,7 @@ from engine.controller.decisions.commands import (
 from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.placement import Placement
+from engine.controller.decisions.racks import PLACEMENT_RACKS, move_warning
 from engine.controller.decisions.replication_factor import decide_replication_factor
 from engine.controller.decisions.topic_configs import (
     COPY_DISABLE,
@@ -32,13 +33,14 @@ from engine.controller.decisions.topic_configs import (
 )
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.topics import TopicConfigsSet, TopicMetadata
+from engine.controller.tables.topics import ReplicasSet, TopicConfigsSet, TopicMetadata
 from engine.model.topic_config import (
     STORAGE_MODE,
     TOPIC_PROPERTIES,
     format_topic_config,
     unknown_config,
 )
+from engine.model.topic_name import follows_internal_factor
 from engine.wire.error_codes import ErrorCode
 
 _STORAGE_CONFIGS = {*REMOTE, STORAGE_MODE, COPY_DISABLE, "cleanup.policy"}
@@ -73,16 +75,26 @@ def decide_alter_topic_configs(
             _check_mode(topic.configs.get(STORAGE_MODE, "unset"), configs.get(STORAGE_MODE, "unset"))
             if any(change.name == ICEBERG_MODE for change in asked.changes):
                 check_iceberg(state, configs)
+            allowed = placement.within(state, configs)
             replicas = (
                 None
                 if _is_config_sync(topic, asked)
-                else decide_replication_factor(state, topic, asked, limits, placement)
+                else decide_replication_factor(state, topic, asked, limits, allowed)
             )
+            if PLACEMENT_RACKS in new:
+                _check_racks(topic, replicas, allowed)
         except TopicChangeRefused as refusal:
             outcomes.append(TopicOutcome(name=asked.name, error=refusal.code, message=refusal.message))
             continue
         changed = {change.name: configs[change.name] for change in asked.changes if change.name in configs}
-        warnings = filter(None, (config_warnings(state, changed), _unknown_deleted(asked.changes)))
+        warnings = filter(
+            None,
+            (
+                config_warnings(state, changed),
+                move_warning(state, topic, changed),
+                _unknown_deleted(asked.changes),
+            ),
+        )
         message = "; ".join(warnings)[:WARNING_CHARS_MAX] or None
         outcomes.append(TopicOutcome(name=asked.name, topic_id=topic.topic_id, topic=topic, message=message))
         if configs != topic.configs and not command.validate_only:
@@ -90,6 +102,18 @@ def decide_alter_topic_configs(
         if replicas is not None and not command.validate_only:
             records.append(replicas)
     return outcomes, records
+
+
+def _check_racks(topic: TopicMetadata, changed: ReplicasSet | None, allowed: Placement) -> None:
+    """Raise `TopicChangeRefused` unless the balancer can move every replica into the topic's new racks."""
+    if allowed.racks and follows_internal_factor(topic.name):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_CONFIG,
+            f"{PLACEMENT_RACKS} cannot be set on {topic.name}: the cluster places its internal topics itself",
+        )
+    counts = {each.index: len(each.replicas) for each in topic.partitions}
+    counts.update((index, len(replicas)) for index, replicas, _ in (changed.partitions if changed else ()))
+    allowed.check_racks(max(counts.values()))
 
 
 def _is_config_sync(topic: TopicMetadata, asked: TopicConfigChanges) -> bool:

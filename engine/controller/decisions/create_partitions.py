@@ -74,15 +74,17 @@ def _grow(
             f"{topic.count} would not be an increase: topic {topic.name!r} has {have}",
         )
     factor = current.replication_factor
-    brokers = len(placement.candidates)
+    allowed = placement.within(state, current.configs)
+    allowed.check_racks(factor)
+    brokers = len(allowed.candidates)
     if factor > brokers:
         raise TopicChangeRefused(
             ErrorCode.INVALID_REPLICATION_FACTOR,
             f"replication factor {factor} needs {factor} brokers; the cluster has {brokers}",
         )
-    placement.check_room(more, factor, limits)
+    allowed.check_room(more, factor, limits)
     if topic.assignments is None:
-        replica_lists = placement.choose(more, factor)
+        replica_lists = allowed.choose(more, factor)
     else:
         if len(topic.assignments) != more:
             raise TopicChangeRefused(
@@ -91,7 +93,7 @@ def _grow(
             )
         replica_lists = list(topic.assignments)
         for replicas in replica_lists:
-            placement.check_assignment(replicas)
+            allowed.check_assignment(replicas)
             if len(replicas) != factor:
                 raise TopicChangeRefused(
                     ErrorCode.INVALID_REPLICA_ASSIGNMENT,

@@ -109,22 +109,23 @@ def _create(
     check_object_storage(state, configs)
     check_iceberg(state, configs)
     asked = configs.pop(REPLICATION_FACTOR, None)
+    allowed = placement.within(state, configs)
     if topic.assignments:
-        replica_lists = _manual(topic, placement)
+        replica_lists = _manual(topic, allowed)
         if asked is not None and int(asked) != len(replica_lists[0]):
             raise TopicChangeRefused(
                 ErrorCode.INVALID_CONFIG, f"{REPLICATION_FACTOR}={asked} contradicts the assignment"
             )
-        placement.check_room(len(replica_lists), len(replica_lists[0]), limits)
+        allowed.check_room(len(replica_lists), len(replica_lists[0]), limits)
     else:
         partitions = _partition_count(topic.partitions, limits)
         if topic.archived is not None:
             partitions = len(topic.archived.archives) if topic.partitions == UNSET else topic.partitions
         if READ_REPLICA in configs and topic.replication_factor == UNSET:
             asked = "1"
-        factor = _replication_factor(topic.replication_factor, asked, placement, limits, internal=internal)
-        placement.check_room(partitions, factor, limits)
-        replica_lists = placement.choose(partitions, factor)
+        factor = _replication_factor(topic.replication_factor, asked, allowed, limits, internal=internal)
+        allowed.check_room(partitions, factor, limits)
+        replica_lists = allowed.choose(partitions, factor)
     if topic.archived is not None:
         _check_count(topic.archived, len(replica_lists))
     placed = placement.place(0, replica_lists)

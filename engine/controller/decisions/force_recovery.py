@@ -12,6 +12,7 @@ from uuid import UUID
 from engine.controller.decisions.allocator import Candidate, replacement
 from engine.controller.decisions.commands import ForceRecovery, MoveOutcome
 from engine.controller.decisions.decision import Decision, TopicChangeRefused
+from engine.controller.decisions.racks import allowed_nodes
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import ForcedPartition, PartitionMetadata, ReplicasForced, TopicMetadata
@@ -114,7 +115,7 @@ class _Planner:
                 ErrorCode.INVALID_REQUEST,
                 "the partition has not lost the majority of its replicas: it recovers without this",
             )
-        target = self._target(lost.survivors, len(partition.replicas))
+        target = self._target(topic, lost.survivors, len(partition.replicas))
         if not target:
             raise TopicChangeRefused(
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT, "no broker is available for its replicas"
@@ -132,11 +133,12 @@ class _Planner:
             leader_epoch=leader_epoch,
         )
 
-    def _target(self, survivors: tuple[int, ...], count: int) -> tuple[int, ...]:
+    def _target(self, topic: TopicMetadata, survivors: tuple[int, ...], count: int) -> tuple[int, ...]:
+        allowed = allowed_nodes(self._state, topic.configs, self._open)
         chosen = list(survivors)
         while len(chosen) < count:
             stay = [self._known[node] for node in chosen if node in self._known]
-            candidates = [replace(self._known[node], held=self._held.get(node, 0)) for node in self._open]
+            candidates = [replace(self._known[node], held=self._held.get(node, 0)) for node in allowed]
             fresh = replacement(candidates, stay)
             if fresh is None or fresh in chosen:
                 break

@@ -4,6 +4,7 @@ from typing import TypedDict
 
 from engine.controller.decisions.commands import RegisterBroker, RemoveBroker, SetDecommission, SetMaintenance
 from engine.controller.decisions.decision import Decision
+from engine.controller.decisions.racks import decommission_refusal, rack_change_refusal
 from engine.controller.tables.brokers import (
     Broker,
     BrokerRegistered,
@@ -32,6 +33,8 @@ def decide_register(state: ClusterState, command: RegisterBroker) -> Decision:
                 f"node_id is configured as {node_id}, but this data directory belongs to node "
                 f"{known.node_id}: set node_id to {known.node_id}, or start with an empty data directory"
             )
+        if refusal := rack_change_refusal(state, known, command.rack):
+            return _refused(refusal)
         node_id = known.node_id
     elif node_id is None:
         node_id = state.brokers.next_node_id
@@ -147,6 +150,8 @@ def decide_decommission(state: ClusterState, command: SetDecommission) -> Decisi
                     f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(each.replicas)} replicas, and"
                     f" {left} broker(s) would be left; add a broker first, or give the topic fewer replicas"
                 )
+        if refusal := decommission_refusal(state, broker):
+            return _refused(refusal)
     records: list[Record] = [
         BrokerStateSet(node_id=broker.node_id, draining=command.enabled, maintenance=broker.maintenance)
     ]

@@ -50,7 +50,8 @@ def decide_moves(state: ClusterState, command: MoveReplicas) -> Decision:
                     f"{move.topic[:300]}/{move.partition} is named twice",
                 )
             seen.add((move.topic, move.partition))
-            checked = check_move(state, move, placement)
+            topic = state.topics.by_name.get(move.topic)
+            checked = check_move(state, move, placement.within(state, topic.configs if topic else {}))
         except TopicChangeRefused as refusal:
             outcomes.append(
                 MoveOutcome(
@@ -88,7 +89,7 @@ def check_move(state: ClusterState, move: ReplicaMove, placement: Placement) -> 
     """The change that the move makes; raises `TopicChangeRefused` if it may not begin.
 
     A partition that is already being moved may get further replicas: that does not affect the move in progress. Moving it back to
-    where it was cancels that.
+    where it was cancels that. `placement`: the brokers that the topic may use.
     """
     topic = state.topics.by_name.get(move.topic)
     if topic is None or not 0 <= move.partition < len(topic.partitions):

@@ -1,12 +1,13 @@
 """Placement of new replicas within one command, and checks of assignments and replication factors of clients."""
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from engine.controller.decisions.allocator import Candidate, allocate, odd_factor
 from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import Limits
+from engine.controller.decisions.racks import allowed_racks, describe
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import PartitionMetadata
 from engine.wire.error_codes import ErrorCode
@@ -23,6 +24,8 @@ class Placement:
     next_log_id: int
     hosts: int
     """Number of failure domains: a host's shards count once."""
+    racks: frozenset[str] = frozenset()
+    """The racks that the candidates were limited to; empty: they were not."""
 
     @classmethod
     def of(cls, state: ClusterState, offline: Collection[int] = ()) -> "Placement":
@@ -44,6 +47,33 @@ class Placement:
             hosts=len({broker.host_key for broker in staying}),
         )
 
+    def within(self, state: ClusterState, configs: Mapping[str, str]) -> "Placement":
+        """The brokers that a topic with these configs may use. It shares the replica counts; `place` on the original."""
+        racks = allowed_racks(configs)
+        if not racks:
+            return self
+        return replace(
+            self,
+            candidates=tuple(item for item in self.candidates if item.rack in racks),
+            hosts=len(
+                {
+                    one.host_key
+                    for one in state.brokers.by_id.values()
+                    if one.rack in racks and not one.draining
+                }
+            ),
+            racks=racks,
+        )
+
+    def check_racks(self, factor: int) -> None:
+        """Raise `TopicChangeRefused` (38) if the topic's racks have too few hosts for so many replicas."""
+        if self.racks and factor > self.hosts:
+            raise TopicChangeRefused(
+                ErrorCode.INVALID_REPLICATION_FACTOR,
+                f"replication factor {factor} needs {factor} host(s) in {describe(self.racks)}, which has "
+                f"{self.hosts}: check the rack names with rpk cluster info, or add brokers there",
+            )
+
     def choose(self, partitions: int, replication_factor: int) -> list[tuple[int, ...]]:
         """Replicas chosen by the allocator from the present replica counts."""
         candidates = [replace(item, held=self.held[item.node_id]) for item in self.candidates]
@@ -63,9 +93,10 @@ class Placement:
         known = {item.node_id for item in self.candidates}
         for node in replicas:
             if node not in known and node not in kept:
+                scope = describe(self.racks) if self.racks else "the cluster"
                 raise TopicChangeRefused(
                     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-                    f"a manual assignment names broker {node}, but the cluster has brokers {sorted(known)}",
+                    f"a manual assignment names broker {node}, but {scope} has brokers {sorted(known)}",
                 )
 
     def check_room(self, partitions: int, replication_factor: int, limits: Limits) -> None:
@@ -81,7 +112,8 @@ class Placement:
 
     def room(self, limits: Limits) -> int:
         """How many more replicas the brokers' shards can take."""
-        return max(0, limits.partitions_per_shard * len(self.candidates) - self.held.total())
+        held = sum(self.held[item.node_id] for item in self.candidates) if self.racks else self.held.total()
+        return max(0, limits.partitions_per_shard * len(self.candidates) - held)
 
     def place(self, first_index: int, replica_lists: Sequence[tuple[int, ...]]) -> list[PartitionMetadata]:
         """New partitions with these replicas and new log ids; leaders are the first replicas, epoch 0, all in sync."""
@@ -114,6 +146,7 @@ def check_factor(factor: int, placement: Placement, limits: Limits) -> None:
             ErrorCode.INVALID_REPLICATION_FACTOR,
             f"the replication factor must be at least 1, or -1 for the default; it is {factor}",
         )
+    placement.check_racks(factor)
     if factor > brokers and brokers == hosts:
         raise TopicChangeRefused(
             ErrorCode.INVALID_REPLICATION_FACTOR,

@@ -29,7 +29,7 @@ Until then an upgrade can be rolled back.
 | 22 | the controller stores the plan of a restore from object storage | restore_plans |
 | 22 | ACLs can be about the Schema Registry and its subjects | registry_acls |
 | 22 | subjects can have the configs normalize, alias and compatibilityGroup | registry_configs |
-| 22 | topics can have every config of Apache Kafka 4.4 | kafka_topic_configs |
+| 22 | topics can have every config of Apache Kafka 4.4, and placement.racks | kafka_topic_configs |
 """
 
 from collections.abc import Iterable

@@ -1,0 +1,76 @@
+"""The topic config `placement.racks`: which brokers may hold a topic's replicas."""
+
+from collections.abc import Iterable, Mapping
+
+from engine.controller.tables.brokers import Broker
+from engine.controller.tables.state import ClusterState
+from engine.controller.tables.topics import TopicMetadata
+
+PLACEMENT_RACKS = "placement.racks"
+
+
+def allowed_racks(configs: Mapping[str, str]) -> frozenset[str]:
+    """The racks that a topic with these configs is limited to; empty: any broker, with or without a rack."""
+    return frozenset(filter(None, map(str.strip, configs.get(PLACEMENT_RACKS, "").split(","))))
+
+
+def allowed_nodes(state: ClusterState, configs: Mapping[str, str], nodes: Iterable[int]) -> list[int]:
+    """Those of `nodes` that may hold replicas of a topic with these configs."""
+    racks = allowed_racks(configs)
+    if not racks:
+        return list(nodes)
+    inside = {broker.node_id for broker in state.brokers.by_id.values() if broker.rack in racks}
+    return [node for node in nodes if node in inside]
+
+
+def misplaced_nodes(state: ClusterState, configs: Mapping[str, str]) -> set[int]:
+    """The brokers that may not hold replicas of a topic with these configs."""
+    racks = allowed_racks(configs)
+    return {one.node_id for one in state.brokers.by_id.values() if one.rack not in racks} if racks else set()
+
+
+def move_warning(state: ClusterState, topic: TopicMetadata, configs: Mapping[str, str]) -> str | None:
+    """A warning that the topic does not comply with its new `configs` yet."""
+    outside = misplaced_nodes(state, configs)
+    count = sum(not outside.isdisjoint((*each.replicas, *each.previous)) for each in topic.partitions)
+    if not count:
+        return None
+    return (
+        f"{count} partition(s) still have replicas outside {PLACEMENT_RACKS} and move in the background: "
+        "see rpk cluster partitions move-status"
+    )
+
+
+def decommission_refusal(state: ClusterState, broker: Broker) -> str | None:
+    """Why the broker cannot leave: too few hosts would be left in the racks of a topic that it holds."""
+    staying = [one for one in state.brokers.by_id.values() if not one.draining and one != broker]
+    for topic, each in state.topics.held_by(broker.node_id):
+        racks = allowed_racks(topic.configs)
+        if racks and len(each.replicas) > (
+            left := len({one.host_key for one in staying if one.rack in racks})
+        ):
+            return (
+                f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(each.replicas)} replica(s), and "
+                f"{left} host(s) would be left in {describe(racks)}; add a broker there first, or allow another rack"
+            )
+    return None
+
+
+def rack_change_refusal(state: ClusterState, broker: Broker, rack: str | None) -> str | None:
+    """Why the broker cannot start in `rack`: its replicas would leave the racks of their topic."""
+    if rack == broker.rack:
+        return None
+    for topic, _ in state.topics.held_by(broker.node_id):
+        racks = allowed_racks(topic.configs)
+        if broker.rack in racks and rack not in racks:
+            return (
+                f"broker {broker.node_id} cannot leave rack {broker.rack}: it holds replicas of topic {topic.name}, "
+                f"which has {describe(racks)}; start it with redpanda.rack set to {broker.rack}, then move the "
+                "replicas or allow the new rack"
+            )
+    return None
+
+
+def describe(racks: frozenset[str]) -> str:
+    """The config as messages quote it."""
+    return f"{PLACEMENT_RACKS}={','.join(sorted(racks))[:200]}"
