@@ -89,6 +89,18 @@ def plan(configs: Sequence[Config], wanted: Sequence[Change]) -> list[dict[str, 
     return rows
 
 
+def data_loss(key: str, old: str | None, new: str | None) -> str:
+    """Warn if a new value of a topic config may delete records; None or any other word stands for an unknown default."""
+    old, new = old or "", new or "?"
+    if key == "cleanup.policy" and not set(new.split(",")) <= set(old.split(",")):
+        return "the new cleanup policy may delete records that the current one keeps"
+    if key not in ("retention.ms", "retention.bytes") or new.startswith("-"):
+        return ""
+    if old.isdecimal() and new.isdecimal() and int(new) >= int(old):
+        return ""
+    return f"records beyond the new {key} will be deleted permanently"
+
+
 def report(
     out: Output,
     noun: str,

@@ -45,6 +45,15 @@ class Users:
 
         return self._ask(lambda client: client.security.users(), by_kafka)
 
+    def mechanisms(self) -> dict[str, list[str]]:
+        """The mechanisms of each user's passwords. Only the Kafka API tells them."""
+        with kafka.connect(self._run) as client:
+            found = _described(client, None)
+        return {
+            user: [name for name, number in MECHANISMS.items() if number in own]
+            for user, own in found.items()
+        }
+
     def create(self, name: str, password: str, mechanism: str) -> Mapping[str, Any]:
         """A new user.
 

@@ -7,6 +7,13 @@ GROUP = Group(
     "Deploy, inspect and configure clusters.",
     (
         Command(
+            "agent",
+            "rpk.declarative.agent.command",
+            "Apply a cluster file from git or a URL continuously.",
+            flags="KA",
+        ),
+        Command("apply", "rpk.declarative.apply", "Make the cluster match a cluster file.", flags="KA"),
+        Command(
             "bootstrap",
             "rpk.deploy.bootstrap",
             "Deploy a tuned, secured cluster over SSH.",
@@ -29,6 +36,12 @@ GROUP = Group(
                 ),
             ),
             aliases=("connection",),
+            flags="KA",
+        ),
+        Command(
+            "export",
+            "rpk.declarative.export",
+            "Write topics, users, ACLs and more to a cluster file.",
             flags="KA",
         ),
         Command("health", "rpk.cluster.health", "Check cluster health.", flags="KA"),
@@ -72,6 +85,9 @@ GROUP = Group(
             "partitions",
             "rpk.cluster.partitions_commands",
             "Manage partition replicas and leadership.",
+        ),
+        Command(
+            "plan", "rpk.declarative.plan", "Show how the cluster differs from a cluster file.", flags="KA"
         ),
         Reference(
             "quotas",

@@ -1,9 +1,9 @@
-"""The model of a cluster file, as `rpk container start -f` takes it: topics, users and ACLs."""
+"""The model of a cluster file. Its docstrings are the descriptions in the JSON Schema for editors."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct, field
 
@@ -23,7 +23,7 @@ Operation = Literal[
 
 
 class Topic(Struct, forbid_unknown_fields=True):
-    """None leaves a count to the cluster's default."""
+    """A topic. A count that is left out is the cluster's default for a new topic, and is not changed later."""
 
     name: Name
     partitions: Annotated[int, Meta(ge=1, lt=2**31)] | None = None
@@ -36,45 +36,171 @@ class Topic(Struct, forbid_unknown_fields=True):
         return {name: _config_text(name, value) for name, value in self.configs.items()}
 
 
+class Secret(Struct, forbid_unknown_fields=True):
+    """A value that is read from a file or from an environment variable."""
+
+    file: str = ""
+    env: str = ""
+
+
 class User(Struct, forbid_unknown_fields=True):
-    """Without a password, one is generated."""
+    """A SCRAM user. Without a password, that of an existing user is left alone."""
 
     name: Name
-    password: str = ""
+    password: str | Secret = ""
+    mechanism: Literal["SCRAM-SHA-256", "SCRAM-SHA-512"] | None = None
+
+
+class Role(Struct, forbid_unknown_fields=True):
+    """A role and its members."""
+
+    name: Name
+    members: list[Name] = field(default_factory=list)
 
 
 class Acl(Struct, forbid_unknown_fields=True):
-    """Allows each operation on each of the topics and groups."""
+    """Allows or denies each operation on each of the resources."""
 
     principal: Name
     operations: Annotated[list[Operation], Meta(min_length=1)] = field(default_factory=lambda: ["all"])
     topics: list[Name] = field(default_factory=list)
     groups: list[Name] = field(default_factory=list)
+    transactional_ids: list[Name] = field(default_factory=list)
+    subjects: list[Name] = field(default_factory=list)
+    cluster: bool = False
+    registry: bool = False
     pattern: Literal["literal", "prefixed"] = "literal"
+    permission: Literal["allow", "deny"] = "allow"
+    host: Name = "*"
+
+
+class QuotaEntity(Struct, forbid_unknown_fields=True):
+    """Whom a quota limits; <default> stands for all without a quota of their own."""
+
+    user: Name | None = None
+    client_id: Name | None = None
+    client_id_prefix: Name | None = None
+    ip: Name | None = None
+
+
+class Quota(QuotaEntity, forbid_unknown_fields=True):
+    """Limits such as producer_byte_rate: 10MiB."""
+
+    limits: dict[str, str] = field(default_factory=dict)
+
+
+class Reference(Struct, forbid_unknown_fields=True):
+    """A schema that another one uses under this name."""
+
+    name: Name
+    subject: Name
+    version: Annotated[int, Meta(ge=1, lt=2**31)]
+
+
+class Schema(Struct, forbid_unknown_fields=True):
+    """A schema, as text or in a file. The type defaults to that of the file's extension, or AVRO."""
+
+    schema: str = ""
+    file: str = ""
+    type: Literal["AVRO", "PROTOBUF", "JSON"] | None = None
+    references: list[Reference] = field(default_factory=list)
+
+
+class Subject(Schema, forbid_unknown_fields=True, kw_only=True):
+    """A subject with its latest schema, and optionally the earlier versions to register before it."""
+
+    name: Name
+    earlier: list[Schema] = field(default_factory=list)
+    compatibility: (
+        Literal[
+            "NONE",
+            "BACKWARD",
+            "BACKWARD_TRANSITIVE",
+            "FORWARD",
+            "FORWARD_TRANSITIVE",
+            "FULL",
+            "FULL_TRANSITIVE",
+        ]
+        | None
+    ) = None
+
+
+class Transform(Struct, forbid_unknown_fields=True):
+    """A data transform. Without a file it must exist, and its code and variables are left alone."""
+
+    name: Name
+    input_topic: Name
+    output_topics: Annotated[list[Name], Meta(min_length=1)]
+    file: str = ""
+    env: dict[str, str | Secret] = field(default_factory=dict)
+    compression: Literal["none", "gzip", "snappy", "lz4", "zstd"] = "none"
+    on_error: Literal["stop", "skip", "dead-letter"] = "stop"
+    dead_letter_topic: str = ""
+    allowed_hosts: list[Name] = field(default_factory=list)
+    from_offset: str = ""
+    paused: bool = False
+
+
+class Names(Struct, forbid_unknown_fields=True):
+    """Names or prefixes, by kind."""
+
+    properties: list[Name] = field(default_factory=list)
+    topics: list[Name] = field(default_factory=list)
+    users: list[Name] = field(default_factory=list)
+    roles: list[Name] = field(default_factory=list)
+    schemas: list[Name] = field(default_factory=list)
+    transforms: list[Name] = field(default_factory=list)
+
+
+class Prefixes(Names, forbid_unknown_fields=True):
+    """With --prune, undeclared objects with these prefixes are deleted; * is all. ACLs go by their principal."""
+
+    acls: list[Name] = field(default_factory=list)
+    quotas: list[Name] = field(default_factory=list)
+
+
+class Absent(Names, forbid_unknown_fields=True):
+    """With --prune, exactly these objects are deleted."""
+
+    acls: list[Acl] = field(default_factory=list)
+    quotas: list[QuotaEntity] = field(default_factory=list)
 
 
 class ClusterFile(Struct, forbid_unknown_fields=True):
-    """The whole file."""
+    """What a cluster is to have. With cluster_id, any other cluster is refused."""
 
+    cluster_id: str = ""
+    properties: dict[str, Any] = field(default_factory=dict)
     topics: list[Topic] = field(default_factory=list)
     users: list[User] = field(default_factory=list)
+    roles: list[Role] = field(default_factory=list)
     acls: list[Acl] = field(default_factory=list)
+    quotas: list[Quota] = field(default_factory=list)
+    schemas: list[Subject] = field(default_factory=list)
+    transforms: list[Transform] = field(default_factory=list)
+    prune: Prefixes = field(default_factory=Prefixes)
+    absent: Absent = field(default_factory=Absent)
 
 
-def read(path: str) -> ClusterFile:
-    """The validated file, with principals as `User:NAME`. Raises NotFound, or ConfigError with the line at fault."""
-    document = Document(path)
+def read(document: Document, *, any_engine: bool) -> ClusterFile:
+    """The validated file, with principals as `User:NAME`. Raises ConfigError with the line at fault.
+
+    any_engine: leave topic configs to the cluster, which may know others than the bundled broker.
+    """
     found = document.decode(ClusterFile)
     for at, topic in enumerate(found.topics):
-        _check_topic(document, ("topics", at), topic)
-    for at, acl in enumerate(found.acls):
-        _check_acl(document, ("acls", at), acl)
-    _check_unique(document, "topics", found.topics)
-    _check_unique(document, "users", found.users)
+        _check_topic(document, ("topics", at), topic, any_engine=any_engine)
+    for steps, acls in ((("acls",), found.acls), (("absent", "acls"), found.absent.acls)):
+        for at, acl in enumerate(acls):
+            _check_acl(document, (*steps, at), acl)
+    for at, role in enumerate(found.roles):
+        role.members = [_principal(document, ("roles", at, "members"), member) for member in role.members]
+    for kind in ("topics", "users", "roles", "schemas", "transforms"):
+        _check_unique(document, kind, getattr(found, kind))
     return found
 
 
-def _check_topic(document: Document, steps: Steps, topic: Topic) -> None:
+def _check_topic(document: Document, steps: Steps, topic: Topic, *, any_engine: bool) -> None:
     """Also moves the counts of `orders:12:3` into their fields."""
     if ":" in topic.name:
         if topic.partitions or topic.replicas:
@@ -92,7 +218,9 @@ def _check_topic(document: Document, steps: Steps, topic: Topic) -> None:
     for name, value in topic.configs.items():
         place = (*steps, "configs", name)
         try:
-            parse_topic_config(name, _config_text(name, value))
+            text = _config_text(name, value)
+            if not any_engine:
+                parse_topic_config(name, text)
         except UsageError as error:
             raise document.error(place, error.message, hint=error.hint) from error
         except InvalidConfig as error:
@@ -107,18 +235,26 @@ def _config_text(name: str, value: str | list[str]) -> str:
 
 
 def _check_acl(document: Document, steps: Steps, acl: Acl) -> None:
-    if not acl.topics and not acl.groups:
+    if not any((acl.topics, acl.groups, acl.transactional_ids, acl.subjects, acl.cluster, acl.registry)):
         raise document.error(
-            steps, "specifies no topics or groups", hint='add topics: [NAME], or topics: ["*"] for all'
+            steps,
+            "specifies no topics or groups, and no other resource",
+            hint='add topics: [NAME], or topics: ["*"] for all',
         )
-    kind, name = acl.principal.split(":", 1) if ":" in acl.principal else ("User", acl.principal)
+    acl.principal = _principal(document, (*steps, "principal"), acl.principal)
+
+
+def _principal(document: Document, steps: Steps, text: str) -> str:
+    kind, name = text.split(":", 1) if ":" in text else ("User", text)
     if not kind or not name.strip():
-        raise document.error((*steps, "principal"), "is incomplete", hint="use NAME or User:NAME")
-    acl.principal = f"{'User' if kind.lower() == 'user' else kind}:{name.strip()}"
+        raise document.error(steps, "is incomplete", hint="use NAME or User:NAME")
+    return f"{'User' if kind.lower() == 'user' else kind}:{name.strip()}"
 
 
-def _check_unique(document: Document, key: str, items: Sequence[Topic | User]) -> None:
-    first: dict[str, Topic | User] = {}
+def _check_unique(
+    document: Document, key: str, items: Sequence[Topic | User | Role | Subject | Transform]
+) -> None:
+    first: dict[str, object] = {}
     for at, item in enumerate(items):
         if first.setdefault(item.name, item) != item:
             raise document.error((key, at), f"{item.name} is listed twice, with different values")

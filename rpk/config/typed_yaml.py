@@ -16,7 +16,7 @@ from msgspec import inspect
 from rpk.config import yaml_file
 from rpk.config.keys import suggestion
 from rpk.config.lists import comma_separated
-from rpk.config.scalars import as_int, as_text
+from rpk.config.scalars import as_bool, as_int, as_text
 from rpk.out.errors import ConfigError
 from rpk.system import files
 
@@ -26,11 +26,16 @@ Steps = tuple[str | int, ...]
 
 
 class Document:
-    """One file. Raises NotFound if it is missing."""
+    """One file, or `text` under the name `path`. Raises NotFound if the file is missing."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, text: str | None = None) -> None:
         self.path = path
-        self._text = files.read_required(path)
+        self._text = files.read_required(path) if text is None else text
+
+    @property
+    def has_end_marker(self) -> bool:
+        """Whether the last line is `...`, which ends a YAML document and shows that nothing was cut off."""
+        return self._text.rstrip().endswith("\n...")
 
     def decode(self, model: type[T]) -> T:
         """The content; ConfigError for the first value that does not fit the model."""
@@ -50,9 +55,15 @@ class Document:
         return ConfigError(": ".join(filter(None, (place, key.removeprefix("."), problem))), hint=hint)
 
     def _typed(self, value: object, kind: inspect.Type, steps: Steps) -> object:
-        if isinstance(kind, inspect.UnionType):  # `X | None`, or text beside a list of texts
+        if isinstance(kind, inspect.AnyType):
+            return value
+        if isinstance(kind, inspect.UnionType):  # `X | None`, or text beside a list or a struct
             fitting = (
-                each for each in kind.types if isinstance(each, inspect.ListType) == isinstance(value, list)
+                each
+                for each in kind.types
+                if isinstance(each, inspect.ListType) == isinstance(value, list)
+                and isinstance(each, inspect.StructType | inspect.DictType) == isinstance(value, dict)
+                and not isinstance(each, inspect.NoneType)
             )
             kind = next(fitting, kind.types[0])
         if value is None:
@@ -96,9 +107,14 @@ class Document:
             if number is None:
                 raise self.error(steps, f"expected an integer without leading zeros, got {text!r}")
             return number
+        if isinstance(kind, inspect.BoolType):
+            flag = as_bool(text)
+            if flag is None:
+                raise self.error(steps, f"expected true or false, got {text!r}")
+            return flag
         if isinstance(kind, inspect.LiteralType):
-            word = text.lower().replace("-", "_")
-            if word not in kind.values:
+            word = next((each for each in kind.values if _folded(str(each)) == _folded(text)), None)
+            if word is None:
                 raise self.error(
                     steps, f"unknown value {text!r}", hint=f"use {', '.join(map(str, kind.values))}"
                 )
@@ -106,9 +122,13 @@ class Document:
         return text
 
 
+def _folded(word: str) -> str:
+    return word.lower().replace("-", "_")
+
+
 def _is_empty_by_default(field: inspect.Field) -> bool:
     default = field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
-    return not field.required and not default
+    return not field.required and (not default or isinstance(default, msgspec.Struct))
 
 
 def _as_list(value: object) -> Sequence[object]:

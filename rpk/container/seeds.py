@@ -1,6 +1,7 @@
-"""What a cluster is filled with at its start: topics with their configs, users, and what these may do.
+"""Fills a local cluster at its start, from `--topic`, `--user` and a cluster file, through the planner of `rpk cluster apply`.
 
-Written as `orders:12` and `app` on a command line, or as a file (`rpk.config.cluster_file`). To fill a cluster again changes only what differs.
+For development it is more lenient: it generates missing passwords, grants a user without ACLs everything, keeps the
+passwords and replication factors that exist, and only warns of a partition count that cannot be reached.
 """
 
 from __future__ import annotations
@@ -8,39 +9,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.acls import Acl
-from rpk.client.configs import TOPIC, Change
 from rpk.client.topics import NewTopic
 from rpk.config.passwords import new_password
 from rpk.config.topic_text import parse_topic
 from rpk.out.errors import RpkError, UsageError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-    from typing import TypeVar
+    from collections.abc import Callable, Iterator, Mapping, Sequence
 
-    from rpk.client.kafka import KafkaClient
     from rpk.config.run import Run
+    from rpk.declarative.source import Source
+    from rpk.declarative.steps import Step
 
-    N = TypeVar("N", "User", NewTopic)
-
-SET = 0
-"""The operation of a `Change` that gives a key a value."""
-MECHANISM = "SCRAM-SHA-256"
-
-
-class User(NamedTuple):
-    """A user to create; without a password they get a new one."""
-
-    name: str
-    password: str = ""
-
-
-class Seeds(NamedTuple):
-    """Everything that a cluster is to have."""
-
-    topics: tuple[NewTopic, ...] = ()
-    users: tuple[User, ...] = ()
-    acls: tuple[Acl, ...] = ()
+_NOUNS = {"properties": "property", "acls": "acl"}
 
 
 class Planted(NamedTuple):
@@ -66,145 +47,131 @@ def topic(text: str) -> NewTopic:
 
 
 def gather(
-    path: str, topics: Iterable[str], users: Iterable[str], warn: Callable[[str], None] = lambda _: None
-) -> Seeds:
-    """What a file, if there is one, and the flags ask for. A user whom no ACL of the file names may use all topics and groups."""
-    found = read(path) if path else Seeds()
-    everybody = _once("user", (*found.users, *(User(name) for name in users)))
-    for user in everybody:
-        if not user.name:
-            raise UsageError("the user name is empty", hint="for example --user app")
-    named = {acl.principal for acl in found.acls}
-    free = [f"User:{user.name}" for user in everybody if f"User:{user.name}" not in named]
-    unknown = sorted(map(str, named - {f"User:{user.name}" for user in everybody}))
+    path: str,
+    topics: Sequence[str],
+    users: Sequence[str],
+    environment: Mapping[str, str],
+    warn: Callable[[str], None] = lambda _: None,
+) -> Source | None:
+    """What a file and the flags ask for; None if nothing. A user whom no ACL or role names may use all topics and groups."""
+    if not (path or topics or users):
+        return None
+    from rpk.config.typed_yaml import Document
+    from rpk.declarative.inputs import Inputs
+    from rpk.declarative.source import Source
+    from rpk.declarative.state import Topic, User
+
+    if "" in users:
+        raise UsageError("the user name is empty", hint="for example --user app")
+    source = (
+        Source.from_path(path, environment, any_engine=False)
+        if path
+        else Source(Document("", ""), Inputs("", environment))
+    )
+    desired = source.desired
+    # An export of another cluster is a natural seed for a local one.
+    desired.cluster_id = ""
+    flagged = [
+        ("topics", name, Topic(partitions, replicas))
+        for name, partitions, replicas in map(parse_topic, topics)
+    ]
+    for kind, name, value in (*flagged, *(("users", name, User()) for name in users)):
+        if desired.of(kind).setdefault(name, value) != value:
+            raise UsageError(f"{kind[:-1]} {name} is specified twice with different settings")
+    everybody = [f"User:{name}" for name in desired.users]
+    named = {acl.principal or "" for acl in desired.acls}.union(*desired.roles.values())
+    free = [principal for principal in everybody if principal not in named]
+    unknown = sorted(each for each in named.difference(everybody) if not each.startswith("RedpandaRole:"))
     if free and unknown:  # a misspelled principal would otherwise give its user every right unnoticed
         warn(
             f"{path}: no ACL mentions {', '.join(free)}, so access to all topics and groups is granted; the ACLs for "
             f"{', '.join(unknown)} match no user in the file"
         )
-    everything = [
-        _acl(kind, "*", principal, "all")
-        for principal in free
-        for kind in ("topic", "group", "transactional_id")
-    ]
-    wanted = _once("topic", (*found.topics, *map(topic, topics)))
-    return Seeds(wanted, everybody, (*found.acls, *everything))
+    for principal in free:
+        for kind in ("topic", "group", "transactional_id"):
+            desired.acls[Acl(kind, "*", "literal", principal, "*", "all", "allow")] = None
+    return source
 
 
-def _once(kind: str, items: Iterable[N]) -> tuple[N, ...]:
-    """Each name once; UsageError where it is to be two things."""
-    found: dict[str, N] = {}
-    for each in items:
-        if found.setdefault(each.name, each) != each:
-            raise UsageError(f"{kind} {each.name} is specified twice with different settings")
-    return tuple(found.values())
-
-
-def read(path: str) -> Seeds:
-    """The file; NotFound without one, and a UsageError with the line that cannot be understood."""
-    from rpk.config import cluster_file
-
-    file = cluster_file.read(path)
-    return Seeds(
-        tuple(
-            NewTopic(each.name, each.partitions or -1, each.replicas or -1, each.config_texts)
-            for each in file.topics
-        ),
-        tuple(User(each.name, each.password) for each in file.users),
-        tuple(
-            _acl(kind, name, each.principal, operation)._replace(pattern=each.pattern)
-            for each in file.acls
-            for kind, names in (("topic", each.topics), ("group", each.groups))
-            for name in names
-            for operation in each.operations
-        ),
-    )
-
-
-def check_replicas(seeds: Seeds, brokers: int) -> None:
+def check_replicas(source: Source | None, brokers: int) -> None:
     """Raise UsageError for a topic with more replicas than the cluster has brokers."""
-    for each in seeds.topics:
-        if each.replicas > brokers:
+    for name, each in source.desired.topics.items() if source else ():
+        if (each.replicas or 0) > brokers:
             raise UsageError(
-                f"topic {each.name} needs {each.replicas} replicas, but the local cluster has {brokers} broker(s)",
+                f"topic {name} needs {each.replicas} replicas, but the local cluster has {brokers} broker(s)",
                 hint=f"use fewer replicas, or start a new cluster with -n {each.replicas}",
             )
 
 
-def plant(run: Run, seeds: Seeds, found: list[Planted]) -> None:
+def plant(run: Run, source: Source, found: list[Planted]) -> None:
     """Give the cluster of the run's settings what it lacks, and append what was changed to `found`. Raises the first error."""
+    from rpk.declarative.session import Session
+
+    generated = _adapt(run, source)
+    session = Session(run, source)
+    session.require_safe()
+
+    def on_result(step: Step, error: RpkError | None) -> None:
+        if error is not None:
+            errors.append(error)
+            return
+        password = generated.get(step.key, "") if step.kind == "users" else ""
+        found.extend(
+            Planted(_NOUNS.get(step.kind, step.kind[:-1]), step.name, each, password)
+            for each in _changes(step)
+        )
+
+    errors: list[RpkError] = []
+    failure = session.apply(on_result).failure(len(session.plan.steps))
+    if failure is not None:
+        raise errors[0] if errors else failure
+
+
+def _adapt(run: Run, source: Source) -> dict[str, str]:
+    """Leave out what a start does not change, and return the passwords that it generates."""
     from rpk.client.kafka import connect
     from rpk.client.users import Users
+    from rpk.declarative.state import User
 
-    if seeds.users:
-        users = Users(run)
-        there = users.names()
-        for user in seeds.users:
-            if user.name not in there:
-                made = "" if user.password else new_password()
-                users.create(user.name, user.password or made, MECHANISM)
-                found.append(Planted("user", user.name, "created", made))
+    desired = source.desired
     with connect(run) as client:
-        found.extend(_topics(client, seeds.topics, run.out.warning))
-        missing = [acl for acl in dict.fromkeys(seeds.acls) if not client.acls.describe([acl])]
-        for acl, error in zip(missing, client.acls.create(missing) if missing else (), strict=True):
-            if error is not None:
-                raise error
-            name = f"{acl.principal} {acl.operation} {acl.resource_type}:{acl.resource_name}"
-            found.append(Planted("acl", name, "created"))
-
-
-def _topics(
-    client: KafkaClient, wanted: Sequence[NewTopic], warn: Callable[[str], None]
-) -> Iterator[Planted]:
-    there = {each.name: each for each in client.metadata().topics}
-    missing = [each for each in wanted if each.name not in there]
-    for created in client.topics.create(missing) if missing else ():
-        if created.error is not None:
-            raise created.error
-        yield Planted("topic", created.name, "created")
-    known = [each for each in wanted if each.name in there]
-    for each in known:
-        partitions, replicas = len(there[each.name].partitions), there[each.name].replication_factor
-        if 0 < each.partitions < partitions:
-            warn(
+        existing = [each for each in client.metadata().topics if each.name in desired.topics]
+    for each in existing:
+        wanted, partitions = desired.topics[each.name], len(each.partitions)
+        if (wanted.partitions or partitions) < partitions:
+            run.out.warning(
                 f"topic {each.name} keeps its {partitions} partitions: the partition count cannot be reduced"
             )
-        if each.replicas not in (-1, replicas):
-            warn(
-                f"topic {each.name} keeps its {replicas} replica(s); to change that: "
-                f"rpk topic alter-config {each.name} --set replication.factor={each.replicas}"
+        if wanted.replicas not in (None, each.replication_factor):
+            run.out.warning(
+                f"topic {each.name} keeps its {each.replication_factor} replica(s); to change that: "
+                f"rpk topic alter-config {each.name} --set replication.factor={wanted.replicas}"
             )
-    more = {
-        each.name: each.partitions for each in known if each.partitions > len(there[each.name].partitions)
+        desired.topics[each.name] = wanted._replace(
+            partitions=max(wanted.partitions or 0, partitions), replicas=None
+        )
+    known = Users(run).names() if desired.users else []
+    generated = {
+        name: new_password()
+        for name, user in desired.users.items()
+        if name not in known and not user.password
     }
-    for name, error in client.topics.set_partitions(more).items() if more else ():
-        if error is not None:
-            raise error
-        yield Planted("topic", name, f"has {more[name]} partitions now")
-    configs = client.configs.describe(TOPIC, [each.name for each in known if each.configs])
-    for each in known:
-        found = configs.get(each.name, [])
-        if isinstance(found, RpkError):
-            raise found
-        values = {config.name: config.value for config in found}
-        changes = [Change(key, SET, value) for key, value in each.configs.items() if values.get(key) != value]
-        if changes:
-            error = client.configs.alter(TOPIC, {each.name: changes})[each.name]
-            if error is not None:
-                raise error
-            yield Planted(
-                "topic", each.name, f"configs changed: {', '.join(change.name for change in changes)}"
-            )
+    for name, user in desired.users.items():
+        desired.users[name] = (
+            User() if name in known else user._replace(password=user.password or generated[name])
+        )
+    return generated
 
 
-def _acl(kind: str, name: str, principal: str, operation: str) -> Acl:
-    return Acl(
-        resource_type=kind,
-        resource_name=name,
-        pattern="literal",
-        principal=principal,
-        host="*",
-        operation=operation,
-        permission="allow",
-    )
+def _changes(step: Step) -> Iterator[str]:
+    if step.action == "create":
+        yield "created"
+        return
+    keys = [change.key for change in step.changes]
+    if step.kind != "topics":
+        yield f"changed: {', '.join(dict.fromkeys(keys))}"
+        return
+    if step.payload.partitions:
+        yield f"has {step.payload.partitions} partitions now"
+    if step.payload.configs:
+        yield f"configs changed: {', '.join(step.payload.configs)}"

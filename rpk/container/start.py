@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from rpk.config.run import Run
     from rpk.container.runtimes import Runtime
+    from rpk.declarative.source import Source
 
 EXAMPLES = (
     ("rpk container start", "one broker on 127.0.0.1:9092, or the next free port"),
@@ -82,7 +83,9 @@ def command(
     ] = False,
     file: Annotated[
         str,
-        Option("--file", "-f", metavar="FILE", help="YAML file of topics, users and ACLs to create."),
+        Option(
+            "--file", "-f", metavar="FILE", help="Cluster file with topics, users, ACLs and more to create."
+        ),
     ] = "",
     topic: Annotated[
         list[str] | None, Option("--topic", metavar="NAME[:PARTITIONS]", help="Topic to create if missing.")
@@ -119,8 +122,7 @@ def command(
     settings. If a port is in use, the next free one is taken and printed.
 
     --file, --topic and --user can be given at every start: missing items are created, partition counts are increased,
-    configs are updated, and nothing is deleted. The file has the lists `topics` (name, partitions, replicas, configs),
-    `users` (name, password) and `acls` (principal, operations, topics, groups, pattern). A user without a password gets a
+    configs are updated, and nothing is deleted. The file is that of rpk cluster apply. A user without a password gets a
     generated one, which is printed once. A user without ACLs in the file can access all topics and groups.
 
     With --secure, all listeners require TLS, including inter-broker RPC, and clients authenticate as admin or as a user
@@ -153,7 +155,7 @@ def command(
         )
     texts = tuple(settings or ())
     node_file.check(texts)
-    wanted = seeds.gather(file, topic or (), user or (), run.out.warning)
+    wanted = seeds.gather(file, topic or (), user or (), run.environment, run.out.warning)
     _check_subnet(subnet)
     console_flags = consoles.listen_flags(console_port) if console else []
     ways = runtimes.runtime(runtime or "process", image or None, run.timeout_s(START_S))
@@ -318,14 +320,19 @@ def prove(ways: Runtime, cluster: Cluster, retries: int, login: Mapping[str, str
             time.sleep(0.2)
 
 
-def fill(run: Run, cluster: Cluster, settings: Settings, wanted: seeds.Seeds) -> list[seeds.Planted]:
+def fill(run: Run, cluster: Cluster, settings: Settings, wanted: Source | None) -> list[seeds.Planted]:
     """Give the cluster the topics, users and ACLs it lacks; `settings` have its login."""
-    if not any(wanted):
+    if wanted is None:
         return []
     places = {
         "brokers": brokers(cluster),
         "admin.hosts": ",".join(f"{addresses.HOST}:{node.ports.admin}" for node in cluster.nodes),
+        "registry.hosts": ",".join(
+            f"{addresses.HOST}:{node.ports.schema_registry}" for node in cluster.nodes
+        ),
     }
+    if cluster.password:
+        places["registry.tls.ca"] = access.ca_file(cluster)
     values = {name: Value(text=text, source="rpk container") for name, text in places.items()}
     run.settings = Settings({**settings.values, **values})
     found: list[seeds.Planted] = []

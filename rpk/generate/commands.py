@@ -9,6 +9,9 @@ GROUP = Group(
         Command("alert-rules", "rpk.generate.alert_rules", "Print alerting rules for Prometheus."),
         Command("app", "rpk.generate.app", "Generate a sample producer and consumer.", flags="KA"),
         Command(
+            "cluster-file-schema", "rpk.declarative.editor_schema", "Print the JSON Schema of cluster files."
+        ),
+        Command(
             "grafana-dashboard",
             "rpk.generate.grafana_dashboard",
             "Print a dashboard for Grafana.",

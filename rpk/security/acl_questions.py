@@ -9,7 +9,7 @@ from typer import Argument
 
 from engine.security.acls import CLUSTER_NAME, Acl, AclIndex, Operation, Resource, are_enforced
 from engine.security.roles import ROLE_TYPE, role_principal
-from rpk.client import admin
+from rpk.client import acls, admin
 from rpk.client.acls import EVERY_ACL, OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES
 from rpk.client.admin import AdminClient
 from rpk.client.configs import BROKER
@@ -93,18 +93,27 @@ def read_access(run: Run, client: KafkaClient, question: Question, principal: st
     index = AclIndex()
     for acl in client.acls.describe([EVERY_ACL]):
         if acl.resource_type in RESOURCES and acl.operation in OPERATIONS:
-            index.add(
-                Acl(
-                    resource_type=RESOURCES[acl.resource_type],
-                    resource_name=acl.resource_name or "",
-                    pattern=PATTERNS[acl.pattern],
-                    principal=acl.principal or "",
-                    host=acl.host or "",
-                    operation=OPERATIONS[acl.operation],
-                    permission=PERMISSIONS[acl.permission],
-                )
-            )
+            index.add(engine_acl(acl))
     return _of_apache_kafka(client, index) or _of_admin_api(run, client, index, question, principal)
+
+
+def engine_acl(acl: acls.Acl) -> Acl:
+    """An ACL of the Kafka API as the brokers' own matching takes it."""
+    return Acl(
+        resource_type=RESOURCES[acl.resource_type],
+        resource_name=acl.resource_name or "",
+        pattern=PATTERNS[acl.pattern],
+        principal=acl.principal or "",
+        host=acl.host or "",
+        operation=OPERATIONS[acl.operation],
+        permission=PERMISSIONS[acl.permission],
+    )
+
+
+def allows_without_acls(client: KafkaClient) -> bool:
+    """Whether this may be an Apache Kafka that allows everyone whatever no ACL mentions; it hides that setting's value."""
+    found = _of_apache_kafka(client, AclIndex())
+    return found is not None and any(NO_ACL in text for text in found.unread)
 
 
 def _of_apache_kafka(client: KafkaClient, index: AclIndex) -> Access | None:

@@ -135,7 +135,7 @@ def command(
     }
     start = from_offset or project.from_offset
     if start:
-        wanted["offset"] = _start(start)
+        wanted["offset"] = start_position(start)
     if place.endswith(".wasm") and not source.startswith(WASM_MAGIC):
         raise UsageError(f"{place} is not a WebAssembly module", cause="it does not begin with \\0asm")
     if not source.startswith(WASM_MAGIC):
@@ -172,7 +172,8 @@ def _compression(name: str) -> str:
     return name
 
 
-def _start(text: str) -> dict[str, str | int]:
+def start_position(text: str) -> dict[str, str | int]:
+    """Translate `--from-offset` for the Admin API. Raises UsageError."""
     found = START.fullmatch(text)
     # Ten digits are seconds, as in every other command. As milliseconds they would mean 1970, and so the whole topic.
     if text.startswith("@") and (found is None or len(found[2]) == SECONDS_DIGITS):

@@ -23,6 +23,7 @@ OUTPUT = {
     "environment[]": "{key, value}",
     "compression": "string",
     "language": "string: javascript, python or webassembly",
+    "code_sha256": "string",
     "on_error": "string: stop, skip or dead-letter",
     "dead_letter_topic": "string",
     "allowed_hosts[]": "string",

@@ -21,7 +21,7 @@ class Handler(BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def do_GET(self):
-        self.rfile.read(int(self.headers.get("Content-Length") or 0))
+        self.body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         self.server.seen.append(
             Seen(self.command, self.path, self.headers["Authorization"], self.client_address[1])
         )

@@ -71,6 +71,7 @@ def _transform_json(
         ],
         "compression": transform.compression,
         "language": transform.language,
+        "code_sha256": transform.code.sha256,
         "on_error": transform.on_error,
         "dead_letter_topic": transform.dead_letter,
         "allowed_hosts": transform.allowed_hosts,

@@ -49,9 +49,9 @@ class Security(Area):
         _role_name(role)
         self._client.post(path("security/roles"), {"role": role})
 
-    def delete_role(self, role: str) -> None:
-        """Delete a role and its ACLs."""
-        self._client.delete(path("security/roles", _role_name(role)), delete_acls="true")
+    def delete_role(self, role: str, *, with_acls: bool = True) -> None:
+        """Delete a role, and by default its ACLs."""
+        self._client.delete(path("security/roles", _role_name(role)), delete_acls=str(with_acls).lower())
 
     def role_members(self, role: str) -> list[RoleMember]:
         """List the members of a role. Raises NotFound for an unknown role."""

@@ -17,7 +17,6 @@ from rpk.console.call import Call, Int32, Json, Name, Names, Params, Plan, Step,
 from rpk.out.errors import OperationFailed
 
 DEFAULT = "(default)"
-_RETENTION = ("retention.ms", "retention.bytes")
 
 
 class CreateParams(Params, frozen=True):
@@ -117,10 +116,11 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
             ("--delete", each.name) if each.value is None else ("--set", f"{each.name}={each.value}")
         )
     ]
+    losses = (config_changes.data_loss(key, old, (new or "").partition(" ")[0]) for key, old, new in steps)
     return Plan(
         summary=f"Change the configuration of {name}",
         steps=steps,
-        warnings=[*client.told, *filter(None, map(_data_loss, steps))],
+        warnings=[*client.told, *filter(None, losses)],
         command=call.command("topic alter-config", [name], *flags),
         apply=apply,
     )
@@ -132,17 +132,6 @@ def _default(configs: Sequence[Config], key: str) -> str:
     name, value, _ = next((each for each in synonyms if each[2] != "DYNAMIC_TOPIC_CONFIG"), ("", None, ""))
     is_other_unit = name.endswith((".hours", ".minutes"))
     return DEFAULT if value is None or is_other_unit else f"{value} {DEFAULT}"
-
-
-def _data_loss(step: Step) -> str | None:
-    old, new = step.old or "", (step.new or "").partition(" ")[0]
-    if step.what == "cleanup.policy" and not set(new.split(",")) <= set(old.split(",")):
-        return "The new cleanup policy may delete records that the current one keeps."
-    if step.what not in _RETENTION or new.startswith("-"):
-        return None
-    if old.isdecimal() and new.isdecimal() and int(new) >= int(old):
-        return None
-    return f"Records beyond the new {step.what} will be deleted permanently."
 
 
 def grow(call: Call, params: GrowParams) -> Plan:

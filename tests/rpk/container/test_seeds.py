@@ -1,4 +1,3 @@
-import json
 from pathlib import Path
 from typing import get_args
 
@@ -8,6 +7,7 @@ from rpk.client.acls import OPERATIONS
 from rpk.client.topics import NewTopic
 from rpk.config import cluster_file
 from rpk.container import seeds
+from rpk.declarative.state import Topic, User
 from rpk.out.errors import RpkError, UsageError
 from tests.support.local_cluster import LocalCluster
 
@@ -62,7 +62,7 @@ def test_a_start_is_seeded_and_safe_to_run_again(tmp_path):
 def gathered(tmp_path, text, warn=pytest.fail):
     path = tmp_path / "cluster.yaml"
     path.write_text(text)
-    return seeds.gather(str(path), (), (), warn)
+    return seeds.gather(str(path), (), (), {}, warn).desired
 
 
 @pytest.mark.parametrize(
@@ -81,24 +81,20 @@ def gathered(tmp_path, text, warn=pytest.fail):
     ],
 )  # fmt: skip
 def test_a_topic_is_read_by_the_types_of_its_keys(item, wanted, tmp_path):
-    assert gathered(tmp_path, f"topics:\n- {item}\nusers:\n").topics == (wanted,)
+    assert gathered(tmp_path, f"topics:\n- {item}\nusers:\n").topics == {
+        wanted.name: Topic(*(None if count < 0 else count for count in wanted[1:3]), wanted.configs)
+    }
 
 
 @pytest.mark.parametrize("principal", ["007", "User:007", "user:007"])
 def test_a_user_with_an_acl_gets_nothing_more(principal, tmp_path):
     text = f"users: {{name: 007, password: 0123}}\nacls:\n- principal: {principal}\n  operations: READ, describe-configs\n  topics: a"
     found = gathered(tmp_path, text)
-    assert found.users == (seeds.User("007", "0123"),)
+    assert found.users == {"007": User(password="0123")}
     assert [(each.principal, each.operation, each.resource_name) for each in found.acls] == [
         ("User:007", "read", "a"),
         ("User:007", "describe_configs", "a"),
     ]
-
-
-def test_the_documented_file_is_valid(tmp_path):
-    page = (Path(__file__).resolve().parents[3] / "docs" / "cluster-file.md").read_text()
-    found = gathered(tmp_path, page.split("```yaml\n")[1].split("```")[0])
-    assert [len(each) for each in found] == [2, 2, 7]
 
 
 def test_a_misspelled_principal_is_pointed_out(tmp_path):
@@ -155,9 +151,9 @@ def test_more_replicas_than_brokers_are_refused_before_a_start(invoke, home):
 
 def test_no_file_and_no_name():
     with pytest.raises(RpkError, match=r"nowhere.yaml does not exist"):
-        seeds.gather("/nowhere.yaml", (), ())
+        seeds.gather("/nowhere.yaml", (), (), {})
     with pytest.raises(UsageError, match="the user name is empty"):
-        seeds.gather("", (), [""])
-    twice = seeds.gather("", ("a:2", "a:2"), ("ann", "ann"))
+        seeds.gather("", (), [""], {})
+    twice = seeds.gather("", ("a:2", "a:2"), ("ann", "ann"), {}).desired
     assert (len(twice.topics), len(twice.users)) == (1, 1)
-    assert json.dumps(seeds.gather("", (), ())) == "[[], [], []]"
+    assert seeds.gather("", (), (), {}) is None

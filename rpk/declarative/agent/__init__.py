@@ -1,0 +1,1 @@
+"""The agent that pulls a cluster file and applies it."""

@@ -1,0 +1,35 @@
+"""The agent's outbound HTTPS requests."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+from rpk.client.deadline import Deadline
+from rpk.client.http import url_target
+from rpk.client.http_messages import NoAnswer, Request
+from rpk.client.http_session import Session
+from rpk.config.settings import Tls
+from rpk.declarative.agent.settings import AgentSettings, Remote
+from rpk.out.errors import OperationFailed, TransientError
+
+REQUEST_S = 60.0
+BYTES_MAX = 32 << 20
+
+
+def request(settings: AgentSettings, remote: Remote, body: bytes | None = None) -> bytes:
+    """GET, or POST JSON. A redirect is a failure, so the token goes only to the configured host. Raises RpkError."""
+    headers = {"Authorization": f"Bearer {settings.inputs.secret(remote.token)}"} if remote.token else {}
+    headers |= {"Cache-Control": "no-cache"} if body is None else {"Content-Type": "application/json"}
+    try:
+        target = url_target(remote.url)
+    except ValueError as error:
+        raise OperationFailed("the URL is invalid") from error
+    asked = Request("GET" if body is None else "POST", target, headers, body, bytes_max=BYTES_MAX)
+    try:
+        with closing(Session(Tls(ca_file=settings.path(remote.ca_file)), REQUEST_S)) as session:
+            answer = session.send(asked, Deadline(REQUEST_S))
+    except NoAnswer as failure:
+        raise TransientError(f"no complete response from {target.host_port}", cause=str(failure)) from failure
+    if not (answer.status == 200 if body is None else 200 <= answer.status < 300):
+        raise TransientError(f"{target.host_port} responded with HTTP {answer.status}")
+    return answer.body

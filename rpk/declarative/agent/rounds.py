@@ -1,0 +1,67 @@
+"""One round of the agent: pull, plan, apply and report."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from rpk.config.run import Run
+from rpk.declarative.agent import https
+from rpk.declarative.agent.pull import pull
+from rpk.declarative.agent.settings import AgentSettings
+from rpk.declarative.agent.status import Status
+from rpk.declarative.session import Session
+from rpk.declarative.steps import Step
+from rpk.out.errors import RpkError
+from rpk.system import files
+
+
+def reconcile(run: Run, settings: AgentSettings, *, apply: bool) -> Status:
+    """Bring the cluster in line with the source. Any failure is in the result."""
+    status = Status()
+
+    def on_revision(revision: str) -> None:
+        status.revision, status.stage = revision, "file"
+
+    def on_result(step: Step, error: RpkError | None) -> None:
+        if error is None:
+            status.applied.append(step)
+
+    try:
+        source = pull(settings, run.environment, on_revision)
+        status.stage = "plan"
+        session = Session(run, source, prune=settings.file.allow.prune)
+        status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
+        session.check()
+        if apply and session.plan.steps:
+            status.stage = "apply"
+            run.out.notice(
+                f"saved the file that reverts revision {status.revision} as {session.save_revert_file()}"
+            )
+            outcome = session.apply(on_result)
+            done = {(step.kind, step.action, step.key) for step in status.applied}
+            left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
+            status.drift, status.error = left or outcome.remaining, outcome.failure(len(session.plan.steps))
+    except RpkError as error:
+        status.error = error
+    return status
+
+
+def publish(run: Run, settings: AgentSettings, status: Status) -> None:
+    """Write the metrics and send the report. A failure is logged, and the next round tries again."""
+    file = settings.file
+    with _logged(run, "the metrics were not written"):
+        if file.metrics_file:
+            files.write_bytes(settings.path(file.metrics_file), status.metrics(), mode=0o644)
+    with _logged(run, "the report was not sent"):
+        if file.report:
+            https.request(settings, file.report, json.dumps(status.report()).encode())
+
+
+@contextmanager
+def _logged(run: Run, what: str) -> Iterator[None]:
+    try:
+        yield
+    except RpkError as error:
+        run.out.warning(f"{what}: {error.as_json()['message']}")

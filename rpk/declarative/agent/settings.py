@@ -1,0 +1,88 @@
+"""The agent's own file, which stays on its host: the source, what the source may change, and where to report."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Literal
+
+from msgspec import Struct, field
+
+from rpk.config.cluster_file import Name, Secret
+from rpk.config.durations import parse_duration
+from rpk.config.typed_yaml import Document
+from rpk.declarative.inputs import Inputs
+from rpk.out.errors import UsageError
+
+Kind = Literal["properties", "topics", "users", "roles", "acls", "quotas", "schemas", "transforms"]
+
+
+class Remote(Struct, forbid_unknown_fields=True):
+    """An HTTPS URL, with an optional bearer token and CA certificate."""
+
+    url: str = ""
+    token: Secret | None = None
+    ca_file: str = ""
+
+
+class Origin(Remote, forbid_unknown_fields=True):
+    """The cluster file: at `url`, or at `path` in the branch or tag `ref` of the repository `git`."""
+
+    git: str = ""
+    ref: Name = "HEAD"
+    path: Name = "cluster.yaml"
+
+
+class Allowed(Struct, forbid_unknown_fields=True):
+    """The sections that the file may have, whether it may prune, and the secrets that it may name."""
+
+    kinds: list[Kind] = field(default_factory=list)
+    prune: bool = False
+    secret_variables: list[Name] = field(default_factory=list)
+    secret_files: list[Name] = field(default_factory=list)
+
+
+class AgentFile(Struct, forbid_unknown_fields=True):
+    """The whole file. Without `apply`, drift is only reported."""
+
+    source: Origin
+    allow: Allowed
+    apply: bool = True
+    interval: str = "1m"
+    metrics_file: str = ""
+    report: Remote | None = None
+
+
+class AgentSettings:
+    """A validated agent file. Its paths are relative to its own directory. Raises ConfigError."""
+
+    def __init__(self, path: str, environment: Mapping[str, str]) -> None:
+        document = Document(path)
+        self.file = file = document.decode(AgentFile)
+        self.directory = os.path.dirname(os.path.abspath(path))
+        self.inputs = Inputs(self.directory, environment)
+        if bool(file.source.git) == bool(file.source.url):
+            raise document.error(("source",), "needs exactly one of git and url")
+        if file.source.git.lower().startswith(("http://", "git://")):
+            raise document.error(
+                ("source", "git"), "is not an authenticated transport", hint="use https:// or ssh://"
+            )
+        if file.source.git and (file.source.token or file.source.ca_file):
+            raise document.error(
+                ("source",), "token and ca_file are for url", hint="git uses its own configuration"
+            )
+        for key, remote in (("source", None if file.source.git else file.source), ("report", file.report)):
+            if remote is not None and not remote.url.lower().startswith("https://"):
+                raise document.error((key, "url"), "must be an https:// URL")
+        if not file.allow.kinds:
+            raise document.error(("allow",), "allows no kinds", hint="for example kinds: [topics, acls]")
+        try:
+            self.interval_s = parse_duration(file.interval, what="interval")
+        except UsageError as error:
+            raise document.error(("interval",), error.message, hint=error.hint) from error
+        if self.interval_s < 1:
+            raise document.error(("interval",), "must be at least 1s")
+
+    def path(self, path: str) -> str:
+        """Resolve one of the file's paths; empty stays empty."""
+        return path and os.path.join(self.directory, path)

@@ -1,0 +1,90 @@
+"""`rpk cluster apply`."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Annotated
+
+from typer import Option
+
+from rpk.config.run import current
+from rpk.declarative import plan, views
+from rpk.out.errors import OperationFailed
+from rpk.out.tables import Text
+
+EXAMPLES = (
+    ("rpk cluster apply -f cluster.yaml", "show the plan, confirm it, and apply it"),
+    (
+        "rpk cluster apply -f cluster.yaml --prune --yes",
+        "also delete undeclared objects within the file's prefixes",
+    ),
+)
+OUTPUT = {
+    **views.OUTPUT,
+    "ok": "boolean: the cluster was read again, and matches",
+    "applied": "integer, the steps that succeeded",
+    "revert_file": "string or null",
+}
+
+
+def command(
+    file: views.File,
+    prune: views.Prune = False,
+    update_secrets: views.UpdateSecrets = False,
+    revert_file: Annotated[
+        str, Option("--revert-file", metavar="FILE", help="Where to save the file that reverts the changes.")
+    ] = "",
+    dry_run: Annotated[
+        bool, Option("--dry-run", help="Only show the plan, as rpk cluster plan does.")
+    ] = False,
+) -> None:
+    """Make the cluster match a cluster file.
+
+    Shows the plan, asks for confirmation, and runs exactly that plan. Additions come first and removals last, and nothing is
+    removed if an earlier step failed. To finish an interrupted apply, run it again.
+
+    A topic is never recreated, nothing is deleted without --prune, and a plan that would lock you out is refused. Before the first
+    change, a file that reverts the plan is saved in rpk's state directory.
+    """
+    if dry_run:
+        plan.command(file, prune, update_secrets)
+        return
+    from rpk.declarative.session import Session
+    from rpk.declarative.source import Source
+
+    run = current()
+    session = Session(
+        run, Source.from_path(file, run.environment), prune=prune, update_secrets=update_secrets
+    )
+    session.check()
+    steps, cluster_id = session.plan.steps, session.observed.cluster_id
+    if steps and not run.out.structured:
+        run.out.emit(None, views.table(steps))
+    views.remark(run.out, session.plan)
+    if not steps:
+        result = {"ok": True, "applied": 0, "revert_file": None}
+        run.out.document({**views.as_data(session.plan, cluster_id), **result}, Text("No changes."))
+        return
+    if run.out.structured and not run.options.yes:
+        run.out.preview(views.table(steps))
+    if not run.out.confirm(f"Apply to cluster {cluster_id}: {views.summary(steps)}?"):
+        raise OperationFailed("nothing was changed", name="CANCELED")
+    saved = session.save_revert_file(revert_file)
+    run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
+    known = len(session.plan.notes)
+    outcome = session.apply()
+    failure, applied = outcome.failure(len(steps)), sum(error is None for _, error in outcome.results)
+    for note in session.plan.notes[known:]:
+        run.out.notice(note)
+    verdict = "" if failure else "; the cluster matches the file"
+    run.out.document(
+        {
+            **views.as_data(session.plan, cluster_id),
+            "ok": not failure,
+            "applied": applied,
+            "revert_file": saved,
+        },
+        Text(f"Applied {applied} of {len(steps)} changes{verdict}."),
+    )
+    if failure:
+        raise failure

@@ -1,0 +1,253 @@
+"""Carries out the steps of a plan, or has the cluster validate them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from graphlib import CycleError, TopologicalSorter
+from itertools import groupby
+
+from rpk.client import admin, configs, kafka, registry
+from rpk.client.registry import segment
+from rpk.client.topics import NewTopic
+from rpk.client.users import Users
+from rpk.cluster import properties
+from rpk.config.run import Run
+from rpk.declarative.observer import REQUEST_S, batches
+from rpk.declarative.state import Subject, Transform
+from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Step
+from rpk.out.errors import NotFound, OperationFailed, RpkError
+from rpk.registry.schema_check import checked
+from rpk.security.acl_subsystems import Subsystems
+
+Errors = Sequence[RpkError | None]
+"""One for each step."""
+
+
+class Executor:
+    """With `validate_only`, nothing changes, and steps that the cluster cannot validate pass."""
+
+    def __init__(self, run: Run, *, validate_only: bool = False) -> None:
+        self._run = run
+        self._validate_only = validate_only
+        self.notes: list[str] = []
+        """What the brokers said besides, such as that a setting has no effect."""
+
+    def results(self, steps: Sequence[Step]) -> Iterator[tuple[Step, RpkError | None]]:
+        """Yield each step with its error. After a failed phase nothing else runs, so nothing is removed too early."""
+        for _, group in groupby(steps, key=lambda step: step.phase):
+            phase, failed = list(group), False
+            # Properties are validated together, so they are never split.
+            for batch in [phase] if phase[0].kind == "properties" else batches(_by_references(phase)):
+                try:
+                    errors = self._execute(batch)
+                except RpkError as error:
+                    errors = [error] * len(batch)
+                failed = failed or any(errors)
+                yield from zip(batch, errors, strict=True)
+                if any(error and error.retryable for error in errors):
+                    return  # the other batches would wait for the same failure
+            if failed and not self._validate_only:
+                return
+
+    def _execute(self, steps: list[Step]) -> Errors:
+        kind = steps[0].kind
+        together = {
+            "properties": self._properties,
+            "topics": self._topics,
+            "quotas": self._quotas,
+            "acls": self._acls,
+        }
+        if kind in together:
+            return together[kind](steps)
+        single = {
+            "users": self._user,
+            "roles": self._role,
+            "schemas": self._subject,
+            "transforms": self._transform,
+        }
+        errors: list[RpkError | None] = []
+        for step in steps:
+            errors.append(
+                errors[-1] if errors and errors[-1] and errors[-1].retryable else _attempt(single[kind], step)
+            )
+        return errors
+
+    def _admin(self) -> admin.AdminClient:
+        client = admin.connect(self._run, timeout_s=REQUEST_S)
+        client.dry_run = self._validate_only
+        return client
+
+    def _properties(self, steps: list[Step]) -> Errors:
+        upserts = {step.key: step.payload for step in steps if step.action == UPDATE}
+        with self._admin() as client:
+            properties.put(
+                client, upserts, [step.key for step in steps if step.action == DELETE], self.notes.append
+            )
+            if not self._validate_only and (
+                waiting := [each["node_id"] for each in client.config.status() if each.get("restart")]
+            ):
+                self.notes.append(
+                    f"restart these brokers to apply the properties: {', '.join(map(str, waiting))}"
+                )
+        return [None] * len(steps)
+
+    def _topics(self, steps: list[Step]) -> Errors:
+        action, dry = steps[0].action, self._validate_only
+        with kafka.connect(self._run, timeout_s=REQUEST_S) as client:
+            if action == CREATE:
+                wanted = [
+                    NewTopic(
+                        each.key,
+                        each.payload.partitions or -1,
+                        each.payload.replicas or -1,
+                        each.payload.configs,
+                    )
+                    for each in steps
+                ]
+                errors = {each.name: each.error for each in client.topics.create(wanted, validate_only=dry)}
+            elif action == DELETE:
+                errors = {} if dry else _delete_topics(client, steps)
+            else:
+                changes = {each.key: found for each in steps if (found := _config_changes(each))}
+                errors = client.configs.alter(configs.TOPIC, changes, validate_only=dry)
+                totals = {
+                    each.key: each.payload.partitions
+                    for each in steps
+                    if action == UPDATE and each.payload.partitions
+                }
+                totals = {name: total for name, total in totals.items() if not errors.get(name)}
+                errors |= client.topics.set_partitions(totals, validate_only=dry)
+            self.notes += client.told
+        return [errors.get(step.key) for step in steps]
+
+    def _quotas(self, steps: list[Step]) -> Errors:
+        with kafka.connect(self._run, timeout_s=REQUEST_S) as client:
+            errors = client.quotas.alter(
+                {step.key: step.payload for step in steps}, validate_only=self._validate_only
+            )
+        return [errors.get(step.key) for step in steps]
+
+    def _acls(self, steps: list[Step]) -> Errors:
+        if self._validate_only:
+            return [None] * len(steps)
+        with Subsystems(self._run) as subsystems:
+            return subsystems.change(
+                "create" if steps[0].action == CREATE else "delete", [step.key for step in steps]
+            )
+
+    def _user(self, step: Step) -> None:
+        if self._validate_only:
+            return
+        users = Users(self._run, kafka_only=True)
+        if step.action == DELETE:
+            users.delete(step.key)
+        else:
+            (users.create if step.action == CREATE else users.update)(
+                step.key, step.payload.password, step.payload.mechanism
+            )
+
+    def _role(self, step: Step) -> None:
+        with self._admin() as client:
+            if step.action == DELETE:
+                client.security.delete_role(step.key, with_acls=False)  # ACLs have their own steps
+            if step.action == CREATE:
+                client.security.create_role(step.key)
+            if step.payload and not (step.action == CREATE and self._validate_only):
+                change = (
+                    client.security.unassign_role if step.action == RESET else client.security.assign_role
+                )
+                members = (member.split(":", 1) for member in step.payload)
+                change(step.key, [{"principal_type": kind, "name": name} for kind, name in members])
+
+    def _subject(self, step: Step) -> None:
+        name, wanted = segment(step.key), step.payload or Subject()
+        with registry.connect(self._run) as client:
+            if self._validate_only:
+                # The others depend on steps that have not run yet.
+                if wanted.versions and not wanted.versions[0].references:
+                    status, messages = checked(client, step.key, wanted.versions[0].body())
+                    if status == "invalid" or (status == "incompatible" and not wanted.level):
+                        raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
+            elif step.action == DELETE:
+                with suppress(NotFound):
+                    client.change("DELETE", f"/config/{name}")
+                client.change("DELETE", f"/subjects/{name}")
+            elif step.action == RESET:
+                client.change("DELETE", f"/config/{name}")
+            else:
+                if wanted.level:
+                    client.change("PUT", f"/config/{name}", {"compatibility": wanted.level})
+                for schema in wanted.versions:
+                    client.change("POST", f"/subjects/{name}/versions", schema.body())
+
+    def _transform(self, step: Step) -> None:
+        with self._admin() as client:
+            if step.action == DELETE:
+                client.transforms.delete(step.key)
+                return
+            wanted: Transform = step.payload
+            if wanted.code is not None:
+                answer = client.transforms.deploy(_deploy_body(step.key, wanted) + wanted.code)
+                self.notes += [f"{step.key}: {warning}" for warning in (answer or {}).get("warnings", ())]
+            if not self._validate_only and (wanted.paused or step.action == UPDATE):
+                client.transforms.set_paused(step.key, paused=wanted.paused)
+
+
+def _attempt(execute: Callable[[Step], None], step: Step) -> RpkError | None:
+    try:
+        execute(step)
+    except RpkError as error:
+        return error
+    return None
+
+
+def _by_references(steps: list[Step]) -> list[Step]:
+    """Put subjects after those that their schemas refer to."""
+    if steps[0].kind != "schemas" or steps[0].prunes:
+        return steps
+    by_name = {step.key: step for step in steps}
+    uses = {
+        name: sorted(
+            {subject for schema in step.payload.versions for _, subject, _ in schema.references}
+            & by_name.keys() - {name}
+        )
+        for name, step in by_name.items()
+    }
+    try:
+        return [by_name[name] for name in TopologicalSorter(uses).static_order()]
+    except CycleError:
+        return steps
+
+
+def _config_changes(step: Step) -> list[configs.Change]:
+    if step.action == RESET:
+        return [configs.Change(change.key, configs.DELETE) for change in step.changes]
+    factor = {"replication.factor": str(step.payload.replicas)} if step.payload.replicas else {}
+    return [
+        configs.Change(key, configs.SET, value) for key, value in {**step.payload.configs, **factor}.items()
+    ]
+
+
+def _delete_topics(client: kafka.KafkaClient, steps: list[Step]) -> dict[str, RpkError | None]:
+    ids = {
+        each.name: each.topic_id
+        for each in client.metadata([step.key for step in steps]).topics
+        if not each.error
+    }
+    same = [step.key for step in steps if ids.get(step.key) == step.payload]
+    recreated = {
+        name: OperationFailed(f"topic {name} was recreated since the plan was made")
+        for name in ids.keys() - same
+    }
+    return {**recreated, **client.topics.delete(same)}
+
+
+def _deploy_body(name: str, wanted: Transform) -> bytes:
+    # Redpanda rejects the fields that it lacks, so those are sent only if they are set.
+    settings = {
+        key: value for key, value in wanted.settings.items() if value and (key, value) != ("on_error", "stop")
+    }
+    environment = [{"key": key, "value": value} for key, value in wanted.env.items()]
+    return json.dumps({"name": name, **settings, **wanted.first_deploy, "environment": environment}).encode()

@@ -1,0 +1,49 @@
+"""Reads the secrets and files that a cluster file names."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+
+from rpk.config.cluster_file import Secret
+from rpk.out.errors import UsageError
+from rpk.system import files
+from rpk.wasm.code_file import read_file
+
+
+class Inputs:
+    """Paths are relative to the cluster file's directory. All methods raise RpkError."""
+
+    def __init__(self, directory: str, environment: Mapping[str, str]) -> None:
+        self._directory = directory
+        self._environment = environment
+        self.secrets: set[str] = set()
+        """The values that were read, to be kept out of messages."""
+
+    def file(self, path: str) -> bytes:
+        """Return the content of a schema or of a transform's code."""
+        return read_file(os.path.join(self._directory, path))
+
+    def secret(self, secret: Secret) -> str:
+        """Return a variable, or a file without its last line break. An empty one is an error."""
+        if bool(secret.file) == bool(secret.env):
+            raise UsageError("needs exactly one of file and env")
+        if secret.env:
+            value = self._environment.get(secret.env, "")
+        else:
+            path = os.path.join(self._directory, secret.file)
+            value = (
+                files.require_unicode(files.read_required(path), path).removesuffix("\n").removesuffix("\r")
+            )
+        if not value:
+            raise UsageError(
+                f"the variable {secret.env} is not set" if secret.env else f"{secret.file} is empty"
+            )
+        self.secrets.add(value)
+        return value
+
+    def redacted(self, text: str) -> str:
+        """Return a broker's message without the secrets that it may quote."""
+        for secret in sorted(self.secrets, key=len, reverse=True):
+            text = text.replace(secret, "[secret]")
+        return text

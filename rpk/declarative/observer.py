@@ -1,0 +1,265 @@
+"""Reads from a cluster what a file, or an export, is about."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
+from typing import Any, TypeVar
+
+from rpk.client import admin, kafka, registry, registry_acls
+from rpk.client.acls import EVERY_ACL
+from rpk.client.configs import TOPIC
+from rpk.client.deadline import Deadline
+from rpk.client.kafka import KafkaClient
+from rpk.client.registry import RegistryClient, segment
+from rpk.client.users import Users
+from rpk.cluster.properties import NEVER_WRITTEN
+from rpk.config.address_sources import ADMIN, REGISTRY, Api
+from rpk.config.run import Run
+from rpk.config.settings import Settings, Value
+from rpk.declarative.source import ACL_FLAGS, ACL_LISTS
+from rpk.declarative.state import Desired, Observed, Schema, Subject, Topic, Transform, User
+from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
+from rpk.wasm.deployed import listed
+
+REQUEST_S = 60.0
+BATCH = 250
+SASL_AUTHENTICATION_FAILED, SECURITY_DISABLED = 58, 54
+_NOTHING_THERE = ("CONNECTION_REFUSED", "OTHER_CLUSTER", "NOT_ADMIN_API", "NOT_A_REGISTRY", "DIAL_TIMED_OUT")
+
+T = TypeVar("T")
+
+
+class Unsupported(OperationFailed):
+    """The cluster has no objects of this kind, as opposed to not answering for them."""
+
+    default_name = "UNSUPPORTED"
+
+
+def batches(items: Iterable[T]) -> Iterator[list[T]]:
+    """Split into lists that fit into one request."""
+    iterator = iter(items)
+    while batch := list(islice(iterator, BATCH)):
+        yield batch
+
+
+class Observer:
+    """Fills `found`, one kind at a time. Objects that `desired` neither declares nor deletes are only listed."""
+
+    def __init__(self, run: Run, desired: Desired) -> None:
+        self._run = run
+        self._desired = desired
+        self.property_schema: Mapping[str, Mapping[str, Any]] = {}
+        with self._kafka() as client:
+            self.found = Observed(cluster_id=client.metadata(()).cluster_id or "")
+
+    def read(self, kind: str) -> None:
+        """Read one of `KINDS`. Raises Unsupported, or another RpkError."""
+        readers = {
+            "properties": self._properties, "topics": self._topics, "users": self._users, "roles": self._roles,
+            "acls": self._acls, "quotas": self._quotas, "schemas": self._schemas, "transforms": self._transforms,
+        }  # fmt: skip
+        readers[kind]()
+
+    def _matters(self, kind: str, key: object) -> bool:
+        return key in self._desired.of(kind) or self._desired.deletes(kind, key)
+
+    def _kafka(self) -> KafkaClient:
+        return kafka.connect(self._run, timeout_s=REQUEST_S)
+
+    def _optional(self, api: Api, read: Callable[[], T]) -> T:
+        """An API whose address is only a guess may not exist. One that was configured must answer."""
+        try:
+            return read()
+        except RpkError as error:
+            if error.name in _NOTHING_THERE and self._run.settings.is_default(api.key):
+                raise Unsupported(
+                    f"the cluster has no {api.title}", hint=f"set {api.key} if it has one"
+                ) from error
+            raise
+
+    def _admin(self, read: Callable[[admin.AdminClient], T]) -> T:
+        def connected() -> T:
+            with admin.connect(self._run, timeout_s=REQUEST_S) as client:
+                return read(client)
+
+        return self._optional(ADMIN, connected)
+
+    def _registry(self, read: Callable[[RegistryClient], T]) -> T:
+        def connected() -> T:
+            with registry.connect(self._run) as client:
+                return read(client)
+
+        return self._optional(REGISTRY, connected)
+
+    def _properties(self) -> None:
+        self.property_schema, self.found.effective, own = self._admin(
+            lambda client: (
+                client.config.schema(),
+                client.config.values(),
+                client.config.values(defaults=False),
+            )
+        )
+        self.found.properties = {
+            name: value
+            for name, value in own.items()
+            if name in self.property_schema and name not in NEVER_WRITTEN
+        }
+
+    def _topics(self) -> None:
+        with self._kafka() as client:
+            topics = [each for each in client.metadata().topics if self._matters("topics", each.name)]
+            for batch in batches(topics):
+                client.renew(self._run.timeout_s(REQUEST_S))
+                described = client.configs.describe(TOPIC, [each.name for each in batch])
+                for topic in batch:
+                    configs = topic.error or described[topic.name]
+                    if isinstance(configs, NotFound):
+                        continue  # deleted meanwhile
+                    if isinstance(configs, RpkError):
+                        raise configs
+                    values = {each.name: each.value for each in configs if each.value is not None}
+                    # The metadata of a partition that is moving lists both its old and its new replicas.
+                    factor = values.pop("replication.factor", None)
+                    self.found.can_change_replicas = factor is not None
+                    own = {
+                        each.name
+                        for each in configs
+                        if each.source == "DYNAMIC_TOPIC_CONFIG" and not each.read_only
+                    }
+                    wanted = self._desired.topics.get(topic.name, Topic()).configs
+                    self.found.topics[topic.name] = Topic(
+                        partitions=len(topic.partitions),
+                        replicas=int(
+                            factor or min((len(each.replicas) for each in topic.partitions), default=0)
+                        ),
+                        configs={key: value for key, value in values.items() if key in own},
+                        defaults={key: values[key] for key in wanted if key in values and key not in own},
+                        topic_id=topic.topic_id,
+                        internal=topic.internal,
+                    )
+
+    def _users(self) -> None:
+        for name, mechanisms in Users(self._run).mechanisms().items():
+            wanted = self._desired.users.get(name, User())
+            mechanism = wanted.mechanism if wanted.mechanism in mechanisms else mechanisms[0]
+            accepts = self._accepts(name, wanted.password, mechanism) if wanted.password else None
+            self.found.users[name] = User(mechanism, accepts=accepts)
+
+    def _accepts(self, user: str, password: str, mechanism: str) -> bool | None:
+        """Brokers reveal no password, so the only way to compare one is to log in with it."""
+        login = {"user": user, "pass": password, "sasl.mechanism": mechanism}
+        settings = Settings(
+            {
+                **self._run.settings.values,
+                **{key: Value(text, "the cluster file") for key, text in login.items()},
+            }
+        )
+        try:
+            with KafkaClient(settings, Deadline(self._run.timeout_s()), debug=self._run.debug) as client:
+                client.bootstrap()
+        except AuthError as error:
+            return False if error.code == SASL_AUTHENTICATION_FAILED else None
+        return True
+
+    def _roles(self) -> None:
+        def read(client: admin.AdminClient) -> dict[str, frozenset[str]]:
+            members = {name: client.security.role_members(name) for name in client.security.roles()}
+            return {
+                name: frozenset(f"{each['principal_type']}:{each['name']}" for each in own)
+                for name, own in members.items()
+            }
+
+        self.found.roles = self._admin(read)
+
+    def _acls(self) -> None:
+        try:
+            with self._kafka() as client:
+                acls = client.acls.describe([EVERY_ACL])
+        except RpkError as error:
+            if error.code == SECURITY_DISABLED:
+                raise Unsupported(
+                    "the cluster has no authorizer", hint="set authorizer.class.name on its brokers"
+                ) from error
+            raise
+        named = (*self._desired.acls, *self._desired.absent.get("acls", ()))
+        is_needed = any(map(registry_acls.is_registry_acl, named))
+        try:
+            if is_needed or self._desired.prefixes.get("acls"):
+                acls += self._registry(lambda client: registry_acls.describe(client, [EVERY_ACL]))
+        except (Unsupported, NotFound):
+            if is_needed:
+                raise
+        # The file cannot express the others, such as ACLs on delegation tokens, so they are left alone.
+        self.found.acls = dict.fromkeys(acl for acl in acls if acl.resource_type in {*ACL_LISTS, *ACL_FLAGS})
+
+    def _quotas(self) -> None:
+        with self._kafka() as client:
+            self.found.quotas = {
+                entity: limits for entity, limits in client.quotas.describe().items() if limits
+            }
+
+    def _schemas(self) -> None:
+        existing = set(self._registry(lambda client: client.get_all("/subjects")))
+        for name in sorted({*existing, *self._desired.schemas}):
+            if self._matters("schemas", name):
+                with registry.connect(self._run) as client:
+                    subject = self._subject(client, name, exists=name in existing)
+                if name in existing or subject.level:
+                    self.found.schemas[name] = subject
+
+    def _subject(self, client: RegistryClient, name: str, *, exists: bool) -> Subject:
+        path, level = (
+            f"/subjects/{segment(name)}",
+            _unless_missing(lambda: client.get(f"/config/{segment(name)}")),
+        )
+        level = level and level["compatibilityLevel"]
+        numbers: Sequence[int] = sorted(client.get_all(f"{path}/versions")) if exists else ()
+        if name not in self._desired.schemas:
+            return Subject(
+                level, tuple(_schema(client.get(f"{path}/versions/{number}")) for number in numbers)
+            )
+        known: dict[Schema, int] = {}
+        for schema in self._desired.schemas[name].versions if exists else ():
+            # Only the registry knows which texts are the same schema.
+            if found := _unless_missing(lambda: client.ask(path, schema.body())):  # noqa: B023 - called at once
+                known[schema] = found["version"]
+        return Subject(level, tuple(known), is_latest=not known or list(known.values())[-1] == numbers[-1])
+
+    def _transforms(self) -> None:
+        try:
+            found = self._admin(listed)
+        except OperationFailed as error:
+            if "data_transforms_enabled" not in f"{error.message} {error.cause}":
+                raise
+            found = []
+        for each in found:
+            settings = {
+                "input_topic": each["input_topic"],
+                "output_topics": each["output_topics"],
+                "compression": each.get("compression") or "none",
+                "on_error": each.get("on_error") or "stop",
+                "dead_letter_topic": each.get("dead_letter_topic") or "",
+                "allowed_hosts": each.get("allowed_hosts") or [],
+            }
+            env = {variable["key"]: variable["value"] for variable in each["environment"]}
+            self.found.transforms[each["name"]] = Transform(
+                settings, bool(each.get("is_paused")), env, each.get("code_sha256")
+            )
+
+
+def _unless_missing(ask: Callable[[], Any]) -> Any:  # noqa: ANN401 - JSON
+    """Return None if the registry does not have it, or rejects the schema, which validation reports with its line."""
+    try:
+        return ask()
+    except RpkError as error:
+        if isinstance(error, NotFound) or error.name == "INVALID_SCHEMA":
+            return None
+        raise
+
+
+def _schema(found: Mapping[str, Any]) -> Schema:
+    references = tuple(
+        (each["name"], each["subject"], each["version"]) for each in found.get("references") or ()
+    )
+    return Schema(found["schema"], found.get("schemaType") or "AVRO", references)

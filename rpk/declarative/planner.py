@@ -1,0 +1,219 @@
+"""Compares a file with a cluster, and returns the plan. Pure."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+from rpk.client.config_changes import data_loss
+from rpk.declarative.state import HIDDEN, Desired, Observed, Transform
+from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Plan, Refusal, Step
+from rpk.declarative.topic_steps import topic_steps
+
+DEFAULT_MECHANISM = "SCRAM-SHA-256"
+_TOPIC_DEFAULTS = {
+    "log_retention_ms": "retention.ms",
+    "retention_bytes": "retention.bytes",
+    "log_cleanup_policy": "cleanup.policy",
+}
+_UNCOMPARED = "cannot be compared; --update-secrets sets it anyway"
+
+Found = Iterator[Step | Refusal | str]
+"""A string is a note."""
+
+
+def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_secrets: bool = False) -> Plan:
+    """Plan the changes. `update_secrets` also sets the secrets that cannot be compared with the cluster's."""
+    found = Plan()
+    for item in (
+        *_properties(desired, observed, update_secrets=update_secrets),
+        *topic_steps(desired, observed),
+        *_users(desired, observed, update_secrets=update_secrets),
+        *_roles(desired, observed),
+        *_acls(desired, observed),
+        *_quotas(desired, observed),
+        *_schemas(desired, observed),
+        *_transforms(desired, observed, update_secrets=update_secrets),
+    ):
+        if isinstance(item, str):
+            found.notes.append(item)
+        elif isinstance(item, Refusal):
+            found.refusals.append(item)
+        else:
+            (found.withheld if item.prunes and not prune else found.steps).append(item)
+    found.steps.sort(key=lambda step: step.phase)
+    return found
+
+
+def _deleted(kind: str, desired: Desired, observed: Observed) -> list[Any]:
+    return [key for key in observed.of(kind) if desired.deletes(kind, key)]
+
+
+def _text(value: object) -> str:
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+
+
+def _properties(desired: Desired, observed: Observed, *, update_secrets: bool) -> Found:
+    for name, value in desired.properties.items():
+        old = observed.effective.get(name)
+        if old == HIDDEN and not update_secrets:
+            yield f"property {name} {_UNCOMPARED}"
+        elif old != value:
+            is_secret = name in desired.secret_properties
+            shown = [HIDDEN if is_secret and each is not None else _text(each) for each in (old, value)]
+            loss = _expiry(name, old, value)
+            lost = "the previous secret is not saved" if is_secret and name in observed.properties else ""
+            yield Step("properties", UPDATE, name, (Change("value", *shown),), value, loss, loss or lost)
+    for name in _deleted("properties", desired, observed):
+        old = observed.properties[name]
+        loss = _expiry(name, old, "?")
+        lost = "the secret is not saved" if old == HIDDEN else ""
+        yield Step("properties", DELETE, name, (Change("value", _text(old), None),), None, loss, loss or lost)
+
+
+def _expiry(name: str, old: object, new: object) -> str:
+    """Warn of a property that topics inherit their retention from; null is unlimited."""
+    old, new = ("-1" if each is None else _text(each) for each in (old, new))
+    loss = data_loss(_TOPIC_DEFAULTS.get(name, ""), old, new)
+    return loss and f"in topics that inherit it, {loss}"
+
+
+def _users(desired: Desired, observed: Observed, *, update_secrets: bool) -> Found:
+    for name, wanted in desired.users.items():
+        found = observed.users.get(name)
+        old_mechanism = found.mechanism if found else None
+        user = wanted._replace(mechanism=wanted.mechanism or old_mechanism or DEFAULT_MECHANISM)
+        is_other_mechanism = old_mechanism not in (None, user.mechanism)
+        if wanted.password is None:
+            if found is None or is_other_mechanism:
+                problem = f"user {name} needs a password to be {'changed' if found else 'created'}"
+                yield Refusal(
+                    "users", name, problem, "add password: {env: VARIABLE} or password: {file: PATH}"
+                )
+        elif found is None:
+            yield Step("users", CREATE, name, (Change("mechanism", None, user.mechanism),), user)
+        elif is_other_mechanism or found.accepts is False or (found.accepts is None and update_secrets):
+            mechanism = [Change("mechanism", old_mechanism, user.mechanism)] if is_other_mechanism else []
+            changes = (Change("password", HIDDEN, HIDDEN), *mechanism)
+            yield Step(
+                "users", UPDATE, name, changes, user, irreversible="the previous password is not saved"
+            )
+        elif found.accepts is None:
+            yield f"the password of user {name} {_UNCOMPARED}"
+    for name in _deleted("users", desired, observed):
+        yield Step("users", DELETE, name, irreversible="the password is not saved")
+
+
+def _roles(desired: Desired, observed: Observed) -> Found:
+    for name, wanted in desired.roles.items():
+        found = observed.roles.get(name)
+        added, removed = sorted(wanted - (found or frozenset())), sorted((found or frozenset()) - wanted)
+        if added or found is None:
+            changes = tuple(Change("member", None, member) for member in added)
+            yield Step("roles", CREATE if found is None else UPDATE, name, changes, added)
+        if removed:
+            yield Step(
+                "roles", RESET, name, tuple(Change("member", member, None) for member in removed), removed
+            )
+    for name in _deleted("roles", desired, observed):
+        yield Step("roles", DELETE, name)
+
+
+def _acls(desired: Desired, observed: Observed) -> Found:
+    yield from (Step("acls", CREATE, acl) for acl in desired.acls if acl not in observed.acls)
+    yield from (Step("acls", DELETE, acl) for acl in _deleted("acls", desired, observed))
+
+
+def _quotas(desired: Desired, observed: Observed) -> Found:
+    def step(action: str, entity: object, old: dict[str, float], new: dict[str, float | None]) -> Step:
+        before, after = (
+            {key: f"{value:.15g}" for key, value in each.items() if value is not None} for each in (old, new)
+        )
+        return Step(
+            "quotas", action, entity, tuple(Change(key, before.get(key), after.get(key)) for key in new), new
+        )
+
+    for entity, wanted in desired.quotas.items():
+        found = dict(observed.quotas.get(entity, {}))
+        if changed := {key: value for key, value in wanted.items() if found.get(key) != value}:
+            yield step(UPDATE if found else CREATE, entity, found, {**changed})
+        if extra := [key for key in found if key not in wanted]:
+            yield step(RESET, entity, found, dict.fromkeys(extra))
+    for entity in _deleted("quotas", desired, observed):
+        yield step(DELETE, entity, dict(observed.quotas[entity]), dict.fromkeys(observed.quotas[entity]))
+
+
+def _schemas(desired: Desired, observed: Observed) -> Found:
+    for name, wanted in desired.schemas.items():
+        found = observed.schemas.get(name)
+        known, old_level = (found.versions, found.level) if found else ((), None)
+        missing = tuple(each for each in wanted.versions if each not in known)
+        if wanted.versions and wanted.versions[-1] in known:
+            missing = ()  # an earlier version that was deleted must not become the latest
+            if found and not found.is_latest:
+                yield f"subject {name} has a later version than the declared one"
+        level = wanted.level if wanted.level != old_level else None
+        changes = [Change("compatibility", old_level, level)] if level else []
+        changes += [Change("version", None, f"a new {each.type} schema") for each in missing]
+        if changes:
+            lasting = "a registered version is not removed" if found and missing else ""
+            payload = wanted._replace(level=level, versions=missing)
+            yield Step(
+                "schemas", UPDATE if found else CREATE, name, tuple(changes), payload, irreversible=lasting
+            )
+        if old_level and not wanted.level:
+            yield Step("schemas", RESET, name, (Change("compatibility", old_level, None),))
+    for name in _deleted("schemas", desired, observed):
+        yield Step("schemas", DELETE, name, irreversible="its versions return with new version numbers")
+
+
+def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -> Found:
+    for name, wanted in desired.transforms.items():
+        found = observed.transforms.get(name)
+        changes = _transform_changes(wanted, found or Transform({}))
+        is_opaque = bool(found and wanted.code and (not found.sha256 or HIDDEN in found.env.values()))
+        if is_opaque and update_secrets:
+            changes.append(Change("code and variables", HIDDEN, HIDDEN))
+        elif is_opaque:
+            yield f"the code or a variable of transform {name} {_UNCOMPARED}"
+        deploys = any(change.key != "paused" for change in changes)
+        if found and any(change.key in ("input_topic", "output_topics") for change in changes):
+            yield Refusal(
+                "transforms",
+                name,
+                f"the topics of transform {name} cannot change",
+                "declare it under a new name",
+            )
+        elif deploys and wanted.code is None:
+            problem = f"transform {name} needs its code to be {'changed' if found else 'created'}"
+            yield Refusal("transforms", name, problem, "add file: PATH")
+        elif changes:
+            lost = "the previous code and variables are not saved" if found and deploys else ""
+            payload = wanted if deploys else wanted._replace(code=None)
+            yield Step(
+                "transforms", UPDATE if found else CREATE, name, tuple(changes), payload, irreversible=lost
+            )
+    for name in _deleted("transforms", desired, observed):
+        yield Step("transforms", DELETE, name, irreversible="its code, variables and offsets are not saved")
+
+
+def _transform_changes(wanted: Transform, found: Transform) -> list[Change]:
+    changes = [
+        Change(key, _text(found.settings[key]) if key in found.settings else None, _text(value))
+        for key, value in wanted.settings.items()
+        if (found.settings.get(key) or None) != (value or None)
+    ]
+    if wanted.paused != found.paused:
+        changes.append(Change("paused", _text(found.paused), _text(wanted.paused)))
+    if wanted.code is None:
+        return changes
+    if found.sha256 not in (None, wanted.sha256):
+        changes.append(
+            Change("code", found.sha256 and found.sha256[:12], wanted.sha256 and wanted.sha256[:12])
+        )
+    for key in sorted({*wanted.env, *found.env}):
+        old, new = found.env.get(key), wanted.env.get(key)
+        if old != new and not (old == HIDDEN and new is not None):
+            changes.append(Change(f"env {key}", *(None if each is None else HIDDEN for each in (old, new))))
+    return changes

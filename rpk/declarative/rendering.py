@@ -1,0 +1,134 @@
+"""Writes objects as a cluster file: for an export, and to revert a plan. No secret is ever written. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from rpk.client.acls import Acl
+from rpk.cluster.quota_texts import DEFAULT_NAME, number_text
+from rpk.config import yaml_file
+from rpk.declarative.source import ACL_FLAGS, ACL_LISTS, QUOTA_PARTS
+from rpk.declarative.state import HIDDEN, KINDS, Desired, Entity, Observed, Schema, State, Subject
+from rpk.declarative.steps import CREATE, DELETE, UPDATE, Step
+
+Json = dict[str, Any]
+_DEFAULTS = {
+    "pattern": "literal",
+    "permission": "allow",
+    "host": "*",
+    "type": "AVRO",
+    "compression": "none",
+    "on_error": "stop",
+}
+
+
+def text(data: Mapping[str, Any], comments: Iterable[str]) -> str:
+    """Return the YAML, with the end marker that shows the file to be complete."""
+    head = "".join(f"# {comment.encode('unicode_escape').decode()}\n" for comment in comments)
+    return f"{head}{yaml_file.dump(dict(data))}...\n"
+
+
+def sections(state: State) -> Json:
+    """Return the sections that declare these objects."""
+    return _brief(
+        {
+            "properties": {
+                name: value for name, value in sorted(state.properties.items()) if value != HIDDEN
+            },
+            "topics": [
+                _brief(
+                    {
+                        "name": name,
+                        "partitions": each.partitions,
+                        "replicas": each.replicas,
+                        "configs": dict(each.configs),
+                    }
+                )
+                for name, each in sorted(state.topics.items())
+            ],
+            "users": [
+                _brief({"name": name, "mechanism": each.mechanism})
+                for name, each in sorted(state.users.items())
+            ],
+            "roles": [
+                _brief({"name": name, "members": sorted(each)}) for name, each in sorted(state.roles.items())
+            ],
+            "acls": _acls(state.acls),
+            "quotas": [
+                {**_entity(entity), "limits": {key: _number(value) for key, value in limits.items()}}
+                for entity, limits in state.quotas.items()
+            ],
+            "schemas": [_subject(name, each) for name, each in sorted(state.schemas.items())],
+            "transforms": [
+                _brief({"name": name, **each.settings, "paused": each.paused})
+                for name, each in sorted(state.transforms.items())
+            ],
+        }
+    )
+
+
+def reverting(steps: Sequence[Step], desired: Desired, observed: Observed) -> Json:
+    """Return the file that, applied with `--prune`, undoes the steps as far as they are reversible."""
+    before = State()
+    absent: dict[str, list[Any]] = {kind: [] for kind in KINDS}
+    for step in steps:
+        kind, key = step.kind, step.key
+        if step.action == CREATE or key not in observed.of(kind):
+            absent[kind].append(key)
+        elif kind == "topics":
+            found = observed.topics[key]
+            before.topics[key] = found if step.action == DELETE else found._replace(partitions=None)
+        elif kind == "schemas" and step.action != DELETE:
+            before.schemas[key] = Subject(observed.schemas[key].level)
+        elif kind == "transforms":
+            if step.action == UPDATE:  # only the paused state can be restored without the code
+                before.transforms[key] = desired.transforms[key]._replace(
+                    paused=observed.transforms[key].paused
+                )
+        elif kind != "users" and not (kind == "properties" and key in desired.secret_properties):
+            before.of(kind)[key] = observed.of(kind)[key]
+    absent |= {"acls": _acls(absent["acls"]), "quotas": [_entity(each) for each in absent["quotas"]]}
+    return _brief({"cluster_id": observed.cluster_id, **sections(before), "absent": _brief(absent)})
+
+
+def _brief(data: Mapping[str, Any]) -> Json:
+    return {key: value for key, value in data.items() if value and value != _DEFAULTS.get(key)}
+
+
+def _number(value: float) -> int | str:
+    return int(value) if value == int(value) else number_text(value)
+
+
+def _entity(entity: Entity) -> Json:
+    return {QUOTA_PARTS[part]: DEFAULT_NAME if name is None else name for part, name in entity}
+
+
+def _schema(schema: Schema) -> Json:
+    return _brief({"type": schema.type, "schema": schema.text, "references": schema.body()["references"]})
+
+
+def _subject(name: str, subject: Subject) -> Json:
+    *earlier, latest = [*map(_schema, subject.versions)] or [{}]
+    return _brief({"name": name, "compatibility": subject.level, **latest, "earlier": earlier})
+
+
+def _acls(acls: Iterable[Acl]) -> list[Json]:
+    """Merge ACLs into one entry for each principal and set of operations."""
+    operations: dict[Acl, list[str]] = {}
+    for acl in sorted(acls):
+        operations.setdefault(acl._replace(operation=""), []).append(acl.operation)
+    entries: dict[tuple[object, ...], Json] = {}
+    for acl, own in operations.items():
+        shared = {
+            "principal": acl.principal,
+            "permission": acl.permission,
+            "host": acl.host,
+            "pattern": acl.pattern,
+        }
+        entry = entries.setdefault((*shared.values(), *own), {**_brief(shared), "operations": own})
+        if acl.resource_type in ACL_FLAGS:
+            entry[acl.resource_type] = True
+        else:
+            entry.setdefault(ACL_LISTS[acl.resource_type], []).append(acl.resource_name)
+    return sorted(entries.values(), key=lambda entry: str(entry["principal"]))

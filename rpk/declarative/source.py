@@ -1,0 +1,209 @@
+"""Turns a cluster file into the desired state, and remembers the line of each object."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from itertools import product
+from typing import Any
+
+from rpk.client.acls import Acl
+from rpk.cluster import properties
+from rpk.cluster.quota_texts import DEFAULT_NAME, number_of
+from rpk.config import cluster_file
+from rpk.config.config_values import property_value
+from rpk.config.typed_yaml import Document, Steps
+from rpk.declarative.inputs import Inputs
+from rpk.declarative.state import KINDS, Desired, Entity, Schema, Subject, Topic, Transform, User, name_of
+from rpk.declarative.steps import Refusal
+from rpk.out.errors import ConfigError, RpkError, UsageError
+from rpk.registry.schema_file import schema_type
+from rpk.system import files
+from rpk.wasm.deploy import WASM_MAGIC, start_position
+
+ACL_LISTS = {
+    "topic": "topics",
+    "group": "groups",
+    "transactional_id": "transactional_ids",
+    "subject": "subjects",
+}
+ACL_FLAGS = {"cluster": "kafka-cluster", "registry": ""}
+"""Resource types with one resource, and its name."""
+QUOTA_PARTS = {"client-id": "client_id", "client-id-prefix": "client_id_prefix", "ip": "ip", "user": "user"}
+
+
+class Source:
+    """One cluster file. Raises ConfigError with the line at fault."""
+
+    def __init__(self, document: Document, inputs: Inputs, *, any_engine: bool = True) -> None:
+        self.document = document
+        self.inputs = inputs
+        self._places: dict[tuple[str, Any], Steps] = {}
+        file = cluster_file.read(document, any_engine=any_engine)
+        self.desired = Desired(cluster_id=file.cluster_id)
+        for name, value in file.properties.items():
+            self._add("properties", name, self._property(name, value), ("properties", name))
+        for kind in KINDS[1:]:
+            for at, item in enumerate(getattr(file, kind)):
+                with self._blaming(kind, at):
+                    objects = list(self._objects(kind, item, (kind, at)))
+                for key, value in objects:
+                    self._add(kind, key, value, (kind, at))
+        for kind in KINDS:
+            self._read_deletions(kind, file)
+
+    @classmethod
+    def from_path(cls, path: str, environment: Mapping[str, str], *, any_engine: bool = True) -> Source:
+        """Read a file of the user's own, which may name any file or variable."""
+        return cls(Document(path), Inputs(os.path.dirname(path), environment), any_engine=any_engine)
+
+    def error(self, refusal: Refusal) -> ConfigError:
+        """Return a refusal as an error that names the line of its object."""
+        place = self._places.get((refusal.kind, refusal.key))
+        is_in_section = refusal.key is None and self.desired.of(refusal.kind)
+        steps = (
+            (*place, *refusal.field)
+            if place
+            else (refusal.kind,)
+            if is_in_section
+            else ("prune", refusal.kind)
+        )
+        return self.document.error(steps, self.inputs.redacted(refusal.problem), hint=refusal.hint)
+
+    def type_properties(self, schema: Mapping[str, Mapping[str, Any]]) -> None:
+        """Give the properties the names and types that the cluster uses."""
+        names, desired, typed = properties.aliases(schema), self.desired, {}
+        for name, value in desired.properties.items():
+            with self._blaming("properties", name):
+                if name not in names:
+                    raise properties.unknown(name, list(names))
+                if name in properties.NEVER_WRITTEN:
+                    raise UsageError("identifies the cluster and cannot be set")
+                if names[name] in typed:
+                    raise UsageError(f"is set twice, also as {names[name]} or another alias")
+                typed[names[name]] = property_value(schema[names[name]], name, value)
+            self._places["properties", names[name]] = self._places["properties", name]
+            if name in desired.secret_properties or schema[names[name]].get("is_secret"):
+                desired.secret_properties.add(names[name])
+        desired.properties = typed
+
+    @contextmanager
+    def _blaming(self, *steps: str | int) -> Iterator[None]:
+        try:
+            yield
+        except RpkError as error:
+            if isinstance(error, ConfigError) and error.message.startswith(f"{self.document.path}:"):
+                raise
+            problem = error.message if error.cause is None else f"{error.message}: {error.cause}"
+            raise self.document.error(steps, self.inputs.redacted(problem), hint=error.hint) from error
+
+    def _add(self, kind: str, key: object, value: object, steps: Steps) -> None:
+        if self.desired.of(kind).setdefault(key, value) != value:
+            raise self.document.error(steps, f"{name_of(kind, key)} is listed twice, with different values")
+        self._places.setdefault((kind, key), steps)
+
+    def _read_deletions(self, kind: str, file: cluster_file.ClusterFile) -> None:
+        prefixes = getattr(file.prune, kind)
+        for at, prefix in enumerate(prefixes):
+            if "*" in prefix and prefix != "*":
+                hint = f"remove the asterisk: {prefix.partition('*')[0]} already matches as a prefix"
+                raise self.document.error(("prune", kind, at), "only a lone * is a wildcard", hint=hint)
+        if kind == "acls":
+            prefixes = [each if ":" in each or each == "*" else f"User:{each}" for each in prefixes]
+        self.desired.prefixes[kind] = tuple(prefixes)
+        keys = set()
+        for at, item in enumerate(getattr(file.absent, kind)):
+            with self._blaming("absent", kind, at):
+                for key in _acls(item) if kind == "acls" else [_entity(item) if kind == "quotas" else item]:
+                    if key in self.desired.of(kind):
+                        raise UsageError(f"{name_of(kind, key)} is also declared")
+                    keys.add(key)
+                    self._places[kind, key] = ("absent", kind, at)
+        self.desired.absent[kind] = frozenset(keys)
+
+    def _objects(self, kind: str, item: Any, steps: Steps) -> Iterator[tuple[object, object]]:  # noqa: ANN401 - of any kind
+        if kind == "topics":
+            if "replication.factor" in item.configs and item.replicas:
+                raise UsageError("sets both replicas and the config replication.factor")
+            configs = item.config_texts
+            factor = configs.pop("replication.factor", "")
+            if factor and not factor.isdecimal():
+                raise UsageError("replication.factor is not a positive integer", hint="use replicas: N")
+            yield item.name, Topic(item.partitions, item.replicas or int(factor or 0) or None, configs)
+        elif kind == "users":
+            yield item.name, User(item.mechanism, self._text(item.password, *steps, "password") or None)
+        elif kind == "roles":
+            yield item.name, frozenset(item.members)
+        elif kind == "acls":
+            yield from ((acl, None) for acl in _acls(item))
+        elif kind == "quotas":
+            yield _entity(item), {key: number_of(text, key, key) for key, text in item.limits.items()}
+        elif kind == "schemas":
+            versions = [*item.earlier, *([item] if item.schema or item.file or item.earlier else [])]
+            yield item.name, Subject(item.compatibility, tuple(map(self._schema, versions)))
+        else:
+            yield item.name, self._transform(item, steps)
+
+    def _text(self, value: str | cluster_file.Secret, *steps: str | int) -> str:
+        with self._blaming(*steps):
+            return value if isinstance(value, str) else self.inputs.secret(value)
+
+    def _property(self, name: str, value: object) -> object:
+        if not isinstance(value, dict) or value.keys() not in ({"file"}, {"env"}):
+            return value
+        self.desired.secret_properties.add(name)
+        return self._text(
+            cluster_file.Secret(**{key: str(each) for key, each in value.items()}), "properties", name
+        )
+
+    def _schema(self, item: cluster_file.Schema) -> Schema:
+        if bool(item.schema) == bool(item.file):
+            raise UsageError("needs exactly one of schema and file")
+        text = item.schema or files.require_unicode(
+            files.decode(self.inputs.file(item.file), item.file), item.file
+        )
+        kind = item.type or (schema_type(item.file, None) if item.file else "AVRO")
+        return Schema(text, kind, tuple((each.name, each.subject, each.version) for each in item.references))
+
+    def _transform(self, item: cluster_file.Transform, steps: Steps) -> Transform:
+        if bool(item.dead_letter_topic) != (item.on_error == "dead-letter"):
+            raise UsageError("on_error: dead-letter and dead_letter_topic require each other")
+        if item.env and not item.file:
+            raise UsageError("env requires file, because variables are deployed with the code")
+        keys = (
+            "input_topic",
+            "output_topics",
+            "compression",
+            "on_error",
+            "dead_letter_topic",
+            "allowed_hosts",
+        )
+        settings = {key: getattr(item, key) for key in keys}
+        if not item.file:
+            return Transform(settings, item.paused)
+        if not (code := self.inputs.file(item.file)):
+            raise UsageError(f"{item.file} is empty")
+        first: dict[str, Any] = (
+            {} if code.startswith(WASM_MAGIC) else {"file_name": os.path.basename(item.file)}
+        )
+        first |= {"offset": start_position(item.from_offset)} if item.from_offset else {}
+        env = {key: self._text(value, *steps, "env", key) for key, value in item.env.items()}
+        return Transform(settings, item.paused, env, hashlib.sha256(code).hexdigest(), code, first)
+
+
+def _acls(item: cluster_file.Acl) -> list[Acl]:
+    resources = [(kind, name, item.pattern) for kind, key in ACL_LISTS.items() for name in getattr(item, key)]
+    resources += [(kind, name, "literal") for kind, name in ACL_FLAGS.items() if getattr(item, kind)]
+    return [
+        Acl(kind, name, pattern, item.principal, item.host, operation, item.permission)
+        for (kind, name, pattern), operation in product(resources, item.operations)
+    ]
+
+
+def _entity(item: cluster_file.QuotaEntity) -> Entity:
+    names = {part: getattr(item, key) for part, key in QUOTA_PARTS.items() if getattr(item, key)}
+    if not names:
+        raise UsageError(f"names none of {', '.join(QUOTA_PARTS.values())}")
+    return tuple((part, None if name == DEFAULT_NAME else name) for part, name in names.items())

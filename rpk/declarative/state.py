@@ -1,0 +1,157 @@
+"""What a cluster has, and what a file asks of it, in the same terms. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from rpk.client.acls import Acl
+
+KINDS = ("properties", "topics", "users", "roles", "acls", "quotas", "schemas", "transforms")
+"""The sections of a file."""
+HIDDEN = "[secret]"
+"""What brokers show instead of a secret."""
+_EMPTY: Mapping[str, Any] = MappingProxyType({})
+
+Entity = tuple[tuple[str, str | None], ...]
+"""Whom a quota limits: (type, name) pairs, sorted; the name None is the default."""
+
+
+class Topic(NamedTuple):
+    """`configs` are the topic's own. In a file, a count of None is unmanaged; only a cluster has the last three."""
+
+    partitions: int | None = None
+    replicas: int | None = None
+    configs: Mapping[str, str] = _EMPTY
+    defaults: Mapping[str, str] = _EMPTY
+    topic_id: str = ""
+    internal: bool = False
+
+
+class User(NamedTuple):
+    """A file may give a password. For a cluster, `accepts` says whether that one works; None if it cannot be tried."""
+
+    mechanism: str | None = None
+    password: str | None = None
+    accepts: bool | None = None
+
+
+class Schema(NamedTuple):
+    """One version of a subject. References are (name, subject, version)."""
+
+    text: str
+    type: str = "AVRO"
+    references: tuple[tuple[str, str, int], ...] = ()
+
+    def body(self) -> dict[str, Any]:
+        """Return what the registry is sent."""
+        references = [
+            dict(zip(("name", "subject", "version"), each, strict=True)) for each in self.references
+        ]
+        return {"schema": self.text, "schemaType": self.type, "references": references}
+
+
+class Subject(NamedTuple):
+    """Its own compatibility level and its versions, oldest first.
+
+    For a subject that the file declares, a cluster lists those of the file's versions that the registry recognizes.
+    """
+
+    level: str | None = None
+    versions: tuple[Schema, ...] = ()
+    is_latest: bool = True
+    """Whether the last of `versions` is the subject's latest."""
+
+
+class Transform(NamedTuple):
+    """`settings` are fields of the Admin API. Without `code`, a file manages only `paused`."""
+
+    settings: Mapping[str, Any]
+    paused: bool = False
+    env: Mapping[str, str] = _EMPTY
+    sha256: str | None = None
+    code: bytes | None = None
+    first_deploy: Mapping[str, Any] = _EMPTY
+    """Fields that a cluster does not report back, such as the start offset."""
+
+
+@dataclass(slots=True)
+class State:
+    """Objects by kind and key. An ACL is its own key."""
+
+    properties: dict[str, Any] = field(default_factory=dict)
+    topics: dict[str, Topic] = field(default_factory=dict)
+    users: dict[str, User] = field(default_factory=dict)
+    roles: dict[str, frozenset[str]] = field(default_factory=dict)
+    acls: dict[Acl, None] = field(default_factory=dict)
+    quotas: dict[Entity, Mapping[str, float]] = field(default_factory=dict)
+    schemas: dict[str, Subject] = field(default_factory=dict)
+    transforms: dict[str, Transform] = field(default_factory=dict)
+
+    def of(self, kind: str) -> dict[Any, Any]:
+        """Return the objects of one of `KINDS`."""
+        objects: dict[Any, Any] = getattr(self, kind)
+        return objects
+
+
+@dataclass(slots=True)
+class Observed(State):
+    """The part of a cluster that matters to one file. `properties` are those that were set."""
+
+    cluster_id: str = ""
+    effective: dict[str, Any] = field(default_factory=dict)
+    """All properties; empty if they were not read."""
+    can_change_replicas: bool = True
+
+
+@dataclass(slots=True)
+class Desired(State):
+    """A file with its secrets and referenced files read."""
+
+    cluster_id: str = ""
+    prefixes: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    absent: dict[str, frozenset[Any]] = field(default_factory=dict)
+    secret_properties: set[str] = field(default_factory=set)
+
+    def concerns(self, kind: str) -> bool:
+        """Whether the file declares or deletes objects of this kind."""
+        return bool(self.of(kind) or self.prefixes.get(kind) or self.absent.get(kind))
+
+    def deletes(self, kind: str, key: Any) -> bool:  # noqa: ANN401 - the key of any kind
+        """Whether `--prune` deletes the object with this key."""
+        if key in self.of(kind):
+            return False
+        if key in self.absent.get(kind, ()):
+            return True
+        text = key.principal if kind == "acls" else name_of(kind, key)
+        if kind == "topics" and is_managed_by_another_program(text):
+            return False
+        return any(prefix == "*" or text.startswith(prefix) for prefix in self.prefixes.get(kind, ()))
+
+
+def is_managed_by_another_program(topic: str) -> bool:
+    """Whether the name is one that brokers, registries, Kafka Streams, Connect or MirrorMaker give their own topics."""
+    suffixes = (
+        "-changelog",
+        "-repartition",
+        "-subscription-registration-topic",
+        "-subscription-response-topic",
+        ".internal",
+    )
+    connect = ("connect-configs", "connect-offsets", "connect-status", "heartbeats")
+    return topic.startswith("_") or topic.endswith((*suffixes, *connect))
+
+
+def name_of(kind: str, key: Any) -> str:  # noqa: ANN401 - the key of any kind
+    """Return how plans name an object."""
+    if kind == "quotas":
+        return ",".join(f"{part}={'<default>' if name is None else name}" for part, name in key)
+    if kind != "acls":
+        return str(key)
+    name = "" if key.resource_type in ("cluster", "registry") else f":{key.resource_name}"
+    details = [f"{key.principal} {key.operation} {key.resource_type}{name}"]
+    details += ["(prefixed)"] if key.pattern == "prefixed" else []
+    details += [f"from {key.host}"] if key.host != "*" else []
+    return " ".join([*(["DENY"] if key.permission == "deny" else []), *details])

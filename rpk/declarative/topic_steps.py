@@ -1,0 +1,96 @@
+"""The steps for topics. A topic is never recreated. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from decimal import Decimal, InvalidOperation
+
+from rpk.client.config_changes import data_loss
+from rpk.declarative.state import Desired, Observed, Topic
+from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal, Step
+
+
+def topic_steps(desired: Desired, observed: Observed) -> Iterator[Step | Refusal]:
+    """Yield what the declared topics need, and the deletions."""
+    for name, wanted in desired.topics.items():
+        if (found := observed.topics.get(name)) is not None:
+            yield from _changed(name, wanted, found, can_move=observed.can_change_replicas)
+            continue
+        counts = {"partitions": wanted.partitions, "replicas": wanted.replicas}
+        values = {**{key: str(count) for key, count in counts.items() if count}, **wanted.configs}
+        yield Step(
+            "topics", CREATE, name, tuple(Change(key, None, new) for key, new in values.items()), wanted
+        )
+    used = {
+        topic
+        for name, each in (*observed.transforms.items(), *desired.transforms.items())
+        if not desired.deletes("transforms", name)
+        for topic in (
+            each.settings["input_topic"],
+            each.settings["dead_letter_topic"],
+            *each.settings["output_topics"],
+        )
+    }
+    for name, found in observed.topics.items():
+        if desired.deletes("topics", name) and not found.internal and name not in used:
+            loss = "its records are deleted"
+            yield Step("topics", DELETE, name, payload=found.topic_id, warning=loss, irreversible=loss)
+
+
+def _changed(name: str, wanted: Topic, found: Topic, *, can_move: bool) -> Iterator[Step | Refusal]:
+    partitions = wanted.partitions if wanted.partitions != found.partitions else None
+    replicas = wanted.replicas if wanted.replicas != found.replicas else None
+    if partitions and partitions < (found.partitions or 0):
+        hint = f"set partitions: {found.partitions}, or declare a new topic"
+        problem = (
+            f"topic {name} keeps its {found.partitions} partitions: the partition count cannot be reduced"
+        )
+        yield Refusal("topics", name, problem, hint, ("partitions",))
+        partitions = None
+    if replicas and not can_move:
+        problem = f"topic {name} keeps its {found.replicas} replica(s): this cluster cannot change them through a config"
+        yield Refusal(
+            "topics", name, problem, "reassign its partitions with the cluster's own tools", ("replicas",)
+        )
+        replicas = None
+    # Effective values count too: some brokers report an override that equals the default as the default.
+    current = {**found.defaults, **found.configs}
+    configs = {
+        key: value for key, value in wanted.configs.items() if not same_config(current.get(key), value)
+    }
+    changes = [
+        *([Change("partitions", str(found.partitions), str(partitions))] if partitions else []),
+        *([Change("replicas", str(found.replicas), str(replicas))] if replicas else []),
+        *(Change(key, current.get(key), value) for key, value in configs.items()),
+    ]
+    if changes:
+        loss = _losses(changes)
+        growth = "partitions cannot be removed, and keys map to other partitions" if partitions else ""
+        both = "; ".join(filter(None, (loss, growth)))
+        yield Step("topics", UPDATE, name, tuple(changes), Topic(partitions, replicas, configs), both, both)
+    if extra := [
+        Change(key, value, None) for key, value in found.configs.items() if key not in wanted.configs
+    ]:
+        yield Step("topics", RESET, name, tuple(extra), None, _losses(extra), _losses(extra))
+
+
+def _losses(changes: list[Change]) -> str:
+    return "; ".join(filter(None, (data_loss(*change) for change in changes)))
+
+
+def same_config(reported: str | None, wanted: str) -> bool:
+    """Whether two values mean the same, although brokers rewrite numbers, booleans and lists."""
+    return reported is not None and _normalized(reported) == _normalized(wanted)
+
+
+def _normalized(text: str) -> object:
+    text = text.strip()
+    try:
+        if (number := Decimal(text)).is_finite():
+            return number
+    except InvalidOperation:
+        pass
+    if text.lower() in ("true", "false"):
+        return text.lower()
+    items = [item.strip() for item in text.split(",")]
+    return sorted(items) if set(items) == {"compact", "delete"} else items

@@ -1,0 +1,95 @@
+"""A plan as JSON and as a table, and the flags that `plan` and `apply` share."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Annotated, Any, TypeAlias
+
+from typer import Option
+
+from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Plan, Step
+from rpk.out.output import Output
+from rpk.out.tables import ADDED, REMOVED, Column, Table
+
+File: TypeAlias = Annotated[str, Option("--file", "-f", metavar="FILE", help="The cluster file.")]
+Prune: TypeAlias = Annotated[
+    bool,
+    Option(
+        "--prune",
+        help="Also delete what the file's prune and absent sections select, and reset undeclared settings.",
+    ),
+]
+UpdateSecrets: TypeAlias = Annotated[
+    bool, Option("--update-secrets", help="Also set the secrets that cannot be compared with the cluster's.")
+]
+OUTPUT = {
+    "schema_version": "integer",
+    "cluster_id": "string",
+    "steps": "list of {action, kind, name, changes: list of {key, old, new}, warning, irreversible}",
+    "withheld": "list of the same; the steps that --prune would add",
+    "notes": "list of strings",
+}
+WARNINGS_MAX = 20
+_COLUMNS = (
+    Column("ACTION", "action"),
+    Column("KIND", "kind"),
+    Column("NAME", "name"),
+    Column("KEY", "key"),
+    Column("OLD", "old", diff=REMOVED),
+    Column("NEW", "new", diff=ADDED),
+)
+
+
+def as_data(plan: Plan, cluster_id: str) -> dict[str, Any]:
+    """Return the fields of `OUTPUT`."""
+    steps, withheld = ([_step(step) for step in each] for each in (plan.steps, plan.withheld))
+    return {"cluster_id": cluster_id, "steps": steps, "withheld": withheld, "notes": plan.notes}
+
+
+def _step(step: Step) -> dict[str, Any]:
+    return {
+        "action": step.action,
+        "kind": step.kind,
+        "name": step.name,
+        "changes": [change._asdict() for change in step.changes],
+        "warning": step.warning,
+        "irreversible": step.irreversible,
+    }
+
+
+def table(steps: Sequence[Step]) -> Table:
+    """Return a row for each changed setting."""
+    rows = [
+        {"action": step.action, "kind": step.kind, "name": step.name, **change}
+        for step in steps
+        for change in [each._asdict() for each in step.changes] or [{"key": "", "old": "", "new": ""}]
+    ]
+    return Table(_COLUMNS, rows)
+
+
+def summary(steps: Sequence[Step]) -> str:
+    """Return a phrase such as `2 to create, 1 to delete`."""
+    counts = Counter(step.action for step in steps)
+    return ", ".join(
+        f"{counts[action]} to {action}" for action in (CREATE, UPDATE, RESET, DELETE) if counts[action]
+    )
+
+
+def remark(out: Output, plan: Plan) -> None:
+    """Print the warnings, what cannot be reverted, and what is left out, on stderr."""
+    warnings = [
+        f"{step.kind} {step.name}: {step.warning or step.irreversible}; this cannot be reverted"
+        for step in plan.steps
+        if step.warning or step.irreversible
+    ]
+    for warning in warnings[:WARNINGS_MAX]:
+        out.warning(warning)
+    if len(warnings) > WARNINGS_MAX:
+        out.warning(
+            f"{len(warnings) - WARNINGS_MAX} more changes cannot be reverted; --format json lists them"
+        )
+    for note in plan.notes:
+        out.notice(note)
+    if plan.withheld:
+        out.notice(f"--prune would add: {summary(plan.withheld)}")

@@ -1,0 +1,167 @@
+"""Export, plan and apply on real brokers, and the pitfalls of other tools."""
+
+import json
+from pathlib import Path
+
+import jsonschema_rs
+import pytest
+import yaml
+
+from rpk.declarative.editor_schema import schema
+from tests.support import apache_kafka
+from tests.support.apache_kafka import ApacheKafka
+
+DOCUMENTED = (
+    (Path(__file__).resolve().parents[3] / "docs/cluster-file.md")
+    .read_text()
+    .split("```yaml\n")[1]
+    .split("```")[0]
+)
+
+
+def cluster(rpk, verb, text, *flags, status=0):
+    Path("cluster.yaml").write_text(text)
+    return rpk("cluster", verb, "-f", "cluster.yaml", "--yes", *flags, status=status)
+
+
+def steps(rpk, verb, text, *flags):
+    found = json.loads(cluster(rpk, verb, text, "--format", "json", *flags).stdout)
+    return [f"{each['action']} {each['name']}" for each in found["steps"]]
+
+
+def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
+    monkeypatch.setenv("SHOP_PASSWORD", "the first secret")
+    monkeypatch.setenv("SHOP_SALT", "the second secret")
+    Path("order.avsc").write_text('{\n "type": "record", "name": "Order", "fields": []\n}\n')
+    Path("mask.js").write_text("export default (record) => record")
+    before = rpk("cluster", "export").stdout
+    planned = steps(rpk, "plan", DOCUMENTED)
+    cluster(rpk, "plan", DOCUMENTED, "--exit-code", status=11)
+    assert rpk("cluster", "export").stdout == before
+    assert steps(rpk, "apply", DOCUMENTED, "--revert-file", "revert.yaml") == planned
+    assert cluster(rpk, "plan", DOCUMENTED, "--prune", "--exit-code").stdout == "No changes.\n"
+
+    exported = rpk("cluster", "export").stdout
+    assert steps(rpk, "plan", exported, "--prune") == []
+    validator = jsonschema_rs.validator_for(schema())
+    for text in (DOCUMENTED, exported, Path("revert.yaml").read_text()):
+        validator.validate(yaml.safe_load(text))
+        assert "secret" not in text.replace("secrets/", "")
+    assert not validator.is_valid({"topics": [{"name": "a", "partition": 1}]})
+
+    monkeypatch.setenv("SHOP_PASSWORD", "another secret")
+    Path("mask.js").write_text("export default () => null")
+    changed = cluster(rpk, "apply", DOCUMENTED)
+    assert "another" not in changed.stdout + changed.stderr
+    assert "the previous password is not saved" in changed.stderr
+    assert "Applied 2 of 2 changes; the cluster matches the file." in changed.stdout
+
+    rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
+    assert rpk("cluster", "export").stdout == before
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("- name: kept\n  partitions: 1", "4: topics[1].partitions: topic kept keeps its 2 partitions"),
+        ("- {name: kept, replicas: 3}", "3: topics[1]: "),
+        ("- name: bad\n  configs:\n    retension.ms: 1", "5: topics[1].configs.retension.ms: "),
+        ("properties:\n  no_such_property: 1", "4: properties.no_such_property: unknown cluster property"),
+        ("properties:\n  log_segment_size: 1GiB\n  default_topic_partitions: 0", "5: properties.default_topic_partitions: "),
+        ("users: [nopassword]", "3: users[0]: user nopassword needs a password"),
+        ("users:\n- name: u\n  password: {env: UNSET}", "5: users[0].password: the variable UNSET is not set"),
+        ("schemas:\n- {name: s, schema: '{'}", "4: schemas[0]: the schema is invalid"),
+        ("schemas:\n- {name: s, file: gone.avsc}", "4: schemas[0]: file gone.avsc does not exist"),
+        ("quotas:\n- {user: u, limits: {speed: 1}}", "4: quotas[0]: "),
+        ("cluster_id: another", "3: cluster_id: the file is for cluster another"),
+        ("prune: {topics: [k]}", "3: prune: the file must end with a line of three dots"),
+        ("prune: {topics: [k*]}\n...", "3: prune.topics[0]: only a lone *"),
+        ("absent: {topics: [never]}", "3: absent.topics[0]: never is also declared"),
+        ("acls: [{principal: u, topics: []}]", "3: acls[0]: specifies no topics"),
+    ],
+)  # fmt: skip
+def test_a_bad_file_changes_nothing_and_is_reported_with_its_line(rpk, text, said):
+    rpk("topic", "create", "kept", "-p", "2", "--if-not-exists")
+    assert (
+        f"cluster.yaml:{said}"
+        in cluster(rpk, "apply", f"topics:\n- never\n{text}\n", "--prune", status=2).stderr
+    )
+    assert "never" not in rpk("topic", "list").stdout
+
+
+def check_pruning(rpk):
+    """Also run against Apache Kafka."""
+    first = """
+topics: [p.old, p.x-changelog, q.foreign, {name: p.kept, configs: {retention.ms: -1, min.cleanable.dirty.ratio: 0.50}}]
+acls: [{principal: p-app, topics: [p.old, p.kept], operations: [read]}, {principal: q-app, cluster: true}]
+quotas: [{client_id: p-app, limits: {producer_byte_rate: 1MiB, consumer_byte_rate: 1MiB}}]
+users: [{name: p-app, password: a-password}]
+"""
+    second = """
+topics: [{name: p.kept, partitions: 2, configs: {min.cleanable.dirty.ratio: 0.50}}]
+acls: [{principal: p-app, topics: [p.kept, p.new], operations: [read]}]
+quotas: [{client_id: p-app, limits: {producer_byte_rate: 1MiB}}]
+prune: {topics: [p.], acls: [p-], users: [p-]}
+...
+"""
+    cluster(rpk, "apply", first)
+    assert steps(rpk, "plan", rpk("cluster", "export").stdout, "--prune") == []
+    added = ["update p.kept", "create User:p-app read topic:p.new"]
+    removed = [
+        "reset p.kept",
+        "delete p.old",
+        "reset client-id=p-app",
+        "delete User:p-app read topic:p.old",
+        "delete p-app",
+    ]
+    assert steps(rpk, "apply", second, "--dry-run") == added
+    shown = cluster(rpk, "apply", second, "--prune", "--dry-run")
+    assert "Plan: 1 to create, 1 to update, 2 to reset, 3 to delete." in shown.stdout
+    assert "records beyond the new retention.ms will be deleted" in shown.stderr
+    assert steps(rpk, "apply", second, "--prune") == added + removed
+    assert steps(rpk, "plan", second, "--prune") == []
+    assert {"p.x-changelog", "q.foreign"} <= set(rpk("topic", "list").stdout.split())
+    assert "q-app" in rpk("security", "acl", "list").stdout
+
+
+def test_pruning_stays_within_its_prefixes_and_comes_last(rpk):
+    check_pruning(rpk)
+
+
+@pytest.mark.soak
+def test_on_apache_kafka(invoke, tmp_path, monkeypatch):
+    if reason := apache_kafka.missing():
+        pytest.skip(reason)
+    authorizer = {
+        "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users": "User:ANONYMOUS",
+    }
+
+    def rpk(*words, status=0):
+        result = invoke(*words)
+        assert result.status == status, (words, result)
+        return result
+
+    with ApacheKafka(tmp_path / "kafka", authorizer, heap="384m") as kafka:
+        monkeypatch.setenv("RPK_BROKERS", kafka.bootstrap)
+        check_pruning(rpk)
+        assert "keeps its 1 replica(s)" in cluster(rpk, "plan", "topics: ['p.kept:2:2']", status=2).stderr
+        assert "1: roles: the cluster has no Admin API" in cluster(rpk, "plan", "roles: [r]", status=2).stderr
+
+
+def test_nothing_is_removed_after_a_failed_addition_and_a_second_run_finishes(rpk):
+    rpk("topic", "create", "replaced")
+    text = """
+schemas:
+- {name: outer, schema: '{"type": "array", "items": "Inner"}', references: [{name: Inner, subject: inner, version: %d}]}
+- {name: inner, schema: '{"type": "fixed", "name": "Inner", "size": 1}'}
+absent: {topics: [replaced]}
+"""
+    assert "only 1 of 3 changes were applied" in cluster(rpk, "apply", text % 9, "--prune", status=1).stderr
+    assert steps(rpk, "apply", text % 1, "--prune") == ["create outer", "delete replaced"]
+
+
+def test_without_a_terminal_apply_needs_yes(rpk):
+    Path("cluster.yaml").write_text("topics: [unconfirmed]")
+    assert "--yes" in rpk("cluster", "apply", "-f", "cluster.yaml", status=2).stderr
+    assert "unconfirmed" not in rpk("topic", "list").stdout
