@@ -8,7 +8,16 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks import growth
-from benchmarks.cells import cli, cli_start, console, failover, object_storage, startup, transforms
+from benchmarks.cells import (
+    cli,
+    cli_start,
+    cluster_file,
+    console,
+    failover,
+    object_storage,
+    startup,
+    transforms,
+)
 from benchmarks.comparison.run import compare
 from benchmarks.comparison.schedule import Plan
 from benchmarks.comparison.workloads import WORKLOADS
@@ -19,6 +28,7 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
     "startup": startup.start_up,
     "cli_start": cli_start.start_up,
     "cli": cli.command_line,
+    "plan": cluster_file.large_plan,
     "console": console.in_a_browser,
     "failover": failover.leader_kills,
     "transforms": transforms.transformed,
