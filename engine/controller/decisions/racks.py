@@ -41,18 +41,18 @@ def move_warning(state: ClusterState, topic: TopicMetadata, configs: Mapping[str
     )
 
 
+def empty_racks_warning(state: ClusterState, configs: Mapping[str, str]) -> str | None:
+    """A warning that `configs` name racks without brokers, which is usually a typo."""
+    empty = allowed_racks(configs) - {one.rack for one in state.brokers.by_id.values()}
+    if not empty:
+        return None
+    return f"{PLACEMENT_RACKS} names racks that have no broker: {', '.join(sorted(empty))[:200]}"
+
+
 def decommission_refusal(state: ClusterState, broker: Broker) -> str | None:
-    """Why the broker cannot leave: too few hosts would be left in the racks of a topic that it holds."""
-    staying = [one for one in state.brokers.by_id.values() if not one.draining and one != broker]
-    for topic, each in state.topics.held_by(broker.node_id):
-        racks = allowed_racks(topic.configs)
-        if racks and len(each.replicas) > (
-            left := len({one.host_key for one in staying if one.rack in racks})
-        ):
-            return (
-                f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(each.replicas)} replica(s), and "
-                f"{left} host(s) would be left in {describe(racks)}; add a broker there first, or allow another rack"
-            )
+    """Why the broker cannot leave: too few hosts would be left in the racks of a topic."""
+    if shortage := _shortage(state, broker, None):
+        return f"broker {broker.node_id} cannot leave: {shortage}; add a broker there first, or allow another rack"
     return None
 
 
@@ -68,6 +68,25 @@ def rack_change_refusal(state: ClusterState, broker: Broker, rack: str | None) -
                 f"which has {describe(racks)}; start it with redpanda.rack set to {broker.rack}, then move the "
                 "replicas or allow the new rack"
             )
+    if not broker.draining and (shortage := _shortage(state, broker, rack)):
+        return (
+            f"broker {broker.node_id} cannot leave rack {broker.rack}: {shortage}; start it with redpanda.rack set "
+            f"to {broker.rack}, then add a broker there or allow the new rack"
+        )
+    return None
+
+
+def _shortage(state: ClusterState, broker: Broker, new_rack: str | None) -> str | None:
+    """A topic whose racks need the broker. It may hold no replica yet, if the topic is still moving into them."""
+    staying = [one for one in state.brokers.by_id.values() if not one.draining and one != broker]
+    for topic in state.topics.by_name.values():
+        racks = allowed_racks(topic.configs)
+        if broker.rack not in racks or new_rack in racks:
+            continue
+        replicas = max(len(each.replicas) for each in topic.partitions)
+        left = len({one.host_key for one in staying if one.rack in racks})
+        if replicas > left:
+            return f"topic {topic.name} has {replicas} replica(s), and {left} host(s) would be left in {describe(racks)}"
     return None
 
 

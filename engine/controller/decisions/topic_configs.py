@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from engine.config.cluster_config import CLUSTER_PROPERTIES
 from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import TOPIC_CONFIG_CHARS_MAX
+from engine.controller.decisions.racks import empty_racks_warning
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.versions import (
     COMPACTED_ARCHIVES,
@@ -246,6 +247,8 @@ def config_warnings(state: ClusterState, configs: Mapping[str, str]) -> str | No
         and storage_switch(configs, UPLOADING)
     ):
         notes.append(TOMBSTONES_STAY)
+    if warning := empty_racks_warning(state, configs):
+        notes.append(warning)
     asked = configs.get("segment.bytes")
     if asked is not None and isinstance(least, int) and int(asked) < least:
         notes.append(f"segments will have {least} bytes, not {asked}: {SEGMENT_BYTES_MIN} is the minimum")

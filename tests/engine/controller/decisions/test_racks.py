@@ -70,6 +70,13 @@ def alter(state, configs, name="t"):
     ).topics[0]
 
 
+def start(state, node, rack):
+    broker = state.brokers.by_id[node]
+    known = {name: getattr(broker, name) for name in ("host_uuid", "host", "endpoints", "node_id")}
+    command = RegisterBroker(cluster_uuid=UUID(int=1), rack=rack, versions=SUPPORTED, **known)
+    return carry_out(state, command).refusal
+
+
 def holders(state):
     return {node for each in state.topics.by_name["t"].partitions for node in each.replicas}
 
@@ -168,16 +175,27 @@ def test_a_broker_that_the_racks_need_neither_leaves_nor_changes_its_rack():
     refusal = carry_out(state, SetDecommission(node_id=0, enabled=True)).refusal
     assert "1 host(s) would be left in placement.racks=fra-1" in refusal
 
-    def start(node, rack):
-        broker = state.brokers.by_id[node]
-        known = {name: getattr(broker, name) for name in ("host_uuid", "host", "endpoints", "node_id")}
-        command = RegisterBroker(cluster_uuid=UUID(int=1), rack=rack, versions=SUPPORTED, **known)
-        return carry_out(state, command).refusal
-
-    assert "cannot leave rack fra-1" in start(0, None)
-    assert start(2, "nyc") is None
+    assert "cannot leave rack fra-1" in start(state, 0, None)
+    assert start(state, 2, "nyc") is None
     alter(state, {"placement.racks": "fra-1,fra-a"})
-    assert start(0, "fra-a") is None
+    assert start(state, 0, "fra-a") is None
+
+
+def test_a_broker_that_a_topic_has_yet_to_move_to_stays_in_its_rack():
+    state = cluster()
+    create(state, None, assignments=((0, (4, 5)),))
+    assert alter(state, {"placement.racks": "fra-1"}).ok
+    assert "1 host(s) would be left" in carry_out(state, SetDecommission(node_id=0, enabled=True)).refusal
+    assert "1 host(s) would be left" in start(state, 0, "nyc")
+    assert carry_out(state, SetDecommission(node_id=4, enabled=True)).refusal is None
+    settle(state)
+    assert holders(state) == {0, 1}
+
+
+def test_a_rack_without_brokers_is_accepted_with_a_warning():
+    state = cluster()
+    assert create(state, "fra-1,fra2", replication_factor=1).message.endswith("have no broker: fra2")
+    assert alter(state, {"placement.racks": "fra-1,fra3"}).message.endswith("have no broker: fra3")
 
 
 def test_unsafe_recovery_stays_in_the_racks():
