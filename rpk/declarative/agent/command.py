@@ -69,7 +69,7 @@ def command(
         status = rounds.reconcile(run, settings, apply=settings.file.apply and not dry_run)
         if not dry_run:
             rounds.publish(run, settings, status)
-        news = {**status.report(), "time": status.error and status.error.as_json()}
+        news = {**status.report(), "time": status.error and status.error.as_json(), "notes": status.notes}
         if news != previous or status.applied:
             _log(run, status, with_error=not once)
         previous = news
@@ -89,7 +89,9 @@ def _log(run: Run, status: Status, *, with_error: bool) -> None:
     revision = f" at {status.revision.removeprefix('sha256:')[:12]}" if status.revision else ""
     run.out.line(status.report(), f"{status.state}{revision}{named and ': '}{named}{more}")
     run.out.stdout.flush()
-    for step in status.applied:
+    for note in status.notes:
+        run.out.notice(note)
+    for step in (*status.applied, *(status.drift or ())):
         if step.warning:
             run.out.warning(f"{step.kind} {step.name}: {step.warning}")
     if status.error and with_error:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import posixpath
+import re
 import signal
 import subprocess
 import tempfile
@@ -22,7 +23,8 @@ class Snapshot:
 
     def __init__(self, repository: str, ref: str, directory: str, environment: Mapping[str, str]) -> None:
         """`directory` is what a relative `repository` starts from."""
-        self._arguments = (repository, ref)
+        self._repository = repository
+        self._ref = ref
         self._directory = directory
         self._environment = {**environment, "GIT_TERMINAL_PROMPT": "0"}
         # A new one each time: a kill cannot leave it locked or half-written, and it does not grow.
@@ -32,7 +34,10 @@ class Snapshot:
     def __enter__(self) -> Snapshot:
         try:
             self._git("init", "--quiet", "--bare", "--template=")
-            self._git("fetch", "--quiet", "--depth=1", "--no-tags", "--no-auto-gc", "--", *self._arguments)
+            ref = self._full_ref()
+            self._git(
+                "fetch", "--quiet", "--depth=1", "--no-tags", "--no-auto-gc", "--", self._repository, ref
+            )
             self.commit = self._git("rev-parse", "FETCH_HEAD^{commit}").decode().strip()
         except BaseException:
             self._temporary.cleanup()
@@ -56,6 +61,22 @@ class Snapshot:
         if int(entry[3]) > BYTES_MAX:
             raise OperationFailed(f"{path} exceeds {BYTES_MAX >> 20} MiB")
         return self._git("cat-file", "blob", entry[2].decode())
+
+    def _full_ref(self) -> str:
+        """Resolve a short name. git would prefer a tag, so pushing one could bypass a protected branch."""
+        ref = self._ref
+        if ref == "HEAD" or ref.startswith("refs/") or re.fullmatch("[0-9a-f]{40}", ref):
+            return ref
+        names = (f"refs/heads/{ref}", f"refs/tags/{ref}")
+        listed = self._git("ls-remote", "--heads", "--tags", "--", self._repository, *names).split()
+        found = [name for name in names if name.encode() in listed]
+        if not found:
+            raise NotFound(f"the repository has no branch or tag {ref}", hint="correct source.ref")
+        if len(found) > 1:
+            raise OperationFailed(
+                f"{ref} is both a branch and a tag", hint=f"set source.ref to {' or '.join(names)}"
+            )
+        return found[0]
 
     def _git(self, *words: str) -> bytes:
         try:

@@ -6,6 +6,7 @@ import hashlib
 import posixpath
 from collections.abc import Callable, Mapping
 
+from engine.model.topic_name import SYSTEM_TOPICS
 from rpk.config.cluster_file import Secret
 from rpk.config.typed_yaml import Document
 from rpk.declarative.agent import https
@@ -17,6 +18,8 @@ from rpk.declarative.state import KINDS
 from rpk.declarative.steps import Refusal
 from rpk.out.errors import ConfigError, UsageError
 from rpk.system import files
+
+_SYSTEM_TOPICS = SYSTEM_TOPICS | {"__share_group_state"}  # which only Apache Kafka has
 
 
 class _AllowedInputs(Inputs):
@@ -74,4 +77,9 @@ def _source(settings: AgentSettings, name: str, data: bytes, inputs: Inputs) -> 
         if source.desired.concerns(kind) and kind not in settings.file.allow.kinds:
             hint = "add them to allow.kinds on the agent's host"
             raise source.error(Refusal(kind, None, f"the agent may not change {kind}", hint))
+    # Their retention would let a source that may only change topics erase schemas, offsets or the audit log.
+    for topic in (*source.desired.of("topics"), *source.desired.absent.get("topics", ())):
+        if topic in _SYSTEM_TOPICS:
+            problem = f"the agent may not change the internal topic {topic}"
+            raise source.error(Refusal("topics", topic, problem, "change it with rpk cluster apply"))
     return source

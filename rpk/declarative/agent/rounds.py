@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from rpk.config.run import Run
 from rpk.declarative.agent import https
@@ -12,7 +13,8 @@ from rpk.declarative.agent.pull import pull
 from rpk.declarative.agent.settings import AgentSettings
 from rpk.declarative.agent.status import Status
 from rpk.declarative.session import Session
-from rpk.declarative.steps import Step
+from rpk.declarative.steps import Plan, Step
+from rpk.declarative.views import summary
 from rpk.out.errors import RpkError
 from rpk.system import files
 
@@ -33,19 +35,35 @@ def reconcile(run: Run, settings: AgentSettings, *, apply: bool) -> Status:
         status.stage = "plan"
         session = Session(run, source, prune=settings.file.allow.prune)
         status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
+        status.notes = _notes(session.plan)
         session.check()
         if apply and session.plan.steps:
             status.stage = "apply"
-            run.out.notice(
-                f"saved the file that reverts revision {status.revision} as {session.save_revert_file()}"
-            )
+            if saved := _save_revert_file(session):
+                run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
             outcome = session.apply(on_result)
+            status.notes = _notes(session.plan)
             done = {(step.kind, step.action, step.key) for step in status.applied}
             left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
             status.drift, status.error = left or outcome.remaining, outcome.failure(len(session.plan.steps))
     except RpkError as error:
         status.error = error
     return status
+
+
+def _notes(plan: Plan) -> list[str]:
+    withheld = [f"allow.prune would add: {summary(plan.withheld)}"] if plan.withheld else []
+    return [*plan.notes, *withheld]
+
+
+def _save_revert_file(session: Session) -> str | None:
+    """Return the new file, or None if it equals the latest one: a step that fails every round must not evict the others."""
+    path = Path(session.save_revert_file())
+    latest = max((each for each in path.parent.glob("revert-*.yaml") if each != path), default=None)
+    if latest and files.read_text(str(latest)) == files.read_text(str(path)):
+        files.remove(str(path))
+        return None
+    return str(path)
 
 
 def publish(run: Run, settings: AgentSettings, status: Status) -> None:

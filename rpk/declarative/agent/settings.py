@@ -71,6 +71,8 @@ class AgentSettings:
             raise document.error(
                 ("source",), "token and ca_file are for url", hint="git uses its own configuration"
             )
+        if file.source.url and file.source != Origin(file.source.url, file.source.token, file.source.ca_file):
+            raise document.error(("source",), "ref and path are for git", hint="put the whole path in url")
         for key, remote in (("source", None if file.source.git else file.source), ("report", file.report)):
             if remote is not None and not remote.url.lower().startswith("https://"):
                 raise document.error((key, "url"), "must be an https:// URL")

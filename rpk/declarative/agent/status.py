@@ -28,6 +28,8 @@ class Status:
     applied: list[Step] = field(default_factory=list)
     drift: list[Step] | None = None
     error: RpkError | None = None
+    notes: list[str] = field(default_factory=list)
+    """For the local log: what was not compared or not deleted, and the cluster's warnings."""
     time_s: float = field(default_factory=time.time)
 
     @property

@@ -90,6 +90,8 @@ def test_it_converges_through_a_kill_and_an_outage_of_the_source(rpk, repository
         ("", "empty or may be cut off"),
         ("prune: {topics: [safe.]}\ntopics:\n- safe.new\n", "empty or may be cut off"),
         ("topics: [safe.new]\nacls: [{principal: a, cluster: true}]\n...", "may not change acls"),
+        ("topics: [safe.new, {name: _schemas, configs: {retention.ms: 1}}]\n...", "internal topic _schemas"),
+        ("topics: [safe.new]\nabsent: {topics: [__consumer_offsets]}\n...", "internal topic __consumer"),
         ("topics: [safe.new]\nprune: {quotas: '*'}\n...", "may not change quotas"),
         ("topics: [safe.new]\nusers: [{name: a, password: {env: HOME}}]\n...", "may not read HOME"),
         (
@@ -109,6 +111,43 @@ def test_a_cut_off_file_or_one_beyond_the_allow_list_changes_nothing(rpk, reposi
     assert said in log
     assert (report["state"], report["error"]["stage"], report["drift_count"]) == ("failed", "file", None)
     assert topics(rpk, "safe.") == ["safe.old"]
+
+
+def test_a_tag_does_not_replace_the_branch_of_the_same_name(rpk, repository):
+    def pulled(ref, status):
+        Path("agent.yaml").write_text(
+            f"source: {{git: repository, ref: {ref}, path: prod/cluster.yaml}}\n{ALLOW}"
+        )
+        report, log = once(rpk, "--dry-run", status=status)
+        return report["revision"] or log
+
+    tagged = commit("topics: [ref.tagged]\n...")
+    git("tag", "--annotate", "--message", "Release", "v1")
+    newest = commit("topics: [ref.newest]\n...")
+    git("branch", "live")
+    assert (pulled("live", 11), pulled("v1", 11)) == (newest, tagged)
+    git("tag", "live", tagged)
+    assert "both a branch and a tag" in pulled("live", 1)
+    assert pulled("refs/heads/live", 11) == newest
+
+
+def test_a_step_that_fails_every_round_saves_one_revert_file(rpk, repository):
+    reference = "{name: x, subject: missing, version: 1}"
+    commit(f"schemas: [{{name: failing, schema: '\"x\"', references: [{reference}]}}]\n...")
+    saved = Path(once(rpk, status=1)[1].splitlines()[0].rpartition(" as ")[2])
+    assert "saved the file" not in once(rpk, status=1)[1]
+    assert list(saved.parent.iterdir()) == [saved]
+
+
+def test_the_log_has_the_warnings_and_withheld_deletions_of_a_dry_run(rpk, repository):
+    rpk("topic", "create", "noted.kept", "noted.absent")
+    Path("agent.yaml").write_text(Path("agent.yaml").read_text().replace("prune: true", "prune: false"))
+    commit(
+        "topics: [{name: noted.kept, configs: {retention.ms: 1000}}]\nabsent: {topics: [noted.absent]}\n..."
+    )
+    log = rpk("cluster", "agent", "-f", "agent.yaml", "--once", "--dry-run", status=11).stderr
+    assert "will be deleted" in log
+    assert "allow.prune would add" in log
 
 
 def test_an_https_source_and_reports_without_secrets(rpk, monkeypatch):
@@ -154,6 +193,7 @@ def test_an_https_source_and_reports_without_secrets(rpk, monkeypatch):
         ("source: {url: 'http://example.com/a'}", "must be an https:// URL"),
         ("source: {git: 'git://example.com/a'}", "not an authenticated transport"),
         ("source: {git: a, url: 'https://example.com'}", "exactly one of git and url"),
+        ("source: {url: 'https://example.com', path: prod.yaml}", "ref and path are for git"),
         ("source: {git: a}\ninterval: 1ms", "at least 1s"),
     ],
 )
