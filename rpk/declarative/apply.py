@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from typing import Annotated
 
@@ -9,7 +10,7 @@ from typer import Option
 
 from rpk.config.run import current
 from rpk.declarative import plan, views
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Text
 
 EXAMPLES = (
@@ -52,6 +53,8 @@ def command(
     from rpk.declarative.session import Session
     from rpk.declarative.source import Source
 
+    if all(map(os.path.exists, (file, revert_file))) and os.path.samefile(file, revert_file):
+        raise UsageError(f"--revert-file would overwrite the cluster file {file}", hint="name another file")
     run = current()
     session = Session(
         run, Source.from_path(file, run.environment), prune=prune, update_secrets=update_secrets
@@ -76,7 +79,8 @@ def command(
     failure, applied = outcome.failure(len(steps)), sum(error is None for _, error in outcome.results)
     for note in session.plan.notes[known:]:
         run.out.notice(note)
-    verdict = "" if failure else "; the cluster matches the file"
+    matching = "the changed objects match" if session.plan.withheld else "the cluster matches"
+    verdict = "" if failure else f"; {matching} the file"
     run.out.document(
         {
             **views.as_data(session.plan, cluster_id),

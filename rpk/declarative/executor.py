@@ -166,21 +166,20 @@ class Executor:
         with registry.connect(self._run) as client:
             if self._validate_only:
                 # The others depend on steps that have not run yet.
-                if wanted.versions and not wanted.versions[0].references:
+                if not step.prunes and wanted.versions and not wanted.versions[0].references:
                     status, messages = checked(client, step.key, wanted.versions[0].body())
                     if status == "invalid" or (status == "incompatible" and not wanted.level):
                         raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
             elif step.action == DELETE:
+                # The level goes last, so that a subject that cannot be deleted keeps it.
+                if wanted.versions:
+                    client.change("DELETE", f"/subjects/{name}")
                 with suppress(NotFound):
                     client.change("DELETE", f"/config/{name}")
-                client.change("DELETE", f"/subjects/{name}")
             elif step.action == RESET:
                 client.change("DELETE", f"/config/{name}")
             else:
-                if wanted.level:
-                    client.change("PUT", f"/config/{name}", {"compatibility": wanted.level})
-                for schema in wanted.versions:
-                    client.change("POST", f"/subjects/{name}/versions", schema.body())
+                _register(client, name, wanted, is_new=step.action == CREATE)
 
     def _transform(self, step: Step) -> None:
         with self._admin() as client:
@@ -203,9 +202,22 @@ def _attempt(execute: Callable[[Step], None], step: Step) -> RpkError | None:
     return None
 
 
+def _register(client: registry.RegistryClient, name: str, wanted: Subject, *, is_new: bool) -> None:
+    # The history of an exported subject may predate its compatibility level.
+    has_history = is_new and wanted.level and len(wanted.versions) > 1
+    if wanted.level:
+        client.change("PUT", f"/config/{name}", {"compatibility": "NONE" if has_history else wanted.level})
+    try:
+        for schema in wanted.versions:
+            client.change("POST", f"/subjects/{name}/versions", schema.body())
+    finally:
+        if has_history:
+            client.change("PUT", f"/config/{name}", {"compatibility": wanted.level})
+
+
 def _by_references(steps: list[Step]) -> list[Step]:
-    """Put subjects after those that their schemas refer to."""
-    if steps[0].kind != "schemas" or steps[0].prunes:
+    """Put subjects after those that their schemas refer to, or before them to delete them."""
+    if steps[0].kind != "schemas" or steps[0].action == RESET:
         return steps
     by_name = {step.key: step for step in steps}
     uses = {
@@ -216,9 +228,10 @@ def _by_references(steps: list[Step]) -> list[Step]:
         for name, step in by_name.items()
     }
     try:
-        return [by_name[name] for name in TopologicalSorter(uses).static_order()]
+        ordered = [by_name[name] for name in TopologicalSorter(uses).static_order()]
     except CycleError:
         return steps
+    return ordered[::-1] if steps[0].action == DELETE else ordered
 
 
 def _config_changes(step: Step) -> list[configs.Change]:

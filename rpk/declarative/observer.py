@@ -201,7 +201,7 @@ class Observer:
 
     def _schemas(self) -> None:
         existing = set(self._registry(lambda client: client.get_all("/subjects")))
-        for name in sorted({*existing, *self._desired.schemas}):
+        for name in sorted({*existing, *self._desired.schemas, *self._desired.absent.get("schemas", ())}):
             if self._matters("schemas", name):
                 with registry.connect(self._run) as client:
                     subject = self._subject(client, name, exists=name in existing)

@@ -26,9 +26,11 @@ Found = Iterator[Step | Refusal | str]
 def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_secrets: bool = False) -> Plan:
     """Plan the changes. `update_secrets` also sets the secrets that cannot be compared with the cluster's."""
     found = Plan()
+    properties = list(_properties(desired, observed, update_secrets=update_secrets))
+    defaults_change = any(isinstance(each, Step) and (prune or not each.prunes) for each in properties)
     for item in (
-        *_properties(desired, observed, update_secrets=update_secrets),
-        *topic_steps(desired, observed),
+        *properties,
+        *topic_steps(desired, observed, defaults_change=defaults_change),
         *_users(desired, observed, update_secrets=update_secrets),
         *_roles(desired, observed),
         *_acls(desired, observed),
@@ -165,7 +167,13 @@ def _schemas(desired: Desired, observed: Observed) -> Found:
         if old_level and not wanted.level:
             yield Step("schemas", RESET, name, (Change("compatibility", old_level, None),))
     for name in _deleted("schemas", desired, observed):
-        yield Step("schemas", DELETE, name, irreversible="its versions return with new version numbers")
+        subject = observed.schemas[name]
+        lost = "its versions return with new version numbers" if subject.versions else ""
+        if any(
+            desired.deletes("schemas", used) for each in subject.versions for _, used, _ in each.references
+        ):
+            lost += ", and its references to other deleted subjects must then be corrected"
+        yield Step("schemas", DELETE, name, payload=subject, irreversible=lost)
 
 
 def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -> Found:

@@ -73,6 +73,8 @@ class Session:
         self.plan: Plan = planner.plan(
             source.desired, self.observed, prune=prune, update_secrets=update_secrets
         )
+        if not any(map(source.desired.concerns, KINDS)):
+            self.plan.notes.append(f"{source.document.path} declares nothing")
 
     def require_safe(self) -> None:
         """Raise the first reason why the plan is impossible or would lock the caller out, with its line."""
@@ -116,7 +118,9 @@ class Session:
                 error.cause = error.cause and self._source.inputs.redacted(error.cause)
             outcome.results.append((step, error))
             on_result(step, error)
-        self.plan.notes = list(dict.fromkeys([*self.plan.notes, *executor.notes]))
+        self.plan.notes = list(
+            dict.fromkeys([*self.plan.notes, *map(self._source.inputs.redacted, executor.notes)])
+        )
         deadline_s = time.monotonic() + SETTLE_S
         applied = {(step.kind, step.key) for step in self.plan.steps}
         while applied and not any(error for _, error in outcome.results):
@@ -198,7 +202,7 @@ class Session:
                 key = next((each.key for each in step.changes if each.key in problem), None)
                 place = ("configs", key) if key and step.kind == "topics" and "." in key else ()
                 return Refusal(culprit.kind, culprit.key, problem, error.hint, place)
-        self.plan.notes += dict.fromkeys(executor.notes)
+        self.plan.notes += dict.fromkeys(map(self._source.inputs.redacted, executor.notes))
         return None
 
 

@@ -88,6 +88,16 @@ class Source:
             if name in desired.secret_properties or schema[names[name]].get("is_secret"):
                 desired.secret_properties.add(names[name])
         desired.properties = typed
+        absent = set()
+        for name in sorted(desired.absent.get("properties", ())):
+            with self._blaming(*self._places["properties", name]):
+                if name not in names:
+                    raise properties.unknown(name, list(names))
+                if names[name] in typed:
+                    raise UsageError(f"{name} is also declared")
+            self._places["properties", names[name]] = self._places["properties", name]
+            absent.add(names[name])
+        desired.absent["properties"] = frozenset(absent)
 
     @contextmanager
     def _blaming(self, *steps: str | int) -> Iterator[None]:
@@ -105,13 +115,13 @@ class Source:
         self._places.setdefault((kind, key), steps)
 
     def _read_deletions(self, kind: str, file: cluster_file.ClusterFile) -> None:
-        prefixes = getattr(file.prune, kind)
-        for at, prefix in enumerate(prefixes):
+        prefixes = []
+        for at, prefix in enumerate(getattr(file.prune, kind)):
             if "*" in prefix and prefix != "*":
                 hint = f"remove the asterisk: {prefix.partition('*')[0]} already matches as a prefix"
                 raise self.document.error(("prune", kind, at), "only a lone * is a wildcard", hint=hint)
-        if kind == "acls":
-            prefixes = [each if ":" in each or each == "*" else f"User:{each}" for each in prefixes]
+            with self._blaming("prune", kind, at):
+                prefixes.append(_prefix(kind, prefix))
         self.desired.prefixes[kind] = tuple(prefixes)
         keys = set()
         for at, item in enumerate(getattr(file.absent, kind)):
@@ -191,6 +201,21 @@ class Source:
         first |= {"offset": start_position(item.from_offset)} if item.from_offset else {}
         env = {key: self._text(value, *steps, "env", key) for key, value in item.env.items()}
         return Transform(settings, item.paused, env, hashlib.sha256(code).hexdigest(), code, first)
+
+
+def _prefix(kind: str, text: str) -> str:
+    """Spell a prefix as plans spell the names that it is compared with."""
+    if text == "*" or kind not in ("acls", "quotas"):
+        return text
+    if kind == "acls":
+        principal_type, name = text.split(":", 1) if ":" in text else ("User", text)
+        return f"{'User' if principal_type.lower() == 'user' else principal_type}:{name}"
+    part, equals, name = text.partition("=")
+    if (part := part.replace("_", "-")) not in QUOTA_PARTS or not equals:
+        raise UsageError(
+            "does not say whose quotas it selects", hint="use user=PREFIX, client_id=PREFIX or ip=PREFIX"
+        )
+    return f"{part}={name}"
 
 
 def _acls(item: cluster_file.Acl) -> list[Acl]:

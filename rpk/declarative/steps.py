@@ -21,9 +21,10 @@ ACCESS_PROPERTIES = frozenset(
 )
 _ORDER = (
     # Properties enable features and raise limits. Then everything is added, a denial before what it restricts.
-    "properties update", "users create", "users update", "topics create", "topics update", "deny create", "roles create",
-    "roles update", "allow create", "quotas create", "quotas update", "schemas create", "schemas update",
-    "transforms create", "transforms update",
+    # A shorter default retention waits until the topics have their own.
+    "properties update", "users create", "users update", "topics create", "topics update", "expiry update", "deny create",
+    "roles create", "roles update", "allow create", "quotas create", "quotas update", "schemas create",
+    "schemas update", "transforms create", "transforms update",
     # Removals follow, of an object before those that it uses, and of access last.
     "transforms delete", "schemas reset", "schemas delete", "topics reset", "topics delete", "quotas reset", "quotas delete",
     "properties delete", "access update", "access delete", "roles reset", "allow delete", "roles delete", "deny delete",
@@ -67,6 +68,8 @@ class Step(NamedTuple):
         group = self.key.permission if self.kind == "acls" else self.kind
         if self.kind == "properties" and self.key in ACCESS_PROPERTIES:
             group = "access"
+        elif self.kind == "properties" and self.action == UPDATE and self.warning:
+            group = "expiry"
         return _ORDER.index(f"{group} {self.action}")
 
 

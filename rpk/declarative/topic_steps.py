@@ -10,11 +10,15 @@ from rpk.declarative.state import Desired, Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal, Step
 
 
-def topic_steps(desired: Desired, observed: Observed) -> Iterator[Step | Refusal]:
-    """Yield what the declared topics need, and the deletions."""
+def topic_steps(
+    desired: Desired, observed: Observed, *, defaults_change: bool = False
+) -> Iterator[Step | Refusal | str]:
+    """Yield what the declared topics need, the deletions, and notes. `defaults_change`: the plan changes properties."""
     for name, wanted in desired.topics.items():
         if (found := observed.topics.get(name)) is not None:
-            yield from _changed(name, wanted, found, can_move=observed.can_change_replicas)
+            yield from _changed(
+                name, wanted, found, can_move=observed.can_change_replicas, pin=defaults_change
+            )
             continue
         counts = {"partitions": wanted.partitions, "replicas": wanted.replicas}
         values = {**{key: str(count) for key, count in counts.items() if count}, **wanted.configs}
@@ -32,12 +36,19 @@ def topic_steps(desired: Desired, observed: Observed) -> Iterator[Step | Refusal
         )
     }
     for name, found in observed.topics.items():
-        if desired.deletes("topics", name) and not found.internal and name not in used:
+        if not desired.deletes("topics", name):
+            continue
+        if found.internal or name in used:
+            if name in desired.absent.get("topics", ()):
+                yield f"topic {name} is not deleted, because {'it is internal' if found.internal else 'a transform uses it'}"
+        else:
             loss = "its records are deleted"
             yield Step("topics", DELETE, name, payload=found.topic_id, warning=loss, irreversible=loss)
 
 
-def _changed(name: str, wanted: Topic, found: Topic, *, can_move: bool) -> Iterator[Step | Refusal]:
+def _changed(
+    name: str, wanted: Topic, found: Topic, *, can_move: bool, pin: bool
+) -> Iterator[Step | Refusal]:
     partitions = wanted.partitions if wanted.partitions != found.partitions else None
     replicas = wanted.replicas if wanted.replicas != found.replicas else None
     if partitions and partitions < (found.partitions or 0):
@@ -54,9 +65,13 @@ def _changed(name: str, wanted: Topic, found: Topic, *, can_move: bool) -> Itera
         )
         replicas = None
     # Effective values count too: some brokers report an override that equals the default as the default.
+    # But if the defaults may change, a declared value that is only inherited must be set on the topic.
     current = {**found.defaults, **found.configs}
+    inherited = {key for key in found.defaults if pin and key not in found.configs}
     configs = {
-        key: value for key, value in wanted.configs.items() if not same_config(current.get(key), value)
+        key: value
+        for key, value in wanted.configs.items()
+        if key in inherited or not same_config(current.get(key), value)
     }
     changes = [
         *([Change("partitions", str(found.partitions), str(partitions))] if partitions else []),
@@ -65,6 +80,9 @@ def _changed(name: str, wanted: Topic, found: Topic, *, can_move: bool) -> Itera
     ]
     if changes:
         loss = _losses(changes)
+        changes = [
+            each._replace(old=f"{each.old} (default)") if each.key in inherited else each for each in changes
+        ]
         growth = "partitions cannot be removed, and keys map to other partitions" if partitions else ""
         both = "; ".join(filter(None, (loss, growth)))
         yield Step("topics", UPDATE, name, tuple(changes), Topic(partitions, replicas, configs), both, both)

@@ -76,6 +76,8 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         ("cluster_id: another", "3: cluster_id: the file is for cluster another"),
         ("prune: {topics: [k]}", "3: prune: the file must end with a line of three dots"),
         ("prune: {topics: [k*]}\n...", "3: prune.topics[0]: only a lone *"),
+        ("prune: {quotas: [shop-]}\n...", "3: prune.quotas[0]: does not say whose quotas"),
+        ("absent: {properties: [no_such]}", "3: absent.properties[0]: unknown cluster property"),
         ("absent: {topics: [never]}", "3: absent.topics[0]: never is also declared"),
         ("acls: [{principal: u, topics: []}]", "3: acls[0]: specifies no topics"),
     ],
@@ -165,3 +167,42 @@ def test_without_a_terminal_apply_needs_yes(rpk):
     Path("cluster.yaml").write_text("topics: [unconfirmed]")
     assert "--yes" in rpk("cluster", "apply", "-f", "cluster.yaml", status=2).stderr
     assert "unconfirmed" not in rpk("topic", "list").stdout
+
+
+def test_a_declared_retention_survives_a_shorter_default(rpk):
+    rpk("topic", "create", "weekly")
+    text = "properties: {log_retention_ms: 1h}\ntopics: [{name: weekly, configs: {retention.ms: 7d}}]"
+    assert steps(rpk, "apply", text) == ["update weekly", "update log_retention_ms"]
+    assert steps(rpk, "plan", text) == []
+    by_alias = "absent: {properties: [delete_retention_ms]}"
+    assert steps(rpk, "apply", by_alias, "--prune") == ["delete log_retention_ms"]
+
+
+def test_reverting_deletes_subjects_that_refer_to_each_other_or_have_only_a_level(rpk):
+    text = """
+schemas:
+- {name: a, schema: '{"type": "fixed", "name": "A", "size": 1}', compatibility: FULL}
+- {name: b, schema: '{"type": "array", "items": "A"}', references: [{name: A, subject: a, version: 1}]}
+- {name: c, compatibility: NONE}
+"""
+    cluster(rpk, "apply", text, "--revert-file", "revert.yaml")
+    cluster(rpk, "apply", "absent: {schemas: [a]}", "--prune", status=1)
+    assert steps(rpk, "plan", text) == []
+    rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
+    assert steps(rpk, "plan", text) == ["create a", "create b", "create c"]
+
+
+def test_a_new_subject_can_have_a_history_that_predates_its_level(rpk):
+    text = """schemas: [{name: h, schema: '"string"', earlier: [{schema: '"int"'}], compatibility: FULL}]"""
+    cluster(rpk, "apply", text)
+    assert steps(rpk, "plan", text) == []
+    assert "incompatible" in cluster(rpk, "plan", text.replace("string", "boolean"), status=2).stderr
+
+
+def test_the_revert_file_does_not_replace_the_cluster_file(rpk):
+    cluster(rpk, "apply", "topics: [t]", "--revert-file", "./cluster.yaml", status=2)
+    assert Path("cluster.yaml").read_text() == "topics: [t]"
+
+
+def test_an_empty_file_is_pointed_out(rpk):
+    assert "cluster.yaml declares nothing" in cluster(rpk, "plan", "").stderr

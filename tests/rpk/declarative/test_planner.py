@@ -211,6 +211,18 @@ def test_prefixes_spare_the_topics_of_other_programs():
     ]
 
 
+def test_an_absent_topic_that_must_stay_is_noted():
+    observed = Observed(topics={"in": Topic(1, 1)}, transforms={"t": Transform(SETTINGS)})
+    found = plan(parsed({"absent": {"topics": ["in"]}}), observed, prune=True)
+    assert (found.steps, found.notes) == ([], ["topic in is not deleted, because a transform uses it"])
+
+
+def test_prefixes_can_be_spelled_as_the_declarations_are():
+    desired = parsed({"prune": {"acls": ["user:a"], "quotas": ["client_id=a_"]}})
+    assert desired.deletes("acls", manages("User:a1"))
+    assert desired.deletes("quotas", (("client-id", "a_1"),))
+
+
 @pytest.mark.parametrize(
     ("reported", "wanted"),
     [("0.5", "0.50"), ("1.0E-4", "0.0001"), ("true", "TRUE"), ("compact,delete", "delete, compact")],
