@@ -17,6 +17,11 @@ _TOPIC_DEFAULTS = {
     "retention_bytes": "retention.bytes",
     "log_cleanup_policy": "cleanup.policy",
 }
+_PROTECTIONS = {
+    "enable_sasl": "the login requirement of the Kafka API",
+    "admin_api_require_auth": "the login requirement of the Admin API",
+    "kafka_enable_authorization": "ACL enforcement",
+}
 _UNCOMPARED = "cannot be compared; --update-secrets sets it anyway"
 
 Found = Iterator[Step | Refusal | str]
@@ -45,6 +50,16 @@ def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_se
         else:
             (found.withheld if item.prunes and not prune else found.steps).append(item)
     found.steps.sort(key=lambda step: step.phase)
+    found.notes += [
+        f"this plan turns off {_PROTECTIONS[step.key]} ({step.key})"
+        for step in found.steps
+        if step.kind == "properties"
+        and step.key in _PROTECTIONS
+        and observed.effective.get(step.key)
+        and not step.payload
+        # Without a value, authorization follows enable_sasl.
+        and (step.payload is False or step.key != "kafka_enable_authorization")
+    ]
     return found
 
 

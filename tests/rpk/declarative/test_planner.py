@@ -270,3 +270,14 @@ def test_a_plan_that_locks_its_caller_out_is_refused(cluster, file, caller, prob
     assert steps
     found = [each.problem for each in lockouts(steps, observed, caller)]
     assert [problem in each for each in found] == ([True] if problem else [])
+
+
+def test_a_plan_that_turns_off_authentication_says_so():
+    desired, observed = (
+        Desired(prefixes={"properties": ("*",)}),
+        Observed(properties=SECURED, effective=SECURED),
+    )
+    assert plan(desired, observed).notes == []
+    assert plan(desired, observed, prune=True).notes == [
+        "this plan turns off the login requirement of the Kafka API (enable_sasl)"
+    ]
