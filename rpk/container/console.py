@@ -39,9 +39,9 @@ class Console(NamedTuple):
     """A digest of the profile or settings with which it started."""
 
 
-def listen_flags(port: str | None) -> list[str]:
-    """Translate `--console-port`; without it the console takes its usual port or the next free one. Raises UsageError."""
-    if port is None:
+def listen_flags(port: str) -> list[str]:
+    """Translate `--console-port`; for its default the console takes that port or the next free one. Raises UsageError."""
+    if port == "8080":
         return []
     if port != "any" and not (port.isascii() and port.isdecimal() and int(port[:6]) < 1 << 16):
         raise UsageError(f"--console-port {port} is not a port", hint="use a number up to 65535, or any")

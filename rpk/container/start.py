@@ -97,9 +97,9 @@ def command(
     image: Annotated[str, Option(help="Image for docker and podman.")] = "",
     console_image: Annotated[str, Option(hidden=True)] = "",
     console_port: Annotated[
-        str | None,
-        Option(metavar="PORT", help="Port of the console, or any (default: 8080, or the next free port)."),
-    ] = None,
+        str,
+        Option(metavar="PORT", help="Port of the console, or any; if 8080 is in use, the next free port."),
+    ] = "8080",
     pull: Annotated[bool, Option("--pull", hidden=True)] = False,
     subnet: Annotated[str, Option(help="Subnet of the container network.")] = SUBNET,
     gateway: Annotated[str, Option(hidden=True)] = "172.24.1.1",
