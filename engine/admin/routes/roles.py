@@ -107,28 +107,13 @@ async def create_role(request: Request, roles: RoleService) -> Response:
     return json_response({"role": role}, 201)
 
 
-@routes.add("GET", "/v1/security/roles/{role}")
-async def describe_role(request: Request, roles: RoleService) -> object:
-    """Describe a role."""
-    role = request.path_params["role"]
-    return {"name": role, "members": _members_of(roles, role)}
-
-
-@routes.add("DELETE", "/v1/security/roles/{role}", dry_run=True)
-async def delete_role(request: Request, roles: RoleService) -> Response:
-    """Delete a role; `delete_acls=true` also deletes its ACLs."""
-    delete_acls = flag(request, "delete_acls", default=False)
-    await _apply(roles, DeleteRole(role=request.path_params["role"], delete_acls=delete_acls))
-    return Response(b"", 204)
-
-
-@routes.add("GET", "/v1/security/roles/{role}/members")
+@routes.add("GET", "/v1/security/roles/{role:path}/members")
 async def list_members(request: Request, roles: RoleService) -> object:
     """List the members of a role."""
     return {"members": _members_of(roles, request.path_params["role"])}
 
 
-@routes.add("POST", "/v1/security/roles/{role}/members", dry_run=True)
+@routes.add("POST", "/v1/security/roles/{role:path}/members", dry_run=True)
 async def change_members(request: Request, roles: RoleService) -> object:
     """Add and remove members of a role; `create=true` creates a missing role."""
     role, create = request.path_params["role"], flag(request, "create", default=False)
@@ -143,3 +128,19 @@ async def change_members(request: Request, roles: RoleService) -> object:
         "removed": _members_json(outcome.removed),
         "created": outcome.created,
     }
+
+
+# A name may contain slashes, so these come after the routes that end in /members.
+@routes.add("GET", "/v1/security/roles/{role:path}")
+async def describe_role(request: Request, roles: RoleService) -> object:
+    """Describe a role."""
+    role = request.path_params["role"]
+    return {"name": role, "members": _members_of(roles, role)}
+
+
+@routes.add("DELETE", "/v1/security/roles/{role:path}", dry_run=True)
+async def delete_role(request: Request, roles: RoleService) -> Response:
+    """Delete a role; `delete_acls=true` also deletes its ACLs."""
+    delete_acls = flag(request, "delete_acls", default=False)
+    await _apply(roles, DeleteRole(role=request.path_params["role"], delete_acls=delete_acls))
+    return Response(b"", 204)
