@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from typing import Annotated
 
 from typer import Option
 
 from rpk.config.lists import comma_separated
 from rpk.config.run import current
-from rpk.out.errors import UsageError
+from rpk.out.errors import OperationFailed, UsageError
 from rpk.system import files
 
 EXAMPLES = (
@@ -44,6 +45,8 @@ def command(
     run, kinds = current(), comma_separated(only)
     if unknown := [kind for kind in kinds if kind not in KINDS]:
         raise UsageError(f"--only {unknown[0]} is not a section", hint=f"use {', '.join(KINDS)}")
+    if os.path.isfile(file) and not run.out.confirm(f"Overwrite {file}, including its comments?"):
+        raise OperationFailed(f"{file} was not changed", name="CANCELED")
     # Exactly what pruning everything would delete.
     observer = Observer(run, Desired(prefixes=dict.fromkeys(KINDS, ("*",))))
     for kind in kinds or KINDS:

@@ -204,5 +204,20 @@ def test_the_revert_file_does_not_replace_the_cluster_file(rpk):
     assert Path("cluster.yaml").read_text() == "topics: [t]"
 
 
+def test_export_overwrites_a_file_only_when_confirmed(rpk):
+    Path("cluster.yaml").write_text("# by hand")
+    rpk("cluster", "export", "-f", "cluster.yaml", status=2)
+    assert Path("cluster.yaml").read_text() == "# by hand"
+    rpk("cluster", "export", "-f", "cluster.yaml", "--yes")
+    assert "cluster_id" in Path("cluster.yaml").read_text()
+
+
+def test_a_role_can_have_a_slash_in_its_name(rpk):
+    text = "roles: [{name: team/a, members: [app]}]"
+    assert steps(rpk, "apply", text) == ["create team/a"]
+    assert steps(rpk, "plan", text) == []
+    assert steps(rpk, "apply", "absent: {roles: [team/a]}", "--prune") == ["delete team/a"]
+
+
 def test_an_empty_file_is_pointed_out(rpk):
     assert "cluster.yaml declares nothing" in cluster(rpk, "plan", "").stderr
