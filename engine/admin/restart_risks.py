@@ -1,0 +1,32 @@
+"""What the restart of one broker would do to a partition. Pure."""
+
+from collections.abc import Callable
+
+from engine.admin.services.state import PartitionView
+
+RISKS = ("rf1_offline", "full_acks_produce_unavailable", "unavailable", "acks1_data_loss")
+
+
+def is_in_sync(item: PartitionView, node_id: int) -> bool:
+    """Whether the broker's replica is known to be in sync, which takes a leader."""
+    return item.leader >= 0 and node_id not in item.lagging
+
+
+def restart_risks(item: PartitionView, node_id: int, min_insync: Callable[[], int]) -> list[str]:
+    """Return those of `RISKS` that apply. A moving partition counts with both of its replica sets."""
+    risks: set[str] = set()
+    for replicas in () if item.disabled else (item.replicas, item.previous):
+        if node_id not in replicas:
+            continue
+        if len(replicas) == 1:
+            risks.add("rf1_offline")
+            continue
+        others = sum(node != node_id and node not in item.lagging for node in replicas)
+        majority = len(replicas) // 2 + 1
+        if others < majority:
+            risks |= {"unavailable", "full_acks_produce_unavailable"}
+            if item.leader == node_id and not others:
+                risks.add("acks1_data_loss")
+        elif others < min_insync():
+            risks.add("full_acks_produce_unavailable")
+    return sorted(risks)

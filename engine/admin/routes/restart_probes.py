@@ -1,0 +1,56 @@
+"""Redpanda's probes for rolling restarts: what stopping this broker would risk, and whether it has caught up."""
+
+from functools import cache
+
+from starlette.requests import Request
+
+from engine.admin.errors import ApiError
+from engine.admin.listings import Listings
+from engine.admin.query import is_number
+from engine.admin.restart_risks import RISKS, is_in_sync, restart_risks
+from engine.admin.routing import Routes
+from engine.admin.services.operations import ClusterOperations
+from engine.admin.services.state import CONTROLLER_PARTITION, ClusterState, PartitionView
+
+LISTED_DEFAULT = 128
+
+routes = Routes()
+
+
+@routes.add("GET", "/v1/broker/pre_restart_probe")
+async def pre_restart_probe(
+    request: Request, state: ClusterState, operations: ClusterOperations, listings: Listings
+) -> object:
+    """List the partitions that a restart of this broker would affect, at most `limit` for each risk."""
+    limit = request.query_params.get("limit", str(LISTED_DEFAULT))
+    if not is_number(limit):
+        raise ApiError(400, f"limit must be an integer, not '{limit[:50]}'")
+    found: dict[str, list[str]] = {risk: [] for risk in RISKS}
+    min_insync = cache(state.min_insync_replicas)
+
+    def add(item: PartitionView) -> None:
+        for risk in restart_risks(item, state.node_id, lambda: min_insync(item.topic)):
+            if len(found[risk]) < int(limit):
+                found[risk].append(f"{item.namespace}/{item.topic}/{item.partition}")
+
+    group = operations.controller_log.partition.group
+    voters = tuple(group.configuration.voters) if group else (state.node_id,)
+    down = tuple(node for node in voters if not state.gossip.alive(node))
+    quorum = PartitionView(*CONTROLLER_PARTITION, state.controller_id, voters, 0, internal=True, lagging=down)
+    add(quorum)
+    await listings.visit(state.partitions(), add)
+    return {"risks": found}
+
+
+@routes.add("GET", "/v1/broker/post_restart_probe")
+async def post_restart_probe(state: ClusterState, listings: Listings) -> object:
+    """Report the percentage of this broker's replicas that are in sync, rounded down."""
+    in_sync: list[bool] = []
+
+    def add(item: PartitionView) -> None:
+        if state.node_id in item.replicas and not item.disabled:
+            in_sync.append(is_in_sync(item, state.node_id))
+
+    await listings.visit(state.partitions(), add)
+    percent = 100 * sum(in_sync) // len(in_sync) if in_sync else 100
+    return {"load_reclaimed_pc": percent if state.ready() else 0}
