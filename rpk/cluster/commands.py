@@ -74,6 +74,9 @@ GROUP = Group(
         ),
         Reference("maintenance", "rpk.cluster.maintenance_commands", "Manage broker maintenance mode."),
         Command(
+            "operator", "rpk.kubernetes.command", "Run the Kubernetes operator of a Helm release.", flags="KA"
+        ),
+        Command(
             "offsets",
             "rpk.group.describe",
             "Show consumer group lag.",

@@ -23,6 +23,7 @@ CHANGE_NOTHING = {
 }  # fmt: skip
 """Those that only look or print; a new command is here or has the flag."""
 EXEMPT = {
+    "cluster operator": "a service of the Helm chart; helm upgrade --dry-run previews its input",
     "console": "it shows the plan of each change, and --read-only refuses them all",
     "container run": "its cluster is gone when the command ends",
     "topic consume": "reading is what it is for; a group's offsets are moved by group seek",

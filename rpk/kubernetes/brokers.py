@@ -1,0 +1,162 @@
+"""Scales and restarts the brokers of one StatefulSet."""
+
+import json
+import logging
+from typing import Any, cast
+
+from lightkube import ApiError, Client
+from lightkube.resources import apps_v1, core_v1
+from lightkube.types import PatchType
+
+from rpk.client import admin
+from rpk.config.run import Run
+from rpk.kubernetes.rollout import Leaving, Member, Pod, Step, View, next_step
+from rpk.out.errors import AuthError, RpkError
+
+logger = logging.getLogger(__name__)
+
+PREFIX = "rpk.internal/"
+ADMIN_PORT = 9644
+TIMEOUT_S = 5.0
+
+
+class Brokers:
+    """One look at the StatefulSet. Its annotations hold all state, so the operator can be killed at any point."""
+
+    def __init__(self, run: Run, client: Client, name: str) -> None:
+        self._run = run
+        self._client = client
+        self._name = name
+        self._set = cast("Any", client.get(apps_v1.StatefulSet, name))  # the model makes every field optional
+        self._notes: dict[str, str] = self._set.metadata.annotations
+        self._members: list[Member] = []
+
+    def reconcile(self) -> None:
+        """Take the next step, and say in the annotation `status` what it is or why it failed."""
+        if self._set.status.observedGeneration != self._set.metadata.generation:
+            return  # the revision of the template is not known yet
+        try:
+            step = next_step(self._view())
+            status = self._carry_out(step) or step.status
+        except RpkError as error:
+            status = f"blocked: {error.as_json()['message']}"
+        if status != self._notes.get(f"{PREFIX}status"):
+            logger.info("%s", status)
+            self._patch({"metadata": {"annotations": {f"{PREFIX}status": status}}})
+
+    def _view(self) -> View:
+        replicas = self._set.spec.replicas
+        found = self._client.list(core_v1.Pod, labels=self._set.spec.selector.matchLabels)
+        pods = sorted(self._pod(each) for each in found)
+        ordinals = {self._host(ordinal): ordinal for ordinal in range(replicas)}
+        members = None
+        if ready := [pod.ordinal for pod in pods if pod.is_ready and not pod.is_terminating]:
+            try:
+                with self._admin(*ready) as client:
+                    members = self._members = [
+                        Member(
+                            each["node_id"],
+                            ordinals.get(each["internal_rpc_address"]),
+                            each.get("is_alive", False),
+                            each["membership_status"] == "draining",
+                        )
+                        for each in client.brokers.all()
+                    ]
+            except RpkError as error:
+                if isinstance(error, AuthError) or not error.retryable:
+                    raise
+        wanted = int(self._notes[f"{PREFIX}replicas"])
+        return View(wanted=wanted, replicas=replicas, pods=pods, members=members, leaving=self._leaving())
+
+    def _leaving(self) -> Leaving | None:
+        if not (saved := self._notes.get(f"{PREFIX}leaving")):
+            return None
+        ordinal, node_ids = json.loads(saved)
+        return Leaving(ordinal, tuple(node_ids))
+
+    def _pod(self, pod: Any) -> Pod:  # noqa: ANN401 - the model makes every field optional
+        return Pod(
+            ordinal=int(pod.metadata.name.rpartition("-")[2]),
+            is_outdated=pod.metadata.labels["controller-revision-hash"] != self._set.status.updateRevision,
+            is_running=any(each.state.running for each in pod.status.containerStatuses or ()),
+            is_ready=any(
+                (each.type, each.status) == ("Ready", "True") for each in pod.status.conditions or ()
+            ),
+            is_terminating=pod.metadata.deletionTimestamp is not None,
+        )
+
+    def _carry_out(self, step: Step) -> str | None:
+        """Return what delays the step, if anything does."""
+        if step.action == "restart" and (delay := self._restart_delay(step.number)):
+            return f"waiting to restart pod {step.number}: {delay}"
+        match step.action:
+            case "scale":
+                self._change(replicas=step.number)
+            case "restart" | "replace":
+                self._client.delete(core_v1.Pod, f"{self._name}-{step.number}")
+            case "decommission":
+                self._decommission(step.number)
+            case "remove":
+                return self._remove(step.number)
+            case "keep":
+                self._change()
+        return None
+
+    def _restart_delay(self, ordinal: int) -> str | None:
+        for each in range(self._set.spec.replicas):
+            with self._admin(each) as client:
+                if (percent := client.get("/v1/broker/post_restart_probe")["load_reclaimed_pc"]) < 100:
+                    return f"only {percent}% of the replicas of pod {each} are in sync"
+        with self._admin(ordinal) as client:
+            risks = client.get("/v1/broker/pre_restart_probe", limit=3)["risks"]
+        accepted = self._notes[f"{PREFIX}accepted-risks"].split(",")
+        for risk, partitions in risks.items():
+            if partitions and risk not in accepted:
+                return f"risk {risk} for {', '.join(partitions)}; add replicas, or add it to operator.acceptedRisks"
+        return None
+
+    def _decommission(self, ordinal: int) -> None:
+        own = [member for member in self._members if member.ordinal == ordinal]
+        leaving = Leaving(ordinal, tuple(member.node_id for member in own))
+        if self._leaving() is None:
+            self._change(leaving=leaving)
+        with self._admin(*range(ordinal)) as client:
+            for member in own:
+                if not member.is_draining:
+                    client.brokers.decommission(member.node_id)
+
+    def _remove(self, ordinal: int) -> str | None:
+        leaving = self._leaving()
+        with self._admin(*range(ordinal)) as client:
+            for node_id in leaving.node_ids if leaving else ():
+                if not client.brokers.decommission_status(node_id)["finished"]:
+                    return f"waiting for the decommission of broker {node_id}"
+        if any(member.ordinal == ordinal for member in self._members):
+            self._change()  # the pod joined again with an empty volume, and may hold replicas
+            return f"pod {ordinal} is a member again"
+        # The cluster never accepts this data directory again. Kubernetes deletes the claim once the pod is gone.
+        try:
+            self._client.delete(core_v1.PersistentVolumeClaim, f"data-{self._name}-{ordinal}")
+        except ApiError as error:
+            if error.status.code != 404:
+                raise
+        self._change(replicas=min(ordinal, self._set.spec.replicas))
+        return None
+
+    def _change(self, *, replicas: int | None = None, leaving: Leaving | None = None) -> None:
+        """Fails with a conflict if the StatefulSet changed since it was read."""
+        metadata = {
+            "resourceVersion": self._set.metadata.resourceVersion,
+            "annotations": {f"{PREFIX}leaving": leaving and json.dumps(leaving)},
+        }
+        self._patch({"metadata": metadata, "spec": {} if replicas is None else {"replicas": replicas}})
+
+    def _patch(self, patch: dict[str, Any]) -> None:
+        self._client.patch(apps_v1.StatefulSet, self._name, patch, patch_type=PatchType.MERGE)
+
+    def _host(self, ordinal: int) -> str:
+        return f"{self._name}-{ordinal}.{self._notes[f'{PREFIX}domain']}"
+
+    def _admin(self, *ordinals: int) -> admin.AdminClient:
+        addresses = [f"{self._host(ordinal)}:{ADMIN_PORT}" for ordinal in ordinals]
+        return admin.connect_to(self._run, addresses, TIMEOUT_S, quiet=True)

@@ -1,0 +1,39 @@
+"""`rpk cluster operator`."""
+
+from importlib.util import find_spec
+from typing import Annotated
+
+from typer import Option
+
+from engine.config.extras import how_to_install
+from rpk.config.run import current
+from rpk.out.errors import ConfigError
+
+EXAMPLES = (
+    ("rpk cluster operator --release kafka --namespace streaming", "what the Helm chart runs"),
+    (
+        "rpk cluster operator --release kafka --namespace streaming -v",
+        "also log every request to the brokers",
+    ),
+)
+
+
+OUTPUT: dict[str, str] = {}
+
+
+def command(
+    release: Annotated[str, Option("--release", metavar="NAME", help="The name of the Helm release.")],
+    namespace: Annotated[str, Option("--namespace", metavar="NAME", help="The namespace of the release.")],
+) -> None:
+    """Run the Kubernetes operator of a Helm release.
+
+    It applies Topic, User and Schema resources, restarts outdated brokers one at a time when that is safe, and decommissions a
+    broker before it removes its pod. It logs in to Kubernetes with the pod's service account, or with KUBECONFIG.
+    """
+    if not (find_spec("kopf") and find_spec("lightkube")):
+        raise ConfigError("the operator needs the extra kubernetes", hint=how_to_install("kubernetes"))
+    from rpk.kubernetes import runtime
+
+    run = current()
+    _ = run.settings.brokers  # invalid connection settings end the operator
+    runtime.serve(run, release, namespace)

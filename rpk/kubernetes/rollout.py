@@ -1,0 +1,107 @@
+"""Chooses the next step of scaling or of a rolling restart. Pure."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+
+class Pod(NamedTuple):
+    """A broker's pod."""
+
+    ordinal: int
+    is_outdated: bool = False
+    is_running: bool = True
+    is_ready: bool = True
+    is_terminating: bool = False
+
+
+class Member(NamedTuple):
+    """A broker as the cluster reports it. `ordinal` is None for one outside the StatefulSet."""
+
+    node_id: int
+    ordinal: int | None
+    is_alive: bool = True
+    is_draining: bool = False
+
+
+class Leaving(NamedTuple):
+    """The pod that is being removed, and its brokers. Saved before they are decommissioned."""
+
+    ordinal: int
+    node_ids: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class View:
+    """A StatefulSet and its cluster."""
+
+    wanted: int
+    replicas: int
+    pods: Sequence[Pod]
+    members: Sequence[Member] | None
+    """None if no broker answers."""
+    leaving: Leaving | None = None
+
+
+class Step(NamedTuple):
+    """`number` is the new replica count for `scale`, and otherwise an ordinal.
+
+    `restart` deletes a pod if the restart probes allow it; `replace` deletes one that serves nothing.
+    """
+
+    action: Literal["none", "scale", "restart", "replace", "decommission", "remove", "keep"]
+    status: str
+    number: int = 0
+
+
+def next_step(view: View) -> Step:
+    """Return one step; the caller looks again after it."""
+    if view.leaving is None and view.wanted > view.replicas:
+        return Step("scale", f"scaling up to {view.wanted} brokers", view.wanted)
+    pods = {pod.ordinal: pod for pod in view.pods}
+    if stuck := [pod for pod in view.pods if _is_stuck(pod, view)]:
+        return Step(
+            "replace", f"replacing pod {stuck[0].ordinal}, which is outdated and down", stuck[0].ordinal
+        )
+    if view.members is None:
+        return Step("none", "waiting for a broker to answer")
+    if view.leaving is not None or view.wanted < view.replicas:
+        return _shrink(view, view.members, pods)
+    return _roll(view, view.members, pods)
+
+
+def _is_stuck(pod: Pod, view: View) -> bool:
+    """Whether a corrected template should reach the pod at once: waiting for its health would never end."""
+    if not pod.is_outdated or pod.is_ready or pod.is_terminating:
+        return False
+    if view.members is None:
+        return not pod.is_running or not any(each.is_ready for each in view.pods)
+    return not any(member.is_alive for member in view.members if member.ordinal == pod.ordinal)
+
+
+def _shrink(view: View, members: Sequence[Member], pods: Mapping[int, Pod]) -> Step:
+    if view.leaving is None:
+        last = view.replicas - 1
+        if any(member.ordinal == last for member in members):
+            return Step("decommission", f"decommissioning the broker of pod {last}", last)
+        if last in pods and pods[last].is_ready:
+            return Step("none", f"waiting for the cluster to list the broker of pod {last}")
+        return Step("scale", f"removing pod {last}, which never joined; its volume is kept", last)
+    ordinal = view.leaving.ordinal
+    left = [member for member in members if member.node_id in view.leaving.node_ids]
+    if not left:
+        return Step("remove", f"removing pod {ordinal} and its volume", ordinal)
+    if view.wanted > ordinal and not any(member.is_draining for member in left):
+        return Step("keep", f"keeping pod {ordinal}", ordinal)
+    return Step("decommission", f"decommissioning the broker of pod {ordinal}", ordinal)
+
+
+def _roll(view: View, members: Sequence[Member], pods: Mapping[int, Pod]) -> Step:
+    for ordinal in range(view.replicas):
+        pod = pods.get(ordinal)
+        is_alive = any(member.is_alive for member in members if member.ordinal == ordinal)
+        if pod is None or pod.is_terminating or not pod.is_ready or not is_alive:
+            return Step("none", f"waiting for pod {ordinal} to be ready")
+    if outdated := [pod.ordinal for pod in view.pods if pod.is_outdated and pod.ordinal < view.replicas]:
+        return Step("restart", f"restarting pod {max(outdated)}", max(outdated))
+    return Step("none", f"{view.replicas} of {view.replicas} brokers are ready and up to date")

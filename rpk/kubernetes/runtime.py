@@ -1,0 +1,83 @@
+"""The operator's process: kopf watches the resources and keeps their finalizers, and two threads reconcile."""
+
+import logging
+import threading
+from collections.abc import Callable
+from typing import Any
+
+import kopf
+from lightkube import Client
+
+from rpk.config.run import Run
+from rpk.kubernetes.brokers import Brokers
+from rpk.kubernetes.resource_status import GROUP, RETRY_S, VERSION, Reconciler
+from rpk.kubernetes.resources import SECTIONS
+from rpk.out.errors import RpkError
+
+logger = logging.getLogger(__name__)
+
+BROKERS_EVERY_S = 2.0
+
+
+def serve(run: Run, release: str, namespace: str) -> None:
+    """Run until SIGTERM or SIGINT."""
+    logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(levelname)s %(message)s")
+    logging.getLogger(__package__).setLevel(logging.INFO)
+    client = Client(namespace=namespace, field_manager="rpk-operator")
+    reconciler, changed = Reconciler(run, client, release), threading.Event()
+
+    def is_ours(spec: kopf.Spec, **_: Any) -> bool:  # noqa: ANN401 - kopf passes many arguments
+        return bool(spec.get("cluster") == release)
+
+    def deletes_object(spec: kopf.Spec, **_: Any) -> bool:  # noqa: ANN401
+        return is_ours(spec) and spec.get("deletionPolicy") == "Delete"
+
+    def on_event(**_: Any) -> None:  # noqa: ANN401
+        changed.set()
+
+    def on_delete(body: kopf.Body, **_: Any) -> None:  # noqa: ANN401
+        try:
+            reconciler.delete(body)
+        except RpkError as error:
+            raise kopf.TemporaryError(error.message, delay=RETRY_S) from error
+
+    registry = kopf.OperatorRegistry()
+    kopf.on.login(registry=registry)(_login)
+    for plural in SECTIONS.values():
+        kopf.on.event(GROUP, VERSION, plural, when=is_ours, registry=registry)(on_event)
+        # Only these resources get a finalizer, so the others never block the deletion of a namespace.
+        kopf.on.delete(GROUP, VERSION, plural, when=deletes_object, registry=registry)(on_delete)
+    for work, every_s, wake in (
+        (reconciler.reconcile, RETRY_S, changed),
+        (lambda: Brokers(run, client, release).reconcile(), BROKERS_EVERY_S, threading.Event()),
+    ):
+        threading.Thread(target=_repeat, args=(work, every_s, wake), daemon=True).start()
+    kopf.run(registry=registry, settings=_settings(release), namespaces=[namespace], standalone=True)
+
+
+def _login(**arguments: Any) -> kopf.ConnectionInfo | None:  # noqa: ANN401
+    return kopf.login_with_service_account(**arguments) or kopf.login_with_kubeconfig(**arguments)
+
+
+def _settings(release: str) -> kopf.OperatorSettings:
+    settings = kopf.OperatorSettings()
+    # These would need rights outside the namespace.
+    settings.scanning.disabled = True
+    settings.posting.enabled = False
+    # An operator removes its finalizer from resources that it does not select, so each release needs its own.
+    settings.persistence.finalizer = f"{GROUP}/{release}"
+    settings.persistence.progress_storage = kopf.AnnotationsProgressStorage(prefix=GROUP)
+    settings.persistence.diffbase_storage = kopf.AnnotationsDiffBaseStorage(prefix=GROUP)
+    settings.watching.server_timeout = 300
+    settings.watching.client_timeout = 330
+    return settings
+
+
+def _repeat(work: Callable[[], None], every_s: float, wake: threading.Event) -> None:
+    while True:
+        wake.clear()
+        try:
+            work()
+        except Exception:
+            logger.exception("reconciliation failed; the next attempt is in %.0f s", every_s)
+        wake.wait(every_s)
