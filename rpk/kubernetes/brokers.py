@@ -2,6 +2,8 @@
 
 import json
 import logging
+import re
+from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
 from lightkube import ApiError, Client
@@ -18,6 +20,7 @@ logger = logging.getLogger(__name__)
 PREFIX = "rpk.internal/"
 ADMIN_PORT = 9644
 TIMEOUT_S = 5.0
+PROBLEM_CHARS_MAX = 500
 
 
 class Brokers:
@@ -35,11 +38,17 @@ class Brokers:
         """Take the next step, and say in the annotation `status` what it is or why it failed."""
         if self._set.status.observedGeneration != self._set.metadata.generation:
             return  # the revision of the template is not known yet
+        blocked = "blocked"
         try:
             step = next_step(self._view())
+            blocked = f"blocked while {step.status}"
             status = self._carry_out(step) or step.status
         except RpkError as error:
-            status = f"blocked: {error.as_json()['message']}"
+            status = f"{blocked}: {error.as_json()['message']}"
+        except ApiError as error:
+            if error.status.code == 409:
+                return  # the StatefulSet changed meanwhile
+            status = f"{blocked}: {error.status.message}"
         if status != self._notes.get(f"{PREFIX}status"):
             logger.info("%s", status)
             self._patch({"metadata": {"annotations": {f"{PREFIX}status": status}}})
@@ -48,7 +57,6 @@ class Brokers:
         replicas = self._set.spec.replicas
         found = self._client.list(core_v1.Pod, labels=self._set.spec.selector.matchLabels)
         pods = sorted(self._pod(each) for each in found)
-        ordinals = {self._host(ordinal): ordinal for ordinal in range(replicas)}
         members = None
         if ready := [pod.ordinal for pod in pods if pod.is_ready and not pod.is_terminating]:
             try:
@@ -56,7 +64,7 @@ class Brokers:
                     members = self._members = [
                         Member(
                             each["node_id"],
-                            ordinals.get(each["internal_rpc_address"]),
+                            self._ordinal(each["internal_rpc_address"]),
                             each.get("is_alive", False),
                             each["membership_status"] == "draining",
                         )
@@ -83,6 +91,7 @@ class Brokers:
                 (each.type, each.status) == ("Ready", "True") for each in pod.status.conditions or ()
             ),
             is_terminating=pod.metadata.deletionTimestamp is not None,
+            problem=pod_problem(pod.status)[:PROBLEM_CHARS_MAX],
         )
 
     def _carry_out(self, step: Step) -> str | None:
@@ -95,7 +104,7 @@ class Brokers:
             case "restart" | "replace":
                 self._client.delete(core_v1.Pod, f"{self._name}-{step.number}")
             case "decommission":
-                self._decommission(step.number)
+                return f"{step.status}{self._decommission(step.number)}"
             case "remove":
                 return self._remove(step.number)
             case "keep":
@@ -115,7 +124,8 @@ class Brokers:
                 return f"risk {risk} for {', '.join(partitions)}; add replicas, or add it to operator.acceptedRisks"
         return None
 
-    def _decommission(self, ordinal: int) -> None:
+    def _decommission(self, ordinal: int) -> str:
+        """Start or continue it, and return its progress as a suffix of the status."""
         own = [member for member in self._members if member.ordinal == ordinal]
         leaving = Leaving(ordinal, tuple(member.node_id for member in own))
         if self._leaving() is None:
@@ -124,6 +134,8 @@ class Brokers:
             for member in own:
                 if not member.is_draining:
                     client.brokers.decommission(member.node_id)
+            reports = [client.brokers.decommission_status(each.node_id) for each in own if each.is_draining]
+        return decommission_progress(reports)
 
     def _remove(self, ordinal: int) -> str | None:
         leaving = self._leaving()
@@ -157,6 +169,37 @@ class Brokers:
     def _host(self, ordinal: int) -> str:
         return f"{self._name}-{ordinal}.{self._notes[f'{PREFIX}domain']}"
 
+    def _ordinal(self, host: str) -> int | None:
+        found = re.match(rf"{re.escape(self._name)}-(\d+)\.", host)
+        return int(found[1]) if found and host == self._host(int(found[1])) else None
+
     def _admin(self, *ordinals: int) -> admin.AdminClient:
         addresses = [f"{self._host(ordinal)}:{ADMIN_PORT}" for ordinal in ordinals]
         return admin.connect_to(self._run, addresses, TIMEOUT_S, quiet=True)
+
+
+def pod_problem(status: Any) -> str:  # noqa: ANN401 - the model makes every field optional
+    """Why a pod is not scheduled or a container does not run; empty if nothing is known."""
+    for condition in status.conditions or ():
+        if (condition.type, condition.status) == ("PodScheduled", "False"):
+            return str(condition.message or condition.reason)
+    for each in (*(status.initContainerStatuses or ()), *(status.containerStatuses or ())):
+        ended = each.state.terminated or (each.lastState and each.lastState.terminated)
+        if each.state.waiting and each.state.waiting.reason != "CrashLoopBackOff":
+            return ": ".join(filter(None, (each.state.waiting.reason, each.state.waiting.message)))
+        if ended and ended.exitCode and not each.ready:
+            # The chart makes the end of the log the message. An error has three lines: message, cause and hint.
+            last_lines = " ".join((ended.message or ended.reason or "").strip().splitlines()[-3:])
+            return f"{each.name} exited with status {ended.exitCode}: {last_lines}"
+    return ""
+
+
+def decommission_progress(reports: Sequence[Mapping[str, Any]]) -> str:
+    """How many replicas are left and which cannot move, as a suffix of the status."""
+    if not reports:
+        return ""
+    text = f"; replicas left: {sum(each['replicas_left'] for each in reports)}"
+    for key, label in (("allocation_failures", "no broker can take"), ("disabled_partitions", "disabled:")):
+        if names := [name for each in reports for name in each.get(key) or ()]:
+            text += f"; {label} {', '.join(names[:3])}"
+    return text

@@ -13,10 +13,12 @@ class Pod(NamedTuple):
     is_running: bool = True
     is_ready: bool = True
     is_terminating: bool = False
+    problem: str = ""
+    """Why it does not run, if Kubernetes says so."""
 
 
 class Member(NamedTuple):
-    """A broker as the cluster reports it. `ordinal` is None for one outside the StatefulSet."""
+    """A broker as the cluster reports it. `ordinal` is None if its address is not that of a pod."""
 
     node_id: int
     ordinal: int | None
@@ -58,16 +60,28 @@ def next_step(view: View) -> Step:
     """Return one step; the caller looks again after it."""
     if view.leaving is None and view.wanted > view.replicas:
         return Step("scale", f"scaling up to {view.wanted} brokers", view.wanted)
+    if (last := _last_needed(view)) >= view.replicas:
+        return Step("scale", f"restoring pod {last}, whose broker was not decommissioned", last + 1)
     pods = {pod.ordinal: pod for pod in view.pods}
     if stuck := [pod for pod in view.pods if _is_stuck(pod, view)]:
         return Step(
             "replace", f"replacing pod {stuck[0].ordinal}, which is outdated and down", stuck[0].ordinal
         )
     if view.members is None:
-        return Step("none", "waiting for a broker to answer")
+        problems = (f"; pod {pod.ordinal}: {pod.problem}" for pod in view.pods if pod.problem)
+        return Step("none", f"waiting for a broker to answer{next(problems, '')}")
     if view.leaving is not None or view.wanted < view.replicas:
         return _shrink(view, view.members, pods)
     return _roll(view, view.members, pods)
+
+
+def _last_needed(view: View) -> int:
+    """The highest ordinal that may hold data. A new installation or `kubectl scale` can leave it without a pod."""
+    ordinals = [member.ordinal for member in view.members or () if member.ordinal is not None]
+    if view.leaving is not None:
+        # The step `remove` lowers the count and clears `leaving` in one write, so this never undoes it.
+        ordinals.append(view.leaving.ordinal)
+    return max(ordinals, default=-1)
 
 
 def _is_stuck(pod: Pod, view: View) -> bool:
@@ -100,8 +114,12 @@ def _roll(view: View, members: Sequence[Member], pods: Mapping[int, Pod]) -> Ste
     for ordinal in range(view.replicas):
         pod = pods.get(ordinal)
         is_alive = any(member.is_alive for member in members if member.ordinal == ordinal)
-        if pod is None or pod.is_terminating or not pod.is_ready or not is_alive:
-            return Step("none", f"waiting for pod {ordinal} to be ready")
+        if pod is None:
+            return Step("none", f"waiting for pod {ordinal} to be created; see the StatefulSet's events")
+        if pod.is_terminating or not pod.is_ready or not is_alive:
+            return Step("none", f"waiting for pod {ordinal} to be ready{pod.problem and ': '}{pod.problem}")
     if outdated := [pod.ordinal for pod in view.pods if pod.is_outdated and pod.ordinal < view.replicas]:
         return Step("restart", f"restarting pod {max(outdated)}", max(outdated))
+    if lost := [member.node_id for member in members if not member.is_alive]:
+        return Step("none", f"broker {lost[0]} is down and has no pod: decommission it if its volume is lost")
     return Step("none", f"{view.replicas} of {view.replicas} brokers are ready and up to date")

@@ -120,6 +120,19 @@ def test_pods_are_restricted_and_upgrades_keep_secrets_and_replicas(plane):
         plane.call("POST", "pods?dryRun=All", {"metadata": {"name": "trial"}, "spec": spec})
 
 
+@pytest.mark.parametrize(
+    ("release", "values", "message"),
+    [
+        ("kafka.prod", (), "start it with a letter"),
+        ("on", (), "start it with a letter"),
+        ("third", ("nodeProperties.node_id=1",), "node_id is set by the chart"),
+    ],
+)
+def test_the_chart_refuses_what_cannot_run(plane, release, values, message):
+    with pytest.raises(AssertionError, match=message):
+        plane.install(*values, release=release)
+
+
 def test_the_operator_scales_the_statefulset_up(plane, broker):
     generation = plane.call("GET", "statefulsets/kafka")["metadata"]["generation"]
     plane.call("PATCH", "statefulsets/kafka/status", {"status": {"observedGeneration": generation}})

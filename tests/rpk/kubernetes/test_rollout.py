@@ -25,6 +25,8 @@ CRASHING = Pod(3, is_outdated=True, is_running=False, is_ready=False)
         ({"wanted": 3, "members": MEMBERS[:3], "leaving": LEAVING}, "remove", 3),
         ({"leaving": LEAVING}, "keep", 3),
         ({"leaving": LEAVING, "members": [*MEMBERS[:3], Member(13, 3, is_draining=True)]}, "decommission", 3),
+        ({"wanted": 3, "replicas": 3, "pods": PODS[:3]}, "scale", 4),
+        ({"wanted": 3, "replicas": 1, "pods": PODS[:1], "members": None, "leaving": LEAVING}, "scale", 4),
         ({"pods": OUTDATED}, "restart", 3),
         ({"pods": [*OUTDATED[:3], Pod(3, is_ready=False)]}, "none", 0),
         ({"pods": [*OUTDATED[:3], CRASHING], "members": [*MEMBERS[:3], Member(13, 3, False)]}, "replace", 3),
@@ -34,6 +36,19 @@ CRASHING = Pod(3, is_outdated=True, is_running=False, is_ready=False)
 def test_steps(fields, action, number):
     step = next_step(View(**{"wanted": 4, "replicas": 4, "pods": PODS, "members": MEMBERS, **fields}))
     assert (step.action, step.number) == (action, number)
+
+
+@pytest.mark.parametrize(
+    ("fields", "status"),
+    [
+        ({"members": [*MEMBERS, Member(7, 1, is_alive=False)]}, "broker 7 is down"),
+        ({"pods": [*PODS[:3], Pod(3, is_ready=False, problem="no node")]}, "pod 3 to be ready: no node"),
+        ({"pods": [Pod(0, is_ready=False, problem="no node")], "members": None}, "pod 0: no node"),
+    ],
+)
+def test_the_status_names_the_cause(fields, status):
+    view = View(**{"wanted": 4, "replicas": 4, "pods": PODS, "members": MEMBERS, **fields})
+    assert status in next_step(view).status
 
 
 @given(st.integers(1, 5), st.lists(st.tuples(*[st.booleans()] * 5), min_size=4, max_size=4))

@@ -41,6 +41,7 @@ securityContext:
 {{- define "rpk.container" -}}
 image: {{ quote .Values.image }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
@@ -92,7 +93,8 @@ securityContext:
   "admin_api_tls" (list $internal)
   "kafka_api_tls" $kafka
   "rpc_server_tls" (merge (dict "truststore_file" "/etc/tls/ca.crt" "require_client_auth" true) $tls) }}
-{{- range keys $own }}
+{{- $flags := list "node_id" "seed_servers" "rpc_server" "advertised_rpc_api" "kafka_api" "advertised_kafka_api" }}
+{{- range concat (keys $own) $flags }}
 {{- if hasKey $.Values.nodeProperties . }}
 {{- fail (printf "nodeProperties.%s is set by the chart: remove it" .) }}
 {{- end }}

@@ -7,6 +7,9 @@
 {{- if and .Values.external.domain (not .Values.oneBrokerPerNode) }}
 {{- fail "external.domain needs oneBrokerPerNode, because a node's port leads to one broker" }}
 {{- end }}
+{{- if or (not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name)) (has .Release.Name (splitList " " "y n yes no on off true false null")) }}
+{{- fail "the release name names a Service: start it with a letter, and use no dots and no YAML keyword such as on" }}
+{{- end }}
 {{- if gt (len .Release.Name) 45 }}
 {{- fail "the release name is longer than 45 characters, which the labels of its pods cannot hold" }}
 {{- end }}
