@@ -114,10 +114,10 @@ class Brokers:
     def _restart_delay(self, ordinal: int) -> str | None:
         for each in range(self._set.spec.replicas):
             with self._admin(each) as client:
-                if (percent := client.get("/v1/broker/post_restart_probe")["load_reclaimed_pc"]) < 100:
+                if (percent := client.brokers.in_sync_percent()) < 100:
                     return f"only {percent}% of the replicas of pod {each} are in sync"
         with self._admin(ordinal) as client:
-            risks = client.get("/v1/broker/pre_restart_probe", limit=3)["risks"]
+            risks = client.brokers.restart_risks(limit=3)
         accepted = self._notes[f"{PREFIX}accepted-risks"].split(",")
         for risk, partitions in risks.items():
             if partitions and risk not in accepted:
