@@ -62,7 +62,7 @@ class Brokers(Area):
 
     def restart_risks(self, limit: int) -> dict[str, list[str]]:
         """Return the partitions that a restart of the broker that answers would affect, by risk."""
-        return dict(self._get("broker/pre_restart_probe", limit=limit)["risks"])
+        return dict(self._get("broker/pre_restart_probe", limit=str(limit))["risks"])
 
     def in_sync_percent(self) -> int:
         """Return the percentage of the replicas of the broker that answers that are in sync."""
