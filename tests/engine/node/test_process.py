@@ -216,6 +216,7 @@ def test_stopping_while_it_starts(broker):
 def test_a_start_that_waits_for_other_brokers_can_be_stopped(broker):
     """What had been started by then, such as storage and the network, is stopped in order."""
     broker.settings["seed_servers"] = [{"host": {"address": "127.0.0.1", "port": 1}}]
+    broker.settings["rpc_server"] = {"address": "127.0.0.1", "port": free_ports(1)[0]}
     broker.run()
     until(lambda: "waiting for a seed server" in broker.text())
     assert broker.stop() == 0
