@@ -1,6 +1,6 @@
 """Three real brokers under every fault there is, clients on them, and a judge over all they were told.
 
-`make soak` runs the long one: an hour, or CHAOS_MINUTES. A failing run prints how to repeat it and keeps its files.
+`make soak` runs each fault once, then for an hour or CHAOS_MINUTES. A failing run prints how to repeat it and keeps its files.
 """
 
 import os
@@ -36,9 +36,9 @@ def run(*arguments):
     print(process.stdout[process.stdout.index("\n\n") :])
 
 
+@pytest.mark.soak
 @pytest.mark.chaos
 @pytest.mark.root
-@pytest.mark.xdist_group("chaos")
 @pytest.mark.timeout(400)
 @needs_a_world
 def test_every_fault_once():

@@ -134,7 +134,7 @@ def test_every_command_succeeds_right_after_a_broker_is_struck(cluster):
             cluster.rpk("container", *(("start",) if fault == "kill" else ("heal",)))
 
 
-@pytest.mark.parametrize("fault", ["partition", "pause"])
+@pytest.mark.parametrize("fault", [pytest.param("partition", marks=pytest.mark.soak), "pause"])
 def test_a_leader_that_is_out_of_reach_does_not_hold_the_producer(cluster, fault):
     """Its connections stay open. Cut off from the others it goes on to answer, and knows of no other leader."""
     user = User(cluster)
