@@ -99,6 +99,8 @@ def start(plane: ControlPlane, images: Path, volumes: int) -> None:
     hosts.touch()
     options = ("--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/")
     dnsmasq = plane.spawn("dnsmasq", *options, f"--addn-hosts={hosts}", f"--listen-address={NODE_ADDRESS}")
+    # SIGHUP kills dnsmasq until it has started.
+    wait_until(lambda: "started" in (plane.directory / "dnsmasq.log").read_text(), "dnsmasq")
     threading.Thread(target=_publish_names, args=(plane, hosts, dnsmasq), daemon=True).start()
     for number in range(volumes):
         path = plane.directory / f"volume-{number}"
