@@ -15,12 +15,9 @@ def allowed_racks(configs: Mapping[str, str]) -> frozenset[str]:
 
 
 def allowed_nodes(state: ClusterState, configs: Mapping[str, str], nodes: Iterable[int]) -> list[int]:
-    """Those of `nodes` that may hold replicas of a topic with these configs."""
-    racks = allowed_racks(configs)
-    if not racks:
-        return list(nodes)
-    inside = {broker.node_id for broker in state.brokers.by_id.values() if broker.rack in racks}
-    return [node for node in nodes if node in inside]
+    """Those of the cluster's brokers `nodes` that may hold replicas of a topic with these configs."""
+    outside = misplaced_nodes(state, configs)
+    return [node for node in nodes if node not in outside]
 
 
 def misplaced_nodes(state: ClusterState, configs: Mapping[str, str]) -> set[int]:
