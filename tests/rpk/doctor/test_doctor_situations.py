@@ -128,17 +128,20 @@ def test_a_full_disk(doctor, tmp_path):
     disk = tmp_path / "disk"
     disk.mkdir()
     mounted = subprocess.run(
-        ["mount", "-t", "tmpfs", "-o", "size=80m", "tmpfs", disk], capture_output=True, text=True, check=False
+        ["mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", disk],
+        capture_output=True,
+        text=True,
+        check=False,
     )
     if mounted.returncode:
         pytest.skip(f"file systems cannot be mounted here: {mounted.stderr.strip()}")
     try:
-        with BrokerProcess(disk) as process:
+        # On ENOSPC the broker can release 48 MiB: its reserve, and a write-ahead log file that it was preallocating.
+        with BrokerProcess(disk, cluster={"storage_min_free_bytes": 64 << 20}) as process:
+            assert "disk" not in doctor(*places(process), status=0)
             with suppress(OSError), (disk / "filler").open("wb", buffering=0) as filler:
                 while True:
-                    filler.write(
-                        bytes(1 << 20)
-                    )  # the broker writes meanwhile: how much fits is not known before
+                    filler.write(bytes(1 << 20))
             found = doctor(*places(process))["disk"]
     finally:
         subprocess.run(["umount", "-l", disk], check=True)
