@@ -7,8 +7,16 @@ from typing import TYPE_CHECKING, Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
+from rpk.client.deadline import Deadline
 from rpk.client.kafka_errors import Rights
-from rpk.client.records import FETCH_WAIT_MS, SOCKET_TIMEOUT_MS, library_error, librdkafka_settings
+from rpk.client.records import (
+    FATAL,
+    FATAL_CAUSE_S,
+    FETCH_WAIT_MS,
+    SOCKET_TIMEOUT_MS,
+    library_error,
+    librdkafka_settings,
+)
 from rpk.out.errors import RpkError, UsageError
 
 if TYPE_CHECKING:
@@ -80,10 +88,18 @@ class LoadClients:
         self._consumer.assign([TopicPartition(self._topic, *each) for each in offsets.items()])
 
     def send(self, producer: int, partition: int, value: bytes, done: Callable[[Any, Any], None]) -> None:
-        """Queue a record. `done` is called once, with the error or None, and the message."""
+        """Queue a record. `done` is called once, with the error or None, and the message.
+
+        Raises RpkError if the producer cannot continue.
+        """
         try:
             self._producers[producer].produce(self._topic, value, None, partition, done)
         except KafkaException as error:
+            if error.args[0].code() == FATAL:
+                deadline = Deadline(FATAL_CAUSE_S)
+                while not deadline.over:
+                    self.poll()  # raises the cause
+                raise self.failure(error.args[0]) from error
             done(error.args[0], None)
 
     def poll(self) -> None:

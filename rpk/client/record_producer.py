@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 import confluent_kafka
 
+from rpk.client.deadline import Deadline
 from rpk.client.header_names import check_header_name
-from rpk.client.records import library_error, librdkafka_settings
+from rpk.client.records import FATAL, FATAL_CAUSE_S, library_error, librdkafka_settings
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.out.errors import OperationFailed, UsageError
 
@@ -168,7 +169,7 @@ class RecordProducer:
             batch = records[start : start + _BATCH] if len(records) > _BATCH else records
             self._make_room(len(batch))
             if self._producer.produce_batch(topic, batch, partition) != len(batch):
-                refused += [record["_error"] for record in batch if "_error" in record]
+                refused += [self._cause(record["_error"]) for record in batch if "_error" in record]
             self._sent += len(batch)
             self._poll(0)
         self._count_bytes(size_bytes)
@@ -200,11 +201,20 @@ class RecordProducer:
         try:
             self._producer.produce(topic, **arguments)
         except self._exception as error:
-            refused: object = error.args[0]
-            return refused
+            return self._cause(error.args[0])
         self._sent += 1
         self._count_bytes(len(record.get("value") or b"") + len(record.get("key") or b""))
         return None
+
+    def _cause(self, refusal: confluent_kafka.KafkaError) -> object:
+        """Why the client refused a record: `refusal`, or the fatal error that it stands for."""
+        if refusal.code() != FATAL:
+            return refusal
+        deadline = Deadline(FATAL_CAUSE_S)
+        while self.fatal is None and not deadline.over:
+            self._poll(_STEP_S)
+        self.fatal = self.fatal or refusal
+        return self.fatal
 
     def _send_at_epoch(self) -> None:
         """Send the records with a timestamp of 0, after those given to the C client before them."""

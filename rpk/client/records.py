@@ -23,6 +23,10 @@ DAMAGED = "CORRUPT_MESSAGE"
 _UNKNOWN = frozenset((-188, -190))
 _AUTHENTICATION = -169
 _TRANSIENT = frozenset((-195, -187, -185, -192, -193))
+FATAL = -150
+"""librdkafka's code for a record that it refuses after a fatal error. Only the next poll reports the cause."""
+FATAL_CAUSE_S = 1.0
+"""How long to poll for that cause, which is queued just after the refusals begin."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,6 +67,7 @@ def librdkafka_settings(settings: Settings) -> dict[str, Any]:
         "topic.metadata.refresh.interval.ms": 5000,
         # Failures reach the user as errors; the library's own log lines would sit between records.
         "log_level": 0,
+        "log.queue": True,  # a fatal error is logged at any level; nothing reads this queue
     }
     tls, sasl = settings.kafka_tls, settings.sasl
     found["security.protocol"] = ("SASL_" if sasl else "") + ("SSL" if tls else "PLAINTEXT")

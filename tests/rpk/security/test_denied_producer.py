@@ -1,0 +1,68 @@
+"""A producer that is denied its producer ID before its first record still reports the missing ACL."""
+
+import subprocess
+import time
+
+import pytest
+
+from rpk.client.load_clients import LoadClients
+from rpk.config.settings import Settings, Value
+from rpk.out.errors import AuthError
+from tests.rpk.security.test_acls import broker
+
+__all__ = ["broker"]
+
+DENIED_WITHIN_S = 1.5
+"""librdkafka requests the ID about half a second after it starts. Polling for the answer would hide the fault."""
+
+
+@pytest.fixture(autouse=True)
+def _may_only_describe(invoke, broker, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setenv("RPK_USER", "admin")
+        for line in (
+            "security user create app --password secret",
+            "topic create orders",
+            "security acl create --allow-principal app --operation describe --topic orders",
+        ):
+            assert invoke(*line.split()).status == 0
+
+
+@pytest.mark.parametrize("flags", [(), ("--header", "origin:test")], ids=["batch", "single"])
+def test_input_that_arrives_after_the_denial(flags):
+    with subprocess.Popen(
+        ["rpk", "topic", "produce", "orders", *flags],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as process:
+        time.sleep(2 * DENIED_WITHIN_S)  # the process has to start first
+        _, stderr = process.communicate("one\ntwo\n", timeout=60)
+    assert process.returncode == AuthError.exit_code, stderr
+    assert "User:app may not" in stderr
+    assert (
+        "hint: rpk security acl create --allow-principal User:app --operation write --topic orders" in stderr
+    )
+    assert "FATAL" not in stderr
+
+
+def test_a_benchmark_that_sends_after_the_denial(broker):
+    values = {"brokers": broker.bootstrap, "user": "app", "pass": "secret", "sasl.mechanism": "SCRAM-SHA-256"}
+    settings = Settings({name: Value(text, "test") for name, text in values.items()})
+    clients = LoadClients(settings, "orders", producers=1, acks=-1, linger_ms=0, record_bytes=1)
+    failures = []
+
+    def send_and_poll():
+        clients.send(0, 0, b"v", lambda error, _: failures.append(clients.failure(error)))
+        while not failures:  # bounded by the delivery timeout
+            clients.poll()
+        raise failures[0]
+
+    try:
+        time.sleep(DENIED_WITHIN_S)
+        with pytest.raises(AuthError) as denied:
+            send_and_poll()
+    finally:
+        clients.close()
+    assert "--operation write --topic orders" in denied.value.hint
