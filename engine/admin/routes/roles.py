@@ -83,6 +83,10 @@ def _members_of(roles: RoleService, role: str) -> list[dict[str, str]]:
     return _members_json(members)
 
 
+def _role_json(roles: RoleService, role: str) -> dict[str, object]:
+    return {"name": role, "members": _members_of(roles, role)}
+
+
 @routes.add("GET", "/v1/security/roles")
 async def list_roles(request: Request, roles: RoleService) -> object:
     """List roles; `filter` selects a name prefix and `principal` a member."""
@@ -110,7 +114,11 @@ async def create_role(request: Request, roles: RoleService) -> Response:
 @routes.add("GET", "/v1/security/roles/{role:path}/members")
 async def list_members(request: Request, roles: RoleService) -> object:
     """List the members of a role."""
-    return {"members": _members_of(roles, request.path_params["role"])}
+    role = request.path_params["role"]
+    # Routes match the decoded path, but a%2Fmembers is one segment: the role a/members.
+    if (request.scope.get("raw_path") or b"").lower().endswith(b"%2fmembers"):
+        return _role_json(roles, f"{role}/members")
+    return {"members": _members_of(roles, role)}
 
 
 @routes.add("POST", "/v1/security/roles/{role:path}/members", dry_run=True)
@@ -134,8 +142,7 @@ async def change_members(request: Request, roles: RoleService) -> object:
 @routes.add("GET", "/v1/security/roles/{role:path}")
 async def describe_role(request: Request, roles: RoleService) -> object:
     """Describe a role."""
-    role = request.path_params["role"]
-    return {"name": role, "members": _members_of(roles, role)}
+    return _role_json(roles, request.path_params["role"])
 
 
 @routes.add("DELETE", "/v1/security/roles/{role:path}", dry_run=True)

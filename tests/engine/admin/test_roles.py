@@ -55,6 +55,15 @@ def user(name):
     return {"name": name, "principal_type": "User"}
 
 
+def test_a_name_that_ends_like_the_members_route(api):
+    for path, member in (("team", "ann"), ("team%2Fmembers", "bob")):
+        assert api.call("POST", f"{ROLES}/{path}/members?create=true", {"add": [user(member)]})[0] == 200
+    assert api.call("GET", f"{ROLES}/team/members") == (200, {"members": [user("ann")]})
+    assert api.call("GET", f"{ROLES}/team%2Fmembers/members") == (200, {"members": [user("bob")]})
+    described = {"name": "team/members", "members": [user("bob")]}
+    assert api.call("GET", f"{ROLES}/team%2Fmembers") == (200, described)
+
+
 def test_from_new_to_gone(api):
     assert api.call("GET", ROLES) == (200, {"roles": []})
     assert api.call("POST", ROLES, {"role": "ops"}) == (201, {"role": "ops"})
