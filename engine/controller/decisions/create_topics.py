@@ -124,7 +124,8 @@ def _create(
         if READ_REPLICA in configs and topic.replication_factor == UNSET:
             asked = "1"
         factor = _replication_factor(topic.replication_factor, asked, allowed, limits, internal=internal)
-        allowed.check_room(partitions, factor, limits)
+        # Internal topics are created on first use, and users' topics must not crowd them out.
+        (replace(allowed, held=Counter()) if internal else allowed).check_room(partitions, factor, limits)
         replica_lists = allowed.choose(partitions, factor)
     if topic.archived is not None:
         _check_count(topic.archived, len(replica_lists))

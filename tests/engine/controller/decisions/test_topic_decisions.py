@@ -146,6 +146,16 @@ def test_topics_of_one_request_share_the_room(brokers):
     assert [outcome.error for outcome in outcomes] == [0, 37]
 
 
+@pytest.mark.parametrize(("partitions", "code"), [(10, 0), (11, 37)])
+def test_internal_topics_are_created_on_a_full_broker(brokers, partitions, code):
+    state = brokers()
+    assert create(state, partitions=LIMITS.partitions_per_shard).ok
+    topic = NewTopic(name="__consumer_offsets", topic_id=UUID(int=2), partitions=partitions)
+    (outcome,) = run(state, CreateTopics(topics=(topic,), internal=True)).topics
+    assert outcome.error == code
+    assert create(state, "another", topic_id=UUID(int=3)).error == 37
+
+
 def test_internal_topics_take_what_brokers_there_are(brokers):
     for count, replicas in [(1, 1), (2, 2), (5, 3)]:
         state = brokers(count)
