@@ -56,9 +56,11 @@ def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], N
         desired.absent["acls"] = _own_acls(name, dropped)
     session = Session(run, source, prune=bool(dropped))
     session.check()
-    remember([*now, *dropped])
+    if (both := [*now, *dropped]) != managed(body):
+        remember(both)
     _run(session)
-    remember(now)
+    if dropped:
+        remember(now)
     return [step.warning for step in session.plan.steps if step.warning]
 
 
