@@ -277,23 +277,21 @@ def test_no_record_is_left_out_because_somebody_killed_the_process(transforms, b
     slow = (
         "export default (record) => { const end = Date.now() + 5; while (Date.now() < end); return record }\n"
     )
-    values = [str(at) for at in range(500)]
-    transforms.produce("kill", values)
+    values = [str(at) for at in range(800)]
     transforms.deploy("kill", slow, "killed", topic="kill", on_error="skip")
 
     def lag():
         (status,) = transforms.listed("kill")["status"]
         return status["lag"] if status["status"] == "running" else len(values)
 
-    left = len(values)
-    for _ in range(2):
-        # It gets on in between: a record at which its process dies twice is blamed.
-        transforms.wait(lambda before=left: lag() < before, "some are transformed")
-        left = lag()
+    # One kill for each half: a record at which the process dies twice is blamed and skipped.
+    for half in (values[:400], values[400:]):
+        transforms.produce("kill", half)
+        transforms.wait(lambda: lag() < 400, "some are transformed")
         (worker,) = transforms.wait(lambda: worker_processes(broker)[0], "its process runs")
         os.kill(worker, signal.SIGKILL)
         transforms.wait(lambda gone=worker: gone not in worker_processes(broker)[0], "it is gone")
-    transforms.wait(lambda: not lag(), "all are transformed")
+        transforms.wait(lambda: not lag(), "all are transformed")
     assert list(dict.fromkeys(transforms.values("killed", 10_000, seconds=2))) == values
 
 
