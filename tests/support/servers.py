@@ -31,20 +31,20 @@ def missing() -> str | None:
     return None if os.listdir("/sys/fs/cgroup") else "there are no control groups"
 
 
-def debian() -> Path:
-    """The root directory that all of them start from. Raises CalledProcessError where Debian's packages cannot be had."""
-    if not BASE.exists():
-        new = BASE.with_suffix(f".{os.getpid()}")
+def debian(base: Path = BASE, packages: str = PACKAGES) -> Path:
+    """A Debian root directory, built once; by default the servers'. Raises CalledProcessError if debootstrap fails."""
+    if not base.exists():
+        new = base.with_suffix(f".{os.getpid()}")
         try:
             subprocess.run(
-                ["debootstrap", "--variant=minbase", f"--include={PACKAGES}", "bookworm", new],
+                ["debootstrap", "--variant=minbase", f"--include={packages}", "bookworm", new],
                 check=True,
                 capture_output=True,
             )
-            new.rename(BASE)
+            new.rename(base)
         finally:
             shutil.rmtree(new, ignore_errors=True)
-    return BASE
+    return base
 
 
 class Overlay:

@@ -10,6 +10,7 @@ import subprocess
 from pathlib import Path
 
 from tests.support.cache import locked
+from tests.support.servers import debian
 
 ROOT = Path(__file__).parents[3]
 IMAGE, PAUSE = "localhost/rpk:latest", "localhost/pause:latest"
@@ -19,17 +20,7 @@ HOST_SETTINGS = ("/etc/pip.conf", "/etc/ssl/certs/ca-certificates.crt")
 
 def _base() -> Path:
     with locked("debian-python") as cache:
-        base, new = cache / "debian-python", cache / "debian-python.new"
-        if not base.exists():
-            shutil.rmtree(new, ignore_errors=True)
-            packages = "--include=python3,python3-venv,python-is-python3,ca-certificates"
-            subprocess.run(
-                ["debootstrap", "--variant=minbase", packages, "bookworm", new],
-                check=True,
-                stdout=subprocess.DEVNULL,
-            )
-            new.rename(base)
-    return base
+        return debian(cache / "debian-python", "python3,python3-venv,python-is-python3,ca-certificates")
 
 
 def build(directory: Path) -> None:
