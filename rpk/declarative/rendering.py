@@ -11,6 +11,7 @@ from rpk.config import yaml_file
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS, QUOTA_PARTS
 from rpk.declarative.state import HIDDEN, KINDS, Desired, Entity, Observed, Schema, State, Subject
 from rpk.declarative.steps import CREATE, DELETE, UPDATE, Step
+from rpk.declarative.topic_steps import STORAGE_CONFIGS
 
 Json = dict[str, Any]
 _DEFAULTS = {
@@ -78,6 +79,9 @@ def reverting(steps: Sequence[Step], desired: Desired, observed: Observed) -> Js
             absent[kind].append(key)
         elif kind == "topics":
             found = observed.topics[key]
+            # Pruning does not reset these, so their previous values are spelled out.
+            storage = {name: value for name, value in found.defaults.items() if name in STORAGE_CONFIGS}
+            found = found._replace(configs={**storage, **found.configs})
             before.topics[key] = found if step.action == DELETE else found._replace(partitions=None)
         elif kind == "schemas" and step.action != DELETE:
             before.schemas[key] = Subject(observed.schemas[key].level)

@@ -9,6 +9,9 @@ from rpk.client.config_changes import data_loss
 from rpk.declarative.state import Desired, Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal, Step
 
+STORAGE_CONFIGS = ("redpanda.remote.read", "redpanda.remote.write", "redpanda.storage.mode")
+"""A cluster writes its defaults for these into each new topic, so a reset would turn off tiered storage."""
+
 
 def topic_steps(
     desired: Desired, observed: Observed, *, defaults_change: bool = False
@@ -87,7 +90,9 @@ def _changed(
         both = "; ".join(filter(None, (loss, growth)))
         yield Step("topics", UPDATE, name, tuple(changes), Topic(partitions, replicas, configs), both, both)
     if extra := [
-        Change(key, value, None) for key, value in found.configs.items() if key not in wanted.configs
+        Change(key, value, None)
+        for key, value in found.configs.items()
+        if key not in wanted.configs and key not in STORAGE_CONFIGS
     ]:
         yield Step("topics", RESET, name, tuple(extra), None, _losses(extra), _losses(extra))
 

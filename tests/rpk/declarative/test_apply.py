@@ -221,3 +221,12 @@ def test_a_role_can_have_a_slash_in_its_name(rpk):
 
 def test_an_empty_file_is_pointed_out(rpk):
     assert "cluster.yaml declares nothing" in cluster(rpk, "plan", "").stderr
+
+
+def test_pruning_keeps_tiered_storage_and_a_revert_turns_it_off_again(rpk):
+    rpk("topic", "create", "tiered")
+    text = "topics: [{name: tiered, configs: {redpanda.remote.write: true, redpanda.storage.mode: local}}]"
+    cluster(rpk, "apply", text, "--revert-file", "revert.yaml")
+    assert steps(rpk, "plan", "topics: [tiered]", "--prune") == []
+    rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
+    assert steps(rpk, "plan", text.replace("true", "false").replace("local", "unset")) == []
