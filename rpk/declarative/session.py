@@ -123,10 +123,10 @@ class Session:
         )
         deadline_s = time.monotonic() + SETTLE_S
         applied = {(step.kind, step.key) for step in self.plan.steps}
+        # Properties that were not read would count as changing, which alters the steps for topics.
+        kinds = {"properties", *(kind for kind, _ in applied)}
         while applied and not any(error for _, error in outcome.results):
-            again = planner.plan(
-                self._source.desired, self._observe({kind for kind, _ in applied}).found, prune=self._prune
-            )
+            again = planner.plan(self._source.desired, self._observe(kinds).found, prune=self._prune)
             outcome.remaining = [step for step in again.steps if (step.kind, step.key) in applied]
             if not outcome.remaining or time.monotonic() >= deadline_s:
                 break

@@ -230,3 +230,12 @@ def test_pruning_keeps_tiered_storage_and_a_revert_turns_it_off_again(rpk):
     assert steps(rpk, "plan", "topics: [tiered]", "--prune") == []
     rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
     assert steps(rpk, "plan", text.replace("true", "false").replace("local", "unset")) == []
+
+
+def test_an_inherited_value_matches_beside_properties_that_do_not_change(rpk):
+    rpk("topic", "create", "inherits")
+    text = """
+properties: {auto_create_topics_enabled: true}
+topics: [{name: inherits, partitions: 2, configs: {retention.ms: 7d}}]
+"""
+    assert steps(rpk, "apply", text) == ["update inherits"]
