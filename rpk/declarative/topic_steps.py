@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from decimal import Decimal, InvalidOperation
 
+from engine.model.topic_properties import TOPIC_PROPERTIES
 from rpk.client.config_changes import data_loss
 from rpk.declarative.state import Desired, Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal, Step
 
 STORAGE_CONFIGS = ("redpanda.remote.read", "redpanda.remote.write", "redpanda.storage.mode")
 """A cluster writes its defaults for these into each new topic, so a reset would turn off tiered storage."""
+_CREATE_ONLY = frozenset(name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only")
+_RECOVERY = "redpanda.remote.recovery"
+"""An instruction for the creation, which the topic does not keep."""
 
 
 def topic_steps(
@@ -70,11 +74,11 @@ def _changed(
     # Effective values count too: some brokers report an override that equals the default as the default.
     # But if the defaults may change, a declared value that is only inherited must be set on the topic.
     current = {**found.defaults, **found.configs}
-    inherited = {key for key in found.defaults if pin and key not in found.configs}
+    inherited = {key for key in found.defaults if pin and key not in found.configs} - _CREATE_ONLY
     configs = {
         key: value
         for key, value in wanted.configs.items()
-        if key in inherited or not same_config(current.get(key), value)
+        if key != _RECOVERY and (key in inherited or not same_config(current.get(key), value))
     }
     changes = [
         *([Change("partitions", str(found.partitions), str(partitions))] if partitions else []),

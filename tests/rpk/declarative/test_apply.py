@@ -239,3 +239,9 @@ properties: {auto_create_topics_enabled: true}
 topics: [{name: inherits, partitions: 2, configs: {retention.ms: 7d}}]
 """
     assert steps(rpk, "apply", text) == ["update inherits"]
+
+
+def test_configs_that_only_a_creation_takes_are_not_set_again(rpk):
+    text = "topics: [{name: once, configs: {compaction.strategy: offset, redpanda.remote.recovery: false}}]"
+    cluster(rpk, "apply", text)
+    assert steps(rpk, "plan", f"properties: {{log_segment_ms: 1d}}\n{text}") == ["update log_segment_ms"]
