@@ -26,7 +26,9 @@ _ORDER = (
     "roles create", "roles update", "allow create", "quotas create", "quotas update", "schemas create",
     "schemas update", "transforms create", "transforms update",
     # Removals follow, of an object before those that it uses, and of access last.
-    "transforms delete", "schemas reset", "schemas delete", "topics reset", "topics delete", "quotas reset", "quotas delete",
+    # A topic keeps its own retention until the default that it will inherit is final.
+    "transforms delete", "schemas reset", "schemas delete", "expiry delete", "topics reset", "topics delete",
+    "quotas reset", "quotas delete",
     "properties delete", "access update", "access delete", "roles reset", "allow delete", "roles delete", "deny delete",
     "users delete",
 )  # fmt: skip
@@ -68,7 +70,7 @@ class Step(NamedTuple):
         group = self.key.permission if self.kind == "acls" else self.kind
         if self.kind == "properties" and self.key in ACCESS_PROPERTIES:
             group = "access"
-        elif self.kind == "properties" and self.action == UPDATE and self.warning:
+        elif self.kind == "properties" and self.warning:
             group = "expiry"
         return _ORDER.index(f"{group} {self.action}")
 

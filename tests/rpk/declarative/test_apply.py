@@ -174,8 +174,8 @@ def test_a_declared_retention_survives_a_shorter_default(rpk):
     text = "properties: {log_retention_ms: 1h}\ntopics: [{name: weekly, configs: {retention.ms: 7d}}]"
     assert steps(rpk, "apply", text) == ["update weekly", "update log_retention_ms"]
     assert steps(rpk, "plan", text) == []
-    by_alias = "absent: {properties: [delete_retention_ms]}"
-    assert steps(rpk, "apply", by_alias, "--prune") == ["delete log_retention_ms"]
+    by_alias = "topics: [weekly]\nabsent: {properties: [delete_retention_ms]}"
+    assert steps(rpk, "apply", by_alias, "--prune") == ["delete log_retention_ms", "reset weekly"]
 
 
 def test_reverting_deletes_subjects_that_refer_to_each_other_or_have_only_a_level(rpk):
