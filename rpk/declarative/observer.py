@@ -213,7 +213,7 @@ class Observer:
             f"/subjects/{segment(name)}",
             _unless_missing(lambda: client.get(f"/config/{segment(name)}")),
         )
-        level = level and level["compatibilityLevel"]
+        level = (level or {}).get("compatibilityLevel")  # a config may have only other options
         numbers: Sequence[int] = sorted(client.get_all(f"{path}/versions")) if exists else ()
         if name not in self._desired.schemas:
             return Subject(

@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from urllib.request import Request, urlopen
 
 import jsonschema_rs
 import pytest
@@ -245,3 +246,19 @@ def test_configs_that_only_a_creation_takes_are_not_set_again(rpk):
     text = "topics: [{name: once, configs: {compaction.strategy: offset, redpanda.remote.recovery: false}}]"
     cluster(rpk, "apply", text)
     assert steps(rpk, "plan", f"properties: {{log_segment_ms: 1d}}\n{text}") == ["update log_segment_ms"]
+
+
+def subject_config(broker, subject, body=None):
+    data, method = (json.dumps(body).encode(), "PUT") if body else (None, "GET")
+    headers = {"Content-Type": "application/json"}
+    with urlopen(
+        Request(f"{broker.registry_url}/config/{subject}", data, headers, method=method), timeout=60
+    ) as answer:
+        return json.load(answer)
+
+
+def test_a_subject_can_have_options_without_a_level(rpk, broker):
+    text = """schemas: [{name: options, schema: '"int"'}]"""
+    cluster(rpk, "apply", text)
+    subject_config(broker, "options", {"normalize": True})
+    assert steps(rpk, "plan", rpk("cluster", "export").stdout, "--prune") == []
