@@ -177,7 +177,12 @@ class Executor:
                 with suppress(NotFound):
                     client.change("DELETE", f"/config/{name}")
             elif step.action == RESET:
+                # The registry can only delete the whole config, of which the file manages the level.
+                options = client.get(f"/config/{name}")
+                options.pop("compatibilityLevel", None)
                 client.change("DELETE", f"/config/{name}")
+                if options:
+                    client.change("PUT", f"/config/{name}", options)
             else:
                 _register(client, name, wanted, is_new=step.action == CREATE)
 

@@ -262,3 +262,6 @@ def test_a_subject_can_have_options_without_a_level(rpk, broker):
     cluster(rpk, "apply", text)
     subject_config(broker, "options", {"normalize": True})
     assert steps(rpk, "plan", rpk("cluster", "export").stdout, "--prune") == []
+    subject_config(broker, "options", {"compatibility": "FULL"})
+    assert steps(rpk, "apply", text, "--prune") == ["reset options"]
+    assert subject_config(broker, "options") == {"normalize": True}
