@@ -165,10 +165,12 @@ class Executor:
         name, wanted = segment(step.key), step.payload or Subject()
         with registry.connect(self._run) as client:
             if self._validate_only:
-                # The others depend on steps that have not run yet.
-                if not step.prunes and wanted.versions and not wanted.versions[0].references:
-                    status, messages = checked(client, step.key, wanted.versions[0].body())
-                    if status == "invalid" or (status == "incompatible" and not wanted.level):
+                # References, and the compatibility of later versions, depend on steps that have not run yet.
+                for at, schema in enumerate(() if step.prunes else wanted.versions):
+                    if schema.references:
+                        continue
+                    status, messages = checked(client, step.key, schema.body())
+                    if status == "invalid" or (status == "incompatible" and not at and not wanted.level):
                         raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
             elif step.action == DELETE:
                 # The level goes last, so that a subject that cannot be deleted keeps it.

@@ -72,6 +72,7 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         ("users: [nopassword]", "3: users[0]: user nopassword needs a password"),
         ("users:\n- name: u\n  password: {env: UNSET}", "5: users[0].password: the variable UNSET is not set"),
         ("schemas:\n- {name: s, schema: '{'}", "4: schemas[0]: the schema is invalid"),
+        ("schemas:\n- {name: s, schema: '{', earlier: [{schema: '\"int\"'}]}", "4: schemas[0]: the schema is invalid"),
         ("schemas:\n- {name: s, file: gone.avsc}", "4: schemas[0]: file gone.avsc does not exist"),
         ("quotas:\n- {user: u, limits: {speed: 1}}", "4: quotas[0]: "),
         ("cluster_id: another", "3: cluster_id: the file is for cluster another"),
