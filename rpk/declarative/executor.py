@@ -186,7 +186,7 @@ class Executor:
                 if options:
                     client.change("PUT", f"/config/{name}", options)
             else:
-                _register(client, name, wanted, is_new=step.action == CREATE)
+                _register(client, name, wanted, level_last=step.changes[-1].key == "compatibility")
 
     def _transform(self, step: Step) -> None:
         with self._admin() as client:
@@ -209,17 +209,15 @@ def _attempt(execute: Callable[[Step], None], step: Step) -> RpkError | None:
     return None
 
 
-def _register(client: registry.RegistryClient, name: str, wanted: Subject, *, is_new: bool) -> None:
-    # The history of an exported subject may predate its compatibility level.
-    has_history = is_new and wanted.level and len(wanted.versions) > 1
+def _register(client: registry.RegistryClient, name: str, wanted: Subject, *, level_last: bool) -> None:
+    has_history = level_last and wanted.versions
     if wanted.level:
         client.change("PUT", f"/config/{name}", {"compatibility": "NONE" if has_history else wanted.level})
-    try:
-        for schema in wanted.versions:
-            client.change("POST", f"/subjects/{name}/versions", schema.body())
-    finally:
-        if has_history:
-            client.change("PUT", f"/config/{name}", {"compatibility": wanted.level})
+    for schema in wanted.versions:
+        client.change("POST", f"/subjects/{name}/versions", schema.body())
+    # Not after a failure: the level would keep the next apply from registering the rest.
+    if has_history:
+        client.change("PUT", f"/config/{name}", {"compatibility": wanted.level})
 
 
 def _by_references(steps: list[Step]) -> list[Step]:

@@ -173,6 +173,10 @@ def _schemas(desired: Desired, observed: Observed) -> Found:
         level = wanted.level if wanted.level != old_level else None
         changes = [Change("compatibility", old_level, level)] if level else []
         changes += [Change("version", None, f"a new {each.type} schema") for each in missing]
+        # The history of an exported subject may predate its level, which is then set last.
+        # An interrupted apply leaves such a subject at NONE.
+        if level and len(wanted.versions) > 1 and (found is None or old_level == "NONE"):
+            changes.append(changes.pop(0))
         if changes:
             lasting = "a registered version is not removed" if found and missing else ""
             payload = wanted._replace(level=level, versions=missing)

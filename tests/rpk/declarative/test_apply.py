@@ -266,3 +266,19 @@ def test_a_subject_can_have_options_without_a_level(rpk, broker):
     subject_config(broker, "options", {"compatibility": "FULL"})
     assert steps(rpk, "apply", text, "--prune") == ["reset options"]
     assert subject_config(broker, "options") == {"normalize": True}
+
+
+def test_a_history_that_stopped_midway_is_finished_by_a_second_run(rpk):
+    text = """
+schemas:
+- name: resumed
+  compatibility: FULL
+  earlier: [{schema: '"int"'}]
+  schema: '{"type": "array", "items": "Late"}'
+  references: [{name: Late, subject: late, version: 1}]
+"""
+    cluster(rpk, "apply", text, status=1)
+    cluster(
+        rpk, "apply", """schemas: [{name: late, schema: '{"type": "fixed", "name": "Late", "size": 1}'}]"""
+    )
+    assert steps(rpk, "apply", text) == ["update resumed"]
