@@ -8,7 +8,9 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from engine.security.acls import plain_host
 from rpk.client import kafka
+from rpk.client.configs import BROKER
 from rpk.config.run import Run
 from rpk.declarative import planner, rendering
 from rpk.declarative.executor import Executor
@@ -18,7 +20,7 @@ from rpk.declarative.source import Source
 from rpk.declarative.state import KINDS, Observed
 from rpk.declarative.steps import CREATE, Plan, Refusal, Step
 from rpk.out.errors import AuthError, OperationFailed, RpkError
-from rpk.security.acl_questions import allows_without_acls
+from rpk.security.acl_questions import AUTHORIZER, allows_without_acls
 from rpk.system import files, paths
 
 SETTLE_S, SETTLE_POLL_S = 20.0, 0.5
@@ -78,7 +80,8 @@ class Session:
 
     def require_safe(self) -> None:
         """Raise the first reason why the plan is impossible or would lock the caller out, with its line."""
-        if (refusal := next(iter(self.plan.refusals), None) or self._lockout()) is not None:
+        refusal = next(iter(self.plan.refusals), None) or self._rewritten_host() or self._lockout()
+        if refusal is not None:
             raise self._source.error(refusal)
 
     def check(self) -> None:
@@ -155,6 +158,25 @@ class Session:
             with suppress(Unsupported):
                 observer.read("transforms")  # their topics are kept
         return observer
+
+    def _rewritten_host(self) -> Refusal | None:
+        """An ACL whose host the cluster respells would never match, and pruning would delete it as undeclared."""
+        desired = self._source.desired
+        for acl in (*desired.acls, *sorted(desired.absent.get("acls", ()))):
+            try:
+                plain = plain_host(acl.host or "")
+            except ValueError:
+                continue
+            if plain == acl.host or acl in self.observed.acls:
+                continue
+            with kafka.connect(self._run) as client:
+                node = str(min(client.brokers()))
+                found = client.configs.describe(BROKER, [node], keys=(AUTHORIZER,))[node]
+            if isinstance(found, RpkError) or any(each.name == AUTHORIZER for each in found):
+                return None  # Apache Kafka keeps a host as it is written
+            problem = f"the cluster writes this address as {plain}"
+            return Refusal("acls", acl, problem, f'use host: "{plain}"', ("host",))
+        return None
 
     def _lockout(self) -> Refusal | None:
         if not any(map(affects_access, self.plan.steps)):

@@ -81,6 +81,7 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         ("prune: {quotas: [shop-]}\n...", "3: prune.quotas[0]: does not say whose quotas"),
         ("absent: {properties: [no_such]}", "3: absent.properties[0]: unknown cluster property"),
         ("absent: {topics: [never]}", "3: absent.topics[0]: never is also declared"),
+        ("acls: [{principal: u, topics: [t], host: '2001:DB8:0::1'}]", "3: acls[0].host: the cluster writes this address as 2001:db8::1"),
         ("acls: [{principal: u, topics: []}]", "3: acls[0]: specifies no topics"),
     ],
 )  # fmt: skip
