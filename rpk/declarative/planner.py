@@ -216,7 +216,7 @@ def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -
             problem = f"transform {name} needs its code to be {'changed' if found else 'created'}"
             yield Refusal("transforms", name, problem, "add file: PATH")
         elif changes:
-            lost = "the previous code and variables are not saved" if found and deploys else ""
+            lost = "the previous code, variables and settings are not saved" if found and deploys else ""
             payload = wanted if deploys else wanted._replace(code=None)
             yield Step(
                 "transforms", UPDATE if found else CREATE, name, tuple(changes), payload, irreversible=lost

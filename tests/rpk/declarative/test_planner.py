@@ -281,3 +281,10 @@ def test_a_plan_that_turns_off_authentication_says_so():
     assert plan(desired, observed, prune=True).notes == [
         "this plan turns off the login requirement of the Kafka API (enable_sasl)"
     ]
+
+
+def test_the_settings_of_a_transform_are_named_as_irreversible():
+    old = Transform(SETTINGS, sha256="one")
+    new = old._replace(settings={**SETTINGS, "on_error": "skip"}, code=b"one")
+    (step,) = plan(Desired(transforms={"t": new}), Observed(transforms={"t": old})).steps
+    assert "settings" in step.irreversible
