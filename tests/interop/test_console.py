@@ -345,6 +345,9 @@ def test_search_is_a_pattern_not_a_script_and_can_be_canceled(screen, site):
     screen.click("Continue")
     expect(screen.column("Records", 5)).to_have_text(["needle", "c"])
     assert "at=1700000060000" in screen.page.url
+    screen.fill(Time="1970-01-01T05:30")  # the epoch, in the browser's time zone
+    screen.click("Search")
+    expect(screen.column("Records", 5)).to_have_text(["a", "needle", "c"])
 
 
 @on_both

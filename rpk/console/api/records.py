@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import deque
 from typing import Annotated, Literal
@@ -87,7 +88,7 @@ def search(call: Call, params: SearchParams) -> Events:
     matcher = Matcher(params.text, params.scope, decoder, regex=params.regex)
     from_ms = EARLIEST
     if params.time is not None and params.cursor is None:
-        from_ms = max(0, parse_time(params.time, int(time.time() * 1000), what="time"))
+        from_ms = _milliseconds(params.time)
     with Reader(call.run, params.topic, read_committed=params.committed) as reader:
         extents, errors = reader.extents(params.partition, from_ms)
         if params.cursor is None:
@@ -124,6 +125,13 @@ def search(call: Call, params: SearchParams) -> Events:
             yield state() if is_due else None
             report_s = time.monotonic() + REPORT_S if is_due else report_s
         yield state()
+
+
+def _milliseconds(text: str) -> int:
+    """The page sends milliseconds, which `parse_time` recognizes only if they have 13 digits."""
+    if re.fullmatch("[0-9]{1,18}", text):
+        return int(text)
+    return max(0, parse_time(text, int(time.time() * 1000), what="time"))
 
 
 def tail(call: Call, params: TailParams) -> Events:

@@ -69,7 +69,8 @@ function SearchForm({ view, partitions, canDecode, onSearch }) {
   const onSubmit = submitted(({ from, at, partition, q, in: scope, regex, committed, decode }) => {
     const isSameStart = from === (view.from ?? "");
     // A time is shared as milliseconds, which mean the same in every time zone.
-    const position = from === "time" ? (isSameStart && Date.parse(at)) || Date.now() - 3_600_000 : isSameStart && at;
+    const ms = isSameStart && at ? Math.max(0, Date.parse(at)) : Date.now() - 3_600_000;
+    const position = from === "time" ? ms : isSameStart && at;
     const flags = { regex: Boolean(regex), committed: Boolean(committed), raw: canDecode && !decode };
     setQuery({ from, at: position, partition, q, in: scope, ...flags, record: null });
     onSearch();
