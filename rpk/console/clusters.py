@@ -94,15 +94,19 @@ class Clusters:
 
     def _load(self) -> dict[str, Cluster]:
         options, environment = self._run.options, self._run.environment
-        found = [] if self._only else [_current(resolve(options, environment))]
+        # Without these flags, a command would read other settings, which may lead to another cluster.
+        config = ("--config", os.path.abspath(options.config)) if options.config else ()
+        source = ("--ignore-profile",) if options.ignore_profile else config
+        found = [] if self._only else [_current(resolve(options, environment), source)]
         names = self._only or ([] if options.ignore_profile else rpk_yaml.load(self._path).names())
         for name in names:
             if all(each.name != name for each in found):
-                found.append(Cluster(name, resolve_profile(name, options, environment), ("--profile", name)))
+                settings = resolve_profile(name, options, environment)
+                found.append(Cluster(name, settings, (*config, "--profile", name)))
         return {each.name: each for each in found}
 
 
-def _current(settings: Settings) -> Cluster:
+def _current(settings: Settings, source: tuple[str, ...]) -> Cluster:
     """Name the current settings after their profile only if they lead to its cluster."""
     profile = ("--profile", settings.profile) if settings.profile else ()
     overridden = [
@@ -111,6 +115,6 @@ def _current(settings: Settings) -> Cluster:
         if not settings.is_default(key) and not settings.values[key].source.startswith("profile ")
     ]
     if profile and not overridden:
-        return Cluster(settings.profile, settings, profile)
+        return Cluster(settings.profile, settings, (*source, *profile))
     flags = [word for key in overridden for word in ("-X", f"{key}={settings.text(key)}")]
-    return Cluster(settings.brokers[0], settings, (*profile, *flags))
+    return Cluster(settings.brokers[0], settings, (*source, *profile, *flags))

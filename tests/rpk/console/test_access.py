@@ -1,6 +1,7 @@
 """Where the console agrees to listen, whom it lets in, and with whose credentials it acts."""
 
 import socket
+from pathlib import Path
 
 import pytest
 
@@ -131,3 +132,18 @@ def test_clusters_follow_the_profiles_and_overrides_do_not_borrow_a_name(home, i
     assert invoke("profile", "create", "new", "--set", "brokers=two.example:9092").status == 0
     assert "new" in clusters.names()
     assert Clusters(Run(Options(), environment), ["test"]).names() == ["test"]
+
+
+def test_commands_read_the_same_settings_as_the_console(home, tmp_path, monkeypatch):
+    environment = user_environment(home, "one.example:9092")
+    user_environment(tmp_path / "other", "two.example:9092")
+    monkeypatch.chdir(tmp_path / "other/.config/rpk")
+    options = Options()
+    options.config = "rpk.yaml"
+    for only in ((), ["test"]):
+        flags = Clusters(Run(options, environment), only).get("test").flags
+        assert flags == ("--config", str(Path.cwd() / "rpk.yaml"), "--profile", "test")
+    options = Options()
+    options.ignore_profile = True
+    clusters = Clusters(Run(options, environment), ())
+    assert [clusters.get(name).flags for name in clusters.names()] == [("--ignore-profile",)]
