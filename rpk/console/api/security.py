@@ -146,12 +146,16 @@ def create_acls(call: Call, params: NewAclsParams) -> Plan:
     is_cluster = params.resource_type == "cluster"
     if not params.operations:
         raise UsageError("no operation is selected")
-    if not is_cluster and not params.resource_name:
+    # As on the command line: with a pasted space, a deny ACL would look right and match nothing.
+    who, resource, host = params.principal.strip(), params.resource_name.strip(), params.host.strip() or "*"
+    if not who:
+        raise UsageError("the principal is empty")
+    if not is_cluster and not resource:
         raise UsageError("the resource name is empty", hint="use * for all resources of this type")
-    name, pattern = ("kafka-cluster", "literal") if is_cluster else (params.resource_name, params.pattern)
-    principal = principal_text(params.principal)
+    name, pattern = ("kafka-cluster", "literal") if is_cluster else (resource, params.pattern)
+    principal = principal_text(who)
     wanted = [
-        Acl(params.resource_type, name, pattern, principal, params.host, operation, params.permission)
+        Acl(params.resource_type, name, pattern, principal, host, operation, params.permission)
         for operation in dict.fromkeys(params.operations)
     ]
     is_misleading = "*" in name and (name, pattern) != ("*", "literal")

@@ -150,3 +150,14 @@ def test_the_equivalent_commands_make_the_same_changes(console, environment):
     with pytest.raises(Refused, match="does not exist"):
         console.plan("acl.delete", acl=list({**second, "operation": "any"}.values()))
     assert shlex.split(console.plan("topic.delete", topic=topic)["command"])[-2:] == ["--", topic]
+
+
+def test_spaces_around_the_names_of_a_new_acl_are_dropped_as_by_its_command(console):
+    acl = {"resource_type": "topic", "pattern": "literal", "permission": "deny", "operations": ["read"]}
+    padded = console.plan("acl.create", principal=" User:app ", resource_name="orders ", host=" *", **acl)
+    plain = console.plan("acl.create", principal="User:app", resource_name="orders", **acl)
+    assert {**padded, "id": ""} == {**plain, "id": ""}
+    with pytest.raises(Refused, match="resource name is empty"):
+        console.plan("acl.create", principal="app", resource_name=" ", **acl)
+    with pytest.raises(Refused, match="principal is empty"):
+        console.plan("acl.create", principal=" ", resource_name="orders", **acl)
