@@ -229,6 +229,9 @@ def _record_bytes(record: OutgoingRecord) -> int:
 
 def _send(call: Call, records: Sequence[tuple[str, OutgoingRecord]]) -> list[Record]:
     """Produce the records and return their acknowledgements. Raises RpkError that says how many were written."""
+    # A broker that creates topics automatically would bring back one that was deleted since the plan.
+    with kafka.connect(call.run) as client:
+        client.named_topics(sorted({topic for topic, _ in records}))
     # The limit also sizes batches, so it is raised only for a record that needs it. The topic's own limit still applies.
     largest = max(_record_bytes(record) for _, record in records)
     producer = RecordProducer(

@@ -269,6 +269,18 @@ def test_dead_letters_return_unchanged_to_the_topics_in_their_headers(console, b
     assert consume(broker, second, 1) == [letters[1]]
 
 
+def test_a_plan_does_not_recreate_a_destination_that_was_deleted_since(console, broker, numbers):
+    topic = create_topic(broker.bootstrap, "gone")
+    plans = [
+        console.plan("record.produce", topic=topic),
+        console.plan("records.resend", topic=numbers, to=topic, places=[[0, "0"]]),
+    ]
+    console.change("topic.delete", topic=topic)
+    for plan in plans:
+        with pytest.raises(Refused, match="does not exist"):
+            console.call("apply", plan=plan["id"])
+
+
 def test_a_rejected_record_is_an_error(console, broker):
     topic = create_topic(broker.bootstrap, "small", max_message_bytes="1000")
     noise = "".join(format(hash((at, at)) & 0xFFFFFFFF, "08x") for at in range(1000))
