@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import time
+from typing import Annotated
+
+import msgspec
 
 from rpk.client import kafka
 from rpk.client.model import EARLIEST, TopicPartition
@@ -11,7 +14,6 @@ from rpk.console.call import (
     Call,
     Json,
     Name,
-    Names,
     Params,
     Plan,
     Step,
@@ -35,9 +37,9 @@ class GroupParams(Params, frozen=True):
 
 
 class GroupsParams(Params, frozen=True):
-    """The groups on one page of the list."""
+    """The groups on one page of the list. Brokers accept commits with an empty group ID, so it may be among them."""
 
-    groups: Names
+    groups: Annotated[tuple[str, ...], msgspec.Meta(max_length=100)]
 
 
 class SeekParams(Params, frozen=True):

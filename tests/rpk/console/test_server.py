@@ -7,6 +7,8 @@ from contextlib import ExitStack, closing
 import pytest
 import requests
 
+from rpk.client import kafka
+from rpk.config.run import Run
 from rpk.console.api.table import CHANGES, QUERIES, STREAMS
 from tests.support.console import ConsoleProcess, Refused
 from tests.support.sample_records import create_topic, produce
@@ -161,3 +163,13 @@ def test_spaces_around_the_names_of_a_new_acl_are_dropped_as_by_its_command(cons
         console.plan("acl.create", principal="app", resource_name=" ", **acl)
     with pytest.raises(Refused, match="principal is empty"):
         console.plan("acl.create", principal=" ", resource_name="orders", **acl)
+
+
+def test_a_group_with_an_empty_id_does_not_hide_the_lag_of_the_others(console, broker, environment):
+    topic = create_topic(broker.bootstrap, "unnamed")
+    produce(broker.bootstrap, topic, [b"a", b"b"])
+    with kafka.connect(Run(environment=environment)) as client:
+        for offset, group in enumerate(("", "named")):
+            assert client.groups.commit(group, {(topic, 0): offset}) == {(topic, 0): None}
+    assert "" in [each["name"] for each in console.query("groups")["groups"]]
+    assert console.query("groups.details", groups=["", "named"])["groups"][1]["lag"] == "1"
