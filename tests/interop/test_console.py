@@ -365,6 +365,18 @@ def test_a_paused_tail_catches_up(screen, site):
     expect(screen.column("Records", 6)).to_have_text(["second", "first"])
 
 
+def test_a_tail_without_events_is_not_shown_as_live(screen, site):
+    topic = create_topic(site.brokers, "silent")
+    event = {"records": [], "read": 1, "matched": 1, "cursor": {}, "topic_id": "id", "unavailable": []}
+    screen.page.route("**/records.tail", lambda _route: None)  # no response to the second request
+    screen.page.route(
+        "**/records.tail", lambda route: route.fulfill(body=f'{json.dumps(event)}\n{{"end":true}}\n'), times=1
+    )
+    screen.open(f"topics/{topic}?from=live")
+    screen.sees("1 new record")
+    screen.sees("Connecting")
+
+
 @on_both
 def test_a_group_is_diagnosed_reset_and_deleted(screen, site, request):
     topic = create_topic(site.brokers, "consumed")

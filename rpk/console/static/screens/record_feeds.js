@@ -6,6 +6,8 @@ import { visible } from "../lib/store.js";
 const SEARCH_ROWS_MAX = 2000;
 export const TAIL_ROWS_MAX = 100;
 const RECONNECT_MS = 3000;
+/** A tail sends several events a second, even without records, unless the broker or the connection hangs. */
+const SILENT_MS = 2000;
 
 /**
  * @typedef {object} SearchState
@@ -121,5 +123,10 @@ export function useTail(params, isPaused) {
     })();
     return stop;
   }, [isRunning]);
+  useEffect(() => {
+    if (!state.isConnected) return;
+    const timer = setTimeout(() => setState((last) => ({ ...last, isConnected: false })), SILENT_MS);
+    return () => clearTimeout(timer);
+  }, [state]);
   return state;
 }
