@@ -65,7 +65,10 @@ def load(text: str) -> object:
     """The document, keys as text. Raises yaml.YAMLError or ValueError when it is not valid or repeats a key."""
     import yaml
 
-    return yaml.load(_join_surrogates(text), Loader=_loader())
+    try:
+        return yaml.load(_join_surrogates(text), Loader=_loader())
+    except RecursionError:
+        raise ValueError("lists and mappings are nested too deeply") from None
 
 
 def locate(text: str, path: str, *steps: str | int) -> str:
@@ -113,6 +116,10 @@ def _loader() -> type[yaml.SafeLoader]:
     base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
     class Loader(base):  # type: ignore[misc]  # one of two
+        def construct_document(self, node: yaml.Node) -> object:
+            self.deep_construct = True  # makes an alias inside its own anchor an error instead of a cycle
+            return super().construct_document(node)
+
         def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:  # noqa: FBT001, FBT002 - as in yaml
             there = set()
             for key in (key for key, _ in node.value if isinstance(key, yaml.ScalarNode)):

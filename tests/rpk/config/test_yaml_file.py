@@ -20,3 +20,19 @@ def test_a_key_that_is_there_twice_is_refused(text):
 def test_merged_keys_may_be_there_too():
     text = "x: &x {a: 1, b: 2}\ny: {<<: *x, a: 3}\n"
     assert parse_mapping(text, "file") == {"x": {"a": 1, "b": 2}, "y": {"a": 3, "b": 2}}
+
+
+@pytest.mark.parametrize(
+    ("text", "message", "cause"),
+    [
+        ("a: 1\nb: &x [*x]", "f:2:4: not valid YAML", "recursive"),
+        ("a: &x {b: *x}", "f:1:4: not valid YAML", "recursive"),
+        ("[" * 900 + "]" * 900, "f: not valid YAML", "nested too deeply"),
+    ],
+    ids=["list", "mapping", "depth"],
+)
+def test_a_recursive_or_very_deep_value_is_refused(text, message, cause):
+    with pytest.raises(UsageError) as caught:
+        parse_mapping(text, "f")
+    assert caught.value.message == message
+    assert cause in caught.value.cause
