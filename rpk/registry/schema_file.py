@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import Annotated, Any, TypeAlias
 
 from typer import Option
@@ -10,6 +11,10 @@ from typer import Option
 from rpk.config.lists import comma_separated
 from rpk.out.errors import UsageError
 from rpk.system import files
+
+_URL = r"[A-Za-z][A-Za-z0-9+.-]*://[^/:]*(?::[0-9]+(?=/))?[^:]*"
+_REFERENCE = re.compile(rf"(?P<name>{_URL}|[^:]+):(?P<subject>.+):(?P<version>[0-9]+)", re.DOTALL)
+"""A subject may contain colons, so a name ends at its first, except in the URL that a JSON Schema refers to."""
 
 SchemaType: TypeAlias = Annotated[
     str | None, Option("--type", help="avro, protobuf or json. Default: by file extension.")
@@ -56,13 +61,11 @@ def parse_references(text: str | None) -> list[dict[str, Any]]:
         return [{**row, "version": row.number("version")} for row in rows]
     found = []
     for each in comma_separated([text]):
-        name, colon, rest = each.strip().partition(":")
-        subject, last, version = rest.rpartition(":")
-        if not (colon and last and name and subject and version.isascii() and version.isdecimal()):
+        if (match := _REFERENCE.fullmatch(each.strip())) is None:
             raise UsageError(
                 f"--references {each}: not name:subject:version", hint="for example Address:address-value:1"
             )
-        found.append({"name": name, "subject": subject, "version": int(version)})
+        found.append({"name": match["name"], "subject": match["subject"], "version": int(match["version"])})
     return found
 
 
