@@ -180,6 +180,12 @@ class RecordProducer:
         for name, _ in record.get("headers") or ():
             if not name.isascii():
                 check_header_name(name)
+            if "\0" in name:
+                raise OperationFailed(
+                    f"the header name {name!a} contains a null character",
+                    cause="the client library would cut the name off there",
+                    hint="rename the header; rpk topic copy copies such records as they are",
+                )
         if record.get("timestamp") == 0:
             if self._options.transactional_id is not None:
                 raise OperationFailed("a record with timestamp 0 cannot be part of a transaction")

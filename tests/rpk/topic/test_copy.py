@@ -357,6 +357,13 @@ def test_a_record_without_a_timestamp_is_restored_without_one(rpk, here):
     assert contents(here.bootstrap, name) == {0: [(-1, None, b"x", None)]}
 
 
+def test_a_header_name_with_a_null_character_is_refused_not_cut_off(rpk, here):
+    name = rpk.topic()
+    record = json.dumps({"value": "x", "headers": [{"key": "a\0b", "value": "v"}]})
+    assert "contains a null character" in rpk(f"topic produce {name} -f json", 1, stdin=record).stderr
+    assert not rpk(f"topic consume {name} -o :end").stdout
+
+
 @pytest.mark.skipif(shutil.which("kcat") is None, reason="kcat is not installed")
 def test_a_header_name_that_is_not_text_is_copied_and_otherwise_refused(rpk, here):
     name, other = rpk.topic(), new_name()
