@@ -54,7 +54,7 @@ class Followers:
         )
 
     def holding(self, offset: int) -> tuple[NodeId, ...]:
-        """The live members whose logs are durable up to `offset`; always includes this node."""
+        """The live members that count towards a majority and are durable up to `offset`; always includes this node."""
         core = self._core
         others = () if core.leading is None else core.leading.progress.items()
         return (
@@ -62,7 +62,7 @@ class Followers:
             *(
                 node
                 for node, progress in others
-                if progress.durable.offset >= offset and not progress.is_down
+                if progress.durable.offset >= offset and progress.counts and not progress.is_down
             ),
         )
 

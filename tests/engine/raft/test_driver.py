@@ -4,6 +4,7 @@ import asyncio
 import shutil
 import threading
 
+from engine.controller.balancer.reconfiguration import step
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.raft.membership import Configuration
@@ -413,5 +414,30 @@ def test_who_else_has_the_records_of_a_lost_log_is_not_forgotten(in_memory, wait
         await waiting(lambda: 1 not in first.storage.lost, "the log to be refilled")
         assert first.values() == [(0, b"a"), (1, b"b"), (2, b"c")]
         await waiting(lambda: 2 not in first.storage.key_value.items(1))
+
+    in_memory(scenario)
+
+
+def test_a_learner_that_lost_its_log_is_promoted_only_once_it_is_restored(in_memory, waiting):
+    """Before that it counts towards no majority, so two voters could never commit the mark that restores it."""
+
+    async def scenario(world):
+        first, second = await world.start(1, 2)
+        leader = await first.open(voters=(1,))
+        await world.leader()
+        end = first.append(b"a")
+        learner = await second.open(voters=())
+        learner.mark_log_lost()
+        await second.manager.refill.close()  # it does not ask for that mark yet
+        leader.change_members(leader.configuration.adding_learner(2))
+        await waiting(lambda: leader.followers.durable_at(2) == end, "the learner to catch up")
+        await waiting(lambda: leader.core.commit == leader.core.log.end)
+        assert not step(leader, (1, 2))
+        assert leader.configuration.voters == (1,)
+
+        second.manager.refill.add(learner)
+        await waiting(lambda: step(leader, (1, 2)), "the promotion")
+        end = first.append(b"b")
+        await waiting(lambda: leader.high_watermark == end, "a commit by both")
 
     in_memory(scenario)
