@@ -139,6 +139,7 @@ def _install(release):
         "sasl.mechanism": "SCRAM-SHA-256",
         "sasl.username": "shop",
         "sasl.password": "shop-secret",
+        "socket.connection.setup.timeout.ms": 2000,  # as docs/kubernetes.md recommends
         "log_level": 0,
     }
     load = Load(settings)
