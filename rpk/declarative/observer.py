@@ -19,6 +19,7 @@ from rpk.config.run import Run
 from rpk.config.settings import Settings, Value
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS
 from rpk.declarative.state import Desired, Observed, Schema, Subject, Topic, Transform, User
+from rpk.declarative.topic_steps import CREATE_ONLY
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.wasm.deployed import listed
 
@@ -125,7 +126,8 @@ class Observer:
                     own = {
                         each.name
                         for each in configs
-                        if each.source == "DYNAMIC_TOPIC_CONFIG" and not each.read_only
+                        if each.source == "DYNAMIC_TOPIC_CONFIG"
+                        and (not each.read_only or each.name in CREATE_ONLY)
                     }
                     wanted = self._desired.topics.get(topic.name, Topic()).configs
                     self.found.topics[topic.name] = Topic(

@@ -12,9 +12,10 @@ from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal
 
 STORAGE_CONFIGS = ("redpanda.remote.read", "redpanda.remote.write", "redpanda.storage.mode")
 """A cluster writes its defaults for these into each new topic, so a reset would turn off tiered storage."""
-_CREATE_ONLY = frozenset(name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only")
 _RECOVERY = "redpanda.remote.recovery"
 """An instruction for the creation, which the topic does not keep."""
+CREATE_ONLY = {name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only"} - {_RECOVERY}
+"""Read-only configs that are needed to create the topic again, such as the bucket of a read replica."""
 
 
 def topic_steps(
@@ -74,7 +75,7 @@ def _changed(
     # Effective values count too: some brokers report an override that equals the default as the default.
     # But if the defaults may change, a declared value that is only inherited must be set on the topic.
     current = {**found.defaults, **found.configs}
-    inherited = {key for key in found.defaults if pin and key not in found.configs} - _CREATE_ONLY
+    inherited = {key for key in found.defaults if pin and key not in found.configs} - CREATE_ONLY
     configs = {
         key: value
         for key, value in wanted.configs.items()
@@ -96,7 +97,7 @@ def _changed(
     if extra := [
         Change(key, value, None)
         for key, value in found.configs.items()
-        if key not in wanted.configs and key not in STORAGE_CONFIGS
+        if key not in wanted.configs and key not in STORAGE_CONFIGS and key not in CREATE_ONLY
     ]:
         yield Step("topics", RESET, name, tuple(extra), None, _losses(extra), _losses(extra))
 

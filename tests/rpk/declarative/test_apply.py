@@ -283,3 +283,10 @@ schemas:
         rpk, "apply", """schemas: [{name: late, schema: '{"type": "fixed", "name": "Late", "size": 1}'}]"""
     )
     assert steps(rpk, "apply", text) == ["update resumed"]
+
+
+def test_a_create_only_config_is_exported_and_never_pruned(rpk):
+    cluster(rpk, "apply", "topics: [{name: fixed, configs: {compaction.strategy: offset}}]")
+    exported = {each["name"]: each for each in yaml.safe_load(rpk("cluster", "export").stdout)["topics"]}
+    assert exported["fixed"]["configs"] == {"compaction.strategy": "offset"}
+    assert steps(rpk, "plan", "topics: [fixed]", "--prune") == []
