@@ -4,7 +4,9 @@ import io
 import json
 import shutil
 import subprocess
+import sys
 import tarfile
+import tomllib
 
 import pytest
 from confluent_kafka import Producer, ShareConsumer
@@ -60,12 +62,13 @@ def test_a_new_cluster_is_restored_from_a_recorded_bucket(tmp_path, release):
 @pytest.mark.soak
 @pytest.mark.parametrize("version", FORMATS)
 def test_every_cluster_version_opens_and_continues(tmp_path, version):
-    """Needs the git history."""
+    """Needs the git history and a package index."""
     source = subprocess.run(
         ["git", "archive", FORMATS[version][0]], cwd=ROOT, stdout=subprocess.PIPE, check=True
     )
     with tarfile.open(fileobj=io.BytesIO(source.stdout)) as archive:
         archive.extractall(tmp_path / "checkout", filter="data")
+    install_its_typer(tmp_path / "checkout")
     known = {name for number, (_, names) in FORMATS.items() if number <= version for name in names}
     features = [name for name in FEATURES if name in known]
     # Version 14 leaves no trace of a compaction since its last checkpoint: after a kill, that looks like damage.
@@ -78,6 +81,14 @@ def test_every_cluster_version_opens_and_continues(tmp_path, version):
     for name in ("data", "bucket"):
         (tmp_path / "old" / name).rename(tmp_path / "new" / name)
     check_upgrade(tmp_path / "new", stored)
+
+
+def install_its_typer(checkout):
+    """Commits that import click need a typer from before it bundled its own."""
+    needed = tomllib.loads((checkout / "pyproject.toml").read_text())["project"]["dependencies"]
+    pins = [each for each in needed if each.startswith(("typer", "click"))]
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", checkout]
+    subprocess.run([*pip, *pins], check=True)
 
 
 def check_upgrade(directory, stored):
