@@ -107,7 +107,7 @@ def test_the_majority_is_down(cluster):
     cluster.rpk("container", "kill", "1", "2")
     answers = settled(cluster, lambda health: health["nodes_down"] == [1, 2])
     assert answers.health["partial_view"] is None
-    assert "start broker 1, 2 again" in answers.health_error
+    assert "restart broker 1, 2 (" in answers.health_error
     for name in ("kafka/orders/0", "kafka/orders/2", "kafka/__consumer_offsets/0"):
         assert name in answers.unusable("lost_majority")
         assert name in answers.doctor

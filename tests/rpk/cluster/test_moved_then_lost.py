@@ -32,6 +32,7 @@ def test_moved_partitions_lose_no_record_with_their_directories(cluster, seed):
             cluster.rpk("container", "start")
     for topic in topics:  # of two replicas none can do without the other
         cluster.rpk("topic", "alter-config", topic, "--set", "replication.factor=3")
+    cluster.wait(lambda: cluster.json("cluster", "partitions", "move-status") == [], "the moves do not end")
     cluster.wait_until_healthy("not healthy after the moves")
     cluster.rpk("container", "stop")
     node = chance.randrange(3)
