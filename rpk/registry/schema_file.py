@@ -12,7 +12,7 @@ from rpk.config.lists import comma_separated
 from rpk.out.errors import UsageError
 from rpk.system import files
 
-_URL = r"[A-Za-z][A-Za-z0-9+.-]*://[^/:]*(?::[0-9]+(?=/))?[^:]*"
+_URL = r"[A-Za-z][A-Za-z0-9+.-]*://[^/:]*+(?::[0-9]+(?=/))?[^:]*+"
 _REFERENCE = re.compile(rf"(?P<name>{_URL}|[^:]+):(?P<subject>.+):(?P<version>[0-9]+)", re.DOTALL)
 """A subject may contain colons, so a name ends at its first, except in the URL that a JSON Schema refers to."""
 
