@@ -71,6 +71,9 @@ def produce_in_transactions(broker, topic, count):
         else:
             producer.commit_transaction(60)
             kept += values
+    admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+    # A commit is answered before its marker is written.
+    wait_until(lambda: listed(admin, topic, OffsetSpec.latest()) >= count * 101, "the last marker")
     return kept
 
 
@@ -158,7 +161,7 @@ def tiered(broker, admin, bucket, topic, write):
     admin.create_topics([NewTopic(topic, 1, 1, config=CONFIG)])[topic].result(30)
     written = write()
     end = listed(admin, topic, OffsetSpec.latest())
-    wait_until(lambda: bucket.end(topic) >= end, "all are uploaded")  # the last marker may come later
+    wait_until(lambda: bucket.end(topic) >= end, "all are uploaded")
     wait_until(lambda: local_bytes(broker, topic) < 100_000, "old ones leave the disk")
     return written, end
 
