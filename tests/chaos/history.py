@@ -169,7 +169,7 @@ def _consumer(bootstrap: str, group: str) -> Consumer:
     )
 
 
-def _end(consumer: Consumer, partition: TopicPartition) -> int:
+def end_offset(consumer: Consumer, partition: TopicPartition) -> int:
     """The high watermark. librdkafka asks once, with the leader it knows: one that has moved since is asked for again."""
     deadline = time.monotonic() + 60
     while True:
@@ -197,7 +197,7 @@ def read_all(bootstrap: str, topic: str, partitions: int) -> dict[tuple[int, int
     try:
         ends = {}
         for partition in range(partitions):
-            ends[partition] = _end(consumer, TopicPartition(topic, partition))
+            ends[partition] = end_offset(consumer, TopicPartition(topic, partition))
         consumer.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
         deadline = time.monotonic() + 120
         waiting = {partition for partition, end in ends.items() if end > 0}

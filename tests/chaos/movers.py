@@ -15,6 +15,8 @@ from contextlib import suppress
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.chaos.history import end_offset
+
 PATIENCE_SECONDS = 60
 PARTITIONS = 4
 EXAMPLES_MAX = 20
@@ -127,7 +129,7 @@ def read(bootstrap, topic):
         }
     )
     places = [TopicPartition(topic, at, 0) for at in range(PARTITIONS)]
-    ends = [consumer.get_watermark_offsets(place, PATIENCE_SECONDS)[1] for place in places]
+    ends = [end_offset(consumer, place) for place in places]
     consumer.assign(places)
     values, at_end, deadline = [], set(), time.monotonic() + PATIENCE_SECONDS
     while len(at_end) < PARTITIONS:
