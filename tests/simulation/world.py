@@ -488,7 +488,9 @@ class World:
     def _lie(self) -> None:
         host, leader = self.hosts[self.calm_for], self._leader()
         voters = leader.core.configuration.voters if leader is not None else ()
-        if host is not leader and host.node in voters and not self.is_healing:
+        # Only a leader can notice the loss, and a host in a later term deposes it first.
+        follows = host is not leader and host.node in voters and host.disk.volatile.term <= leader.core.term
+        if follows and not self.is_healing:
             self._crash_only(host)
             self.count("lie")
             host.disk.lie(self.liars)
