@@ -130,7 +130,8 @@ function Notice() {
 function Shortcuts({ screens }) {
   const [isOpen, setOpen] = useState(false);
   const previous = useRef("");
-  useEffect(() => {
+  // An ordinary effect runs after the paint, and would miss keys that are typed at once.
+  useLayoutEffect(() => {
     /** @param {KeyboardEvent} event */
     function onKey(event) {
       const isTyping = event.target instanceof Element && event.target.closest("input, select, textarea, dialog");
