@@ -172,6 +172,7 @@ def test_without_the_write_ahead_log_all_appends_are_refused(tmp_path, damage, m
         storage = await opened(data)
         log = storage.create_log(1, PARTITION, TopicConfig())
         await write(log, b"a")
+        await until(lambda: not storage.wal.wants_spare(), "the spare file, which would race with the damage")
         damage(data)
         await until(lambda: storage.space.failure)
         assert re.search(message, str(storage.space.failure))
