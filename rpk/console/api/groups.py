@@ -39,7 +39,7 @@ class GroupParams(Params, frozen=True):
 class GroupsParams(Params, frozen=True):
     """The groups on one page of the list. Brokers accept commits with an empty group ID, so it may be among them."""
 
-    groups: Annotated[tuple[str, ...], msgspec.Meta(max_length=100)]
+    groups: Annotated[tuple[Annotated[str, msgspec.Meta(max_length=4096)], ...], msgspec.Meta(max_length=100)]
 
 
 class SeekParams(Params, frozen=True):
