@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  {{- include "rpk.metadata" (dict "root" $ "name" $.Release.Name "component" "broker" "labels" .Values.metrics.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{ include "rpk.labels" (list . "broker") }}

@@ -1,34 +1,9 @@
 {{- $name := printf "%s-operator" .Release.Name }}
 {{- $labels := include "rpk.labels" (list . "operator") }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: {{ $name }}
-rules:
-  - {apiGroups: [rpk.internal], resources: [topics, users, schemas], verbs: [get, list, watch, patch]}
-  - {apiGroups: [rpk.internal], resources: [topics/status, users/status, schemas/status], verbs: [patch]}
-  - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ .Release.Name }}], verbs: [get, patch]}
-  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
-  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [delete]}
-  - {apiGroups: [""], resources: [secrets], verbs: [get]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: {{ $name }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
-subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .Release.Namespace }}}
----
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ $name }}
+  {{- include "rpk.metadata" (dict "root" $ "name" $name "component" "operator") | nindent 2 }}
 spec:
   # Never run two operators: each could restart a broker at the same time.
   replicas: 1
@@ -37,25 +12,35 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
+      {{- include "rpk.labelsAndAnnotations" (dict "root" $ "component" "operator" "labels" .Values.operator.podLabels "annotations" .Values.operator.podAnnotations) | nindent 6 }}
     spec:
-      {{- include "rpk.pod" . | nindent 6 }}
+      {{- include "rpk.pod" (list . .Values.operator) | nindent 6 }}
+      {{- with .Values.operator.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       serviceAccountName: {{ $name }}
       containers:
         - name: operator
-          {{- include "rpk.container" . | nindent 10 }}
+          {{- include "rpk.container" (list . .Values.operator) | nindent 10 }}
           command: [rpk, cluster, operator, --release={{ .Release.Name }}, --namespace={{ .Release.Namespace }}]
+          {{- if .Values.operator.revokeDeletedUsers }}
+          args: [--revoke-deleted-users]
+          {{- end }}
           env:
             {{- include "rpk.addresses" . | nindent 12 }}
             {{- include "rpk.superuser" . | nindent 12 }}
-            # kopf's identity. Without it, kopf looks up the name of UID 101, which has none.
+            # kopf's identity. Without it, kopf looks up the name of its UID, which has none.
             - name: POD_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-          resources:
-            requests: {cpu: 50m, memory: 128Mi}
+            {{- include "rpk.extra" .Values.operator.extraEnv | trim | nindent 12 }}
+          {{- with .Values.operator.extraEnvFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           volumeMounts:
             - {name: tls, mountPath: /etc/tls}
             - {name: tmp, mountPath: /tmp}
+            {{- include "rpk.extra" .Values.operator.extraVolumeMounts | trim | nindent 12 }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- include "rpk.tlsVolume" (list . "ca.crt") | nindent 8 }}
+        {{- include "rpk.extra" .Values.operator.extraVolumes | trim | nindent 8 }}

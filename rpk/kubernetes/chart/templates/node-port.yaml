@@ -1,8 +1,8 @@
-{{- if .Values.external.domain }}
+{{- if and .Values.external.domain (eq (.Values.external.type | default "NodePort") "NodePort") }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-external
+  {{- include "rpk.metadata" (dict "root" $ "name" (printf "%s-external" $.Release.Name) "component" "broker" "labels" .Values.external.labels "annotations" .Values.external.annotations) | nindent 2 }}
 spec:
   type: NodePort
   # Route only to the broker on the addressed node, because Kafka clients connect to specific brokers.

@@ -1,28 +1,21 @@
-{{- /* Both Secrets are kept on uninstall, like the volumes, whose data is unusable without them. */}}
-{{- if not .Values.auth.secretName }}
-{{- $old := (lookup "v1" "Secret" .Release.Namespace (include "rpk.authSecret" .)).data | default dict }}
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ include "rpk.authSecret" . }}
-  annotations: {helm.sh/resource-policy: keep}
-data:
-  password: {{ get $old "password" | default (randAlphaNum 32 | b64enc) }}
-  join-secret: {{ get $old "join-secret" | default (randAlphaNum 64 | b64enc) }}
-{{- end }}
----
+{{- /* Kept on uninstall, so that clients still trust a reinstalled cluster. */}}
 {{- if not .Values.tls.secretName }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace (include "rpk.tlsSecret" .)).data | default dict }}
-{{- $domain := include "rpk.domain" . }}
-{{- $names := list (printf "*.%s" $domain) $domain (printf "%s-console.%s.svc" .Release.Name .Release.Namespace) "localhost" }}
+{{- $names := list "localhost" }}
+{{- $namespace := .Release.Namespace }}
+{{- range list "" (printf ".%s" $namespace) (printf ".%s.svc" $namespace) (printf ".%s.svc.%s" $namespace .Values.clusterDomain) }}
+{{- $names = concat $names (list (print $.Release.Name .) (print $.Release.Name "-console" .)) }}
+{{- if . }}
+{{- $names = append $names (print "*." $.Release.Name .) }}
+{{- end }}
+{{- end }}
 {{- with .Values.external.domain }}
 {{- $names = append $names (printf "*.%s" .) }}
 {{- end }}
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ include "rpk.tlsSecret" . }}
-  annotations: {helm.sh/resource-policy: keep}
+  {{- include "rpk.metadata" (dict "root" $ "name" (include "rpk.tlsSecret" .) "component" "broker" "annotations" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 {{- if eq (get $old "names") (join "," $names | b64enc) }}
 data: {{ toJson $old }}
 {{- else }}

@@ -1,66 +1,23 @@
 {{- $labels := include "rpk.labels" (list . "broker") }}
 {{- $domain := include "rpk.domain" . }}
-{{- $properties := dict "enable_sasl" true "admin_api_require_auth" true "superusers" (list "admin")
-  "default_topic_replications" (ternary 3 1 (ge (int .Values.replicas) 3)) }}
-{{- $properties = mergeOverwrite $properties .Values.clusterProperties }}
-{{- $_ := set $properties "superusers" (append $properties.superusers "admin" | uniq) }}
-{{- if and .Values.external.domain (not .Values.oneBrokerPerNode) }}
-{{- fail "external.domain needs oneBrokerPerNode, because a node's port leads to one broker" }}
+{{- $secretProperties := (include "rpk.properties" . | fromJson).secrets }}
+{{- $externalSecret := (.Values.external.tls).secretName }}
+{{- $externalPort := .Values.external.nodePort }}
+{{- if eq (.Values.external.type | default "NodePort") "LoadBalancer" }}
+{{- $externalPort = .Values.external.port | default 9094 }}
 {{- end }}
-{{- if or (not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name)) (has .Release.Name (splitList " " "y n yes no on off true false null")) }}
-{{- fail "the release name names a Service: start it with a letter, and use no dots and no YAML keyword such as on" }}
-{{- end }}
-{{- if gt (len .Release.Name) 45 }}
-{{- fail "the release name is longer than 45 characters, which the labels of its pods cannot hold" }}
-{{- end }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ .Release.Name }}
-data:
-  redpanda.yaml: {{ include "rpk.redpandaYaml" . | quote }}
-  bootstrap.yaml: {{ toJson $properties | quote }}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{ $labels }}
-spec:
-  clusterIP: None
-  # Brokers must find each other before any of them is ready.
-  publishNotReadyAddresses: true
-  selector: {{ $labels }}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: admin, port: 9644}
-    - {name: registry, port: 8081}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: {{ .Release.Name }}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {{ $labels }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ .Release.Name }}
-automountServiceAccountToken: false
----
+{{- /* The operator sets spec.replicas, so that no deployment tool removes a broker that still holds data. */}}
+{{- $annotations := dict
+  "rpk.internal/replicas" (.Values.replicas | int | toString)
+  "rpk.internal/domain" $domain
+  "rpk.internal/accepted-risks" (join "," .Values.operator.acceptedRisks) }}
+{{- $podAnnotations := mergeOverwrite (dict) (.Values.podAnnotations | default dict) (dict
+  "rpk.internal/config" (include "rpk.redpandaYaml" . | sha256sum)
+  "kubectl.kubernetes.io/default-container" "broker") }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{ $labels }}
-  annotations:
-    # The operator sets spec.replicas, so that no deployment tool removes a broker that still holds data.
-    rpk.internal/replicas: {{ .Values.replicas | int | quote }}
-    rpk.internal/domain: {{ $domain }}
-    rpk.internal/accepted-risks: {{ join "," .Values.operator.acceptedRisks | quote }}
+  {{- include "rpk.metadata" (dict "root" $ "name" $.Release.Name "component" "broker" "annotations" $annotations) | nindent 2 }}
 spec:
   serviceName: {{ .Release.Name }}
   podManagementPolicy: Parallel
@@ -69,22 +26,12 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
-      annotations:
-        rpk.internal/config: {{ include "rpk.redpandaYaml" . | sha256sum | quote }}
-        kubectl.kubernetes.io/default-container: broker
+      {{- include "rpk.labelsAndAnnotations" (dict "root" $ "component" "broker" "labels" .Values.podLabels "annotations" $podAnnotations) | nindent 6 }}
     spec:
-      {{- include "rpk.pod" . | nindent 6 }}
+      {{- include "rpk.pod" (list . .Values) | nindent 6 }}
       serviceAccountName: {{ .Release.Name }}
       terminationGracePeriodSeconds: 90
-      {{- if .Values.oneBrokerPerNode }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{ $labels }}
-      {{- end }}
+      affinity: {{ include "rpk.brokerAffinity" . }}
       topologySpreadConstraints:
         - topologyKey: {{ .Values.racks.nodeLabel }}
           maxSkew: 1
@@ -92,9 +39,10 @@ spec:
           labelSelector:
             matchLabels: {{ $labels }}
       {{- if .Values.racks.enabled }}
+      # The broker's resources cost nothing here: a pod reserves the larger of the two containers, not their sum.
       initContainers:
         - name: rack
-          {{- include "rpk.container" . | nindent 10 }}
+          {{- include "rpk.container" (list . .Values) | nindent 10 }}
           command: [python, -m, rpk.kubernetes.rack, $(NODE), {{ quote .Values.racks.nodeLabel }}, /etc/redpanda/rack]
           env:
             - name: NODE
@@ -105,7 +53,7 @@ spec:
       {{- end }}
       containers:
         - name: broker
-          {{- include "rpk.container" . | nindent 10 }}
+          {{- include "rpk.container" (list . .Values) | nindent 10 }}
           # rpk saves its flags to redpanda.yaml, so it needs a writable copy.
           command:
             - sh
@@ -113,6 +61,12 @@ spec:
             - |
               cat /etc/config/redpanda.yaml > /etc/redpanda/redpanda.yaml
               cat /etc/config/bootstrap.yaml > /etc/redpanda/.bootstrap.yaml
+              {{- if $secretProperties }}
+              python -c 'import json, pathlib
+              target = pathlib.Path("/etc/redpanda/.bootstrap.yaml")
+              secrets = {file.name: file.read_bytes().decode() for file in pathlib.Path("/etc/secret-properties").glob("[!.]*")}
+              target.write_bytes(json.dumps(json.loads(target.read_bytes()) | secrets, ensure_ascii=False).encode())'
+              {{- end }}
               if [ -s /etc/redpanda/rack ]; then set -- "$@" --set "redpanda.rack=$$(cat /etc/redpanda/rack)"; fi
               exec rpk redpanda start --config /etc/redpanda/redpanda.yaml --no-check "$@"
             - broker
@@ -122,13 +76,17 @@ spec:
             - --advertise-rpc-addr=$(POD).{{ $domain }}:33145
             - --kafka-addr=internal://0.0.0.0:9092{{ if .Values.external.domain }},external://0.0.0.0:9094{{ end }}
             - --advertise-kafka-addr=internal://$(POD).{{ $domain }}:9092
-              {{- with .Values.external.domain }},external://$(POD).{{ . }}:{{ int $.Values.external.nodePort }}{{ end }}
+              {{- with .Values.external.domain }},external://$(POD).{{ . }}:{{ int $externalPort }}{{ end }}
           env:
             {{- include "rpk.addresses" . | nindent 12 }}
             {{- include "rpk.superuser" . | nindent 12 }}
             - {name: RP_BOOTSTRAP_USER, value: "admin:$(RPK_PASS)"}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- include "rpk.extra" .Values.extraEnv | trim | nindent 12 }}
+          {{- with .Values.extraEnvFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: admin, containerPort: 9644}
@@ -140,7 +98,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 5
-          resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/redpanda}
             - {name: etc, mountPath: /etc/redpanda}
@@ -148,6 +105,13 @@ spec:
             - {name: tls, mountPath: /etc/tls}
             - {name: auth, mountPath: /etc/auth}
             - {name: tmp, mountPath: /tmp}
+            {{- if $externalSecret }}
+            - {name: tls-external, mountPath: /etc/tls-external}
+            {{- end }}
+            {{- if $secretProperties }}
+            - {name: secret-properties, mountPath: /etc/secret-properties}
+            {{- end }}
+            {{- include "rpk.extra" .Values.extraVolumeMounts | trim | nindent 12 }}
       volumes:
         - {name: etc, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
@@ -167,6 +131,26 @@ spec:
               - downwardAPI:
                   items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
         {{- end }}
+        {{- with $externalSecret }}
+        - name: tls-external
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+        {{- end }}
+        {{- with $secretProperties }}
+        - name: secret-properties
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- range $property, $source := . }}
+              - secret:
+                  name: {{ quote $source.name }}
+                  items: [{key: {{ quote $source.key }}, path: {{ quote $property }}}]
+              {{- end }}
+        {{- end }}
+        {{- include "rpk.extra" .Values.extraVolumes | trim | nindent 8 }}
+  # Immutable, so commonLabels and commonAnnotations do not apply.
   volumeClaimTemplates:
     - metadata:
         name: data

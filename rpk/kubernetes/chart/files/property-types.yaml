@@ -1,0 +1,72 @@
+# Cluster properties by type or unit. tests/rpk/kubernetes/test_chart.py compares this file with the broker's definitions.
+secret: [
+  cloud_storage_azure_shared_key, cloud_storage_secret_key, iceberg_rest_catalog_aws_secret_key,
+  iceberg_rest_catalog_client_secret, iceberg_rest_catalog_token, iceberg_rest_catalog_trust
+  ]
+ms: [
+  audit_queue_drain_interval_ms, cloud_storage_cluster_metadata_upload_interval_ms,
+  cloud_storage_housekeeping_interval_ms, cloud_storage_idle_timeout_ms, cloud_storage_manifest_upload_timeout_ms,
+  cloud_storage_readreplica_manifest_sync_timeout_ms, cloud_storage_segment_upload_timeout_ms,
+  cloud_storage_topic_purge_grace_period_ms, cloud_topics_produce_upload_interval,
+  cloud_topics_reconciliation_max_interval, cloud_topics_short_term_gc_minimum_object_age,
+  data_transforms_commit_interval_ms, data_transforms_logging_flush_interval_ms, data_transforms_runtime_limit_ms,
+  delete_retention_ms, election_timeout_ms, fetch_reads_debounce_timeout, fetch_session_eviction_timeout_ms,
+  group_consumer_heartbeat_interval_ms, group_consumer_regex_refresh_interval_ms, group_consumer_session_timeout_ms,
+  group_initial_rebalance_delay, group_max_session_timeout_ms, group_min_session_timeout_ms,
+  group_new_member_join_timeout, group_offset_retention_check_ms, iceberg_catalog_commit_interval_ms,
+  iceberg_rest_catalog_request_timeout_ms, initial_retention_local_target_ms_default, join_retry_timeout_ms,
+  kafka_qdc_max_latency_ms, kafka_sasl_max_reauth_ms, log_compaction_interval_ms, log_message_timestamp_after_max_ms,
+  log_message_timestamp_before_max_ms, log_retention_ms, log_segment_ms, log_segment_ms_max, log_segment_ms_min,
+  log_set_aside_retention_ms, max_kafka_throttle_delay_ms, metadata_dissemination_interval_ms,
+  metadata_status_wait_timeout_ms, raft_heartbeat_interval_ms, raft_heartbeat_timeout_ms, raft_io_timeout_ms,
+  raft_replica_max_flush_delay_ms, readers_cache_eviction_timeout_ms, retention_local_target_ms_default,
+  segment_appender_flush_timeout_ms, tombstone_retention_ms, transaction_max_timeout_ms, transactional_id_expiration_ms,
+  wait_for_leader_timeout_ms
+  ]
+s: [
+  cloud_storage_manifest_max_upload_interval_sec, cloud_storage_segment_max_upload_interval_sec,
+  group_offset_retention_sec, oidc_clock_skew_tolerance, oidc_keys_refresh_interval,
+  partition_autobalancing_node_availability_timeout_sec
+  ]
+bytes: [
+  audit_client_max_buffer_size, audit_queue_max_buffer_size_per_shard, cloud_storage_cache_chunk_size,
+  cloud_storage_cache_size, cloud_storage_segment_size_min, cloud_storage_segment_size_target,
+  cloud_topics_produce_batching_size_threshold, compacted_log_segment_size, data_transforms_binary_max_size,
+  data_transforms_logging_buffer_capacity_bytes, data_transforms_logging_line_max_bytes,
+  data_transforms_per_core_memory_reservation, data_transforms_per_function_memory_limit, fetch_max_bytes,
+  initial_retention_local_target_bytes_default, kafka_batch_max_bytes, kafka_max_bytes_per_fetch,
+  kafka_request_max_bytes, kafka_throughput_limit_node_in_bps, kafka_throughput_limit_node_out_bps, log_segment_size,
+  log_segment_size_max, log_segment_size_min, max_compacted_log_segment_size, raft_learner_recovery_rate,
+  raft_replica_max_pending_flush_bytes, retention_bytes, retention_local_target_bytes_default, storage_min_free_bytes,
+  storage_read_buffer_size
+  ]
+integer: [
+  append_chunk_size, audit_log_num_partitions, cloud_storage_api_endpoint_port, cloud_storage_azure_adls_port,
+  cloud_storage_cache_max_objects, cloud_storage_cache_size_percent, cloud_storage_max_connections,
+  cloud_topics_produce_cardinality_threshold, data_transforms_read_buffer_memory_percentage,
+  data_transforms_write_buffer_memory_percentage, default_topic_partitions, default_topic_replication,
+  default_topic_replications, group_consumer_max_size, group_topic_partitions, health_monitor_max_metadata_age,
+  id_allocator_replication, internal_topic_replication_factor, kafka_connection_rate_limit, kafka_connections_max,
+  kafka_connections_max_per_ip, kafka_rpc_server_stream_recv_buf, kafka_rpc_server_tcp_recv_buf,
+  kafka_rpc_server_tcp_send_buf, leader_balancer_idle_timeout, leader_balancer_mute_timeout,
+  max_concurrent_producer_ids, minimum_topic_replications, partition_autobalancing_concurrent_moves,
+  partition_autobalancing_max_disk_usage_percent, raft_max_recovery_memory, rpc_server_listen_backlog,
+  rpc_server_tcp_recv_buf, rpc_server_tcp_send_buf, segment_fallocation_step, storage_compaction_index_memory,
+  storage_compaction_key_map_memory, storage_read_readahead_count, storage_space_alert_free_threshold_percent,
+  topic_fds_per_partition, topic_memory_per_partition, topic_partitions_memory_allocation_percent,
+  topic_partitions_per_shard, topic_partitions_reserve_shard0, transaction_coordinator_partitions,
+  transaction_coordinator_replication
+  ]
+boolean: [
+  admin_api_require_auth, aggregate_metrics, audit_enabled, auto_create_topics_enabled,
+  cloud_storage_attempt_cluster_restore_on_bootstrap, cloud_storage_disable_tls,
+  cloud_storage_enable_compacted_topic_reupload, cloud_storage_enable_remote_read, cloud_storage_enable_remote_write,
+  cloud_storage_enable_scrubbing, cloud_storage_enable_segment_merging, cloud_storage_enabled, cloud_topics_enabled,
+  core_balancing_on_core_count_change, data_transforms_enabled, delete_topic_enable, disable_batch_cache,
+  disable_metrics, disable_public_metrics, enable_auto_rebalance_on_node_add, enable_cluster_metadata_upload_loop,
+  enable_idempotence, enable_leader_balancer, enable_metrics_reporter, enable_rack_awareness, enable_sasl,
+  enable_transactions, enable_usage, features_auto_enable, iceberg_delete, iceberg_enabled, kafka_enable_authorization,
+  kafka_qdc_enable, log_compaction_use_sliding_window, memory_abort_on_alloc_failure, retention_local_strict,
+  rpc_server_compress_replies, schema_registry_enable_authorization, schema_registry_normalize_on_startup,
+  space_management_enable
+  ]
