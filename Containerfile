@@ -16,6 +16,8 @@ COPY --chmod=755 tools/entrypoint.sh /entrypoint.sh
 RUN ln -s /opt/rpk/bin/rpk /usr/bin/rpk && mkdir -p /etc/redpanda /var/lib/redpanda/data
 # The sections keep both services on when a script adds Kafka listeners with "rpk redpanda config set".
 RUN printf 'pandaproxy: {}\nschema_registry: {}\n' > /etc/redpanda/redpanda.yaml
+# An arbitrary UID, as OpenShift assigns, belongs to group 0.
+RUN chmod -R g=u /etc/redpanda /var/lib/redpanda
 ENV PATH=/opt/rpk/bin:$PATH
 ENTRYPOINT ["/entrypoint.sh"]
 CMD ["redpanda", "start"]
