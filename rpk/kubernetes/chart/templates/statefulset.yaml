@@ -64,7 +64,7 @@ spec:
               {{- if $secretProperties }}
               python -c 'import json, pathlib
               target = pathlib.Path("/etc/redpanda/.bootstrap.yaml")
-              secrets = {file.name: file.read_bytes().decode() for file in pathlib.Path("/etc/secret-properties").glob("[!.]*")}
+              secrets = {file.name: file.read_bytes().decode().removesuffix("\n") for file in pathlib.Path("/etc/secret-properties").glob("[!.]*")}
               target.write_bytes(json.dumps(json.loads(target.read_bytes()) | secrets, ensure_ascii=False).encode())'
               {{- end }}
               if [ -s /etc/redpanda/rack ]; then set -- "$@" --set "redpanda.rack=$$(cat /etc/redpanda/rack)"; fi
