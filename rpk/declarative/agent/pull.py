@@ -6,19 +6,17 @@ import hashlib
 import posixpath
 from collections.abc import Callable, Mapping
 
-from engine.model.topic_name import SYSTEM_TOPICS
 from rpk.config.cluster_file import Secret
 from rpk.declarative.agent import https
 from rpk.declarative.agent.git import CommitCache, Snapshot
 from rpk.declarative.agent.settings import AgentSettings
+from rpk.declarative.guards import refuse_internal_topics
 from rpk.declarative.inputs import Inputs
 from rpk.declarative.limits import checked_document
 from rpk.declarative.source import Source
 from rpk.declarative.state import KINDS
 from rpk.declarative.steps import Refusal
 from rpk.out.errors import ConfigError, UsageError
-
-_SYSTEM_TOPICS = SYSTEM_TOPICS | {"__share_group_state"}  # which only Apache Kafka has
 
 
 class _AllowedInputs(Inputs):
@@ -79,10 +77,5 @@ def _source(settings: AgentSettings, name: str, data: bytes, inputs: Inputs) -> 
         if source.desired.concerns(kind) and kind not in settings.file.allow.kinds:
             hint = "add them to allow.kinds on the agent's host"
             raise source.error(Refusal(kind, None, f"the agent may not change {kind}", hint))
-    # By changing their retention, a source that may only change topics could erase schemas, offsets or the
-    # audit log.
-    for topic in (*source.desired.of("topics"), *source.desired.absent.get("topics", ())):
-        if topic in _SYSTEM_TOPICS:
-            problem = f"the agent may not change the internal topic {topic}"
-            raise source.error(Refusal("topics", topic, problem, "change it with rpk cluster apply"))
+    refuse_internal_topics(source, "agent")
     return source
