@@ -24,11 +24,17 @@ OUTPUT: dict[str, str] = {}
 def command(
     release: Annotated[str, Option("--release", metavar="NAME", help="The name of the Helm release.")],
     namespace: Annotated[str, Option("--namespace", metavar="NAME", help="The namespace of the release.")],
+    *,
+    revoke_deleted_users: Annotated[
+        bool,
+        Option("--revoke-deleted-users", help="Delete the user and ACLs of every deleted User resource."),
+    ] = False,
 ) -> None:
     """Run the Kubernetes operator of a Helm release.
 
-    It applies Topic, User and Schema resources, restarts outdated brokers one at a time when that is safe, and decommissions a
-    broker before it removes its pod. It logs in to Kubernetes with the pod's service account, or with KUBECONFIG.
+    It applies the release's cluster properties and its Topic, User and Schema resources, restarts outdated brokers one at a time
+    when that is safe, and decommissions a broker before it removes its pod. It logs in to Kubernetes with the pod's service
+    account, or with KUBECONFIG.
     """
     if not (find_spec("kopf") and find_spec("lightkube")):
         raise ConfigError("the operator needs the extra kubernetes", hint=how_to_install("kubernetes"))
@@ -36,4 +42,4 @@ def command(
 
     run = current()
     _ = run.settings.brokers  # invalid connection settings end the operator
-    runtime.serve(run, release, namespace)
+    runtime.serve(run, release, namespace, revoke_deleted_users=revoke_deleted_users)

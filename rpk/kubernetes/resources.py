@@ -1,23 +1,17 @@
 """Applies a Topic, User or Schema resource through the planner of cluster files."""
 
-import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import yaml
-
 from rpk.client.kafka.acls import Acl
 from rpk.config.run import Run
-from rpk.config.typed_yaml import Document
-from rpk.declarative.inputs import Inputs
+from rpk.declarative.guards import PROTECTED_TOPICS
 from rpk.declarative.session import Session
-from rpk.declarative.source import Source
+from rpk.kubernetes.documents import execute, source_of
 from rpk.out.errors import UsageError
 
 Body = Mapping[str, Any]
 SECTIONS = {"Topic": "topics", "User": "users", "Schema": "schemas"}
-_DOCUMENT = "spec"
-_LOCATION = re.compile(rf"^{_DOCUMENT}[:\d]*: ((topics|users|schemas)\[0](\.|: ))?")
 
 
 def object_name(body: Body) -> str:
@@ -31,9 +25,25 @@ def managed(body: Body) -> list[Any] | None:
     return entries
 
 
-def without_location(message: str) -> str:
-    """Strip the location in the generated cluster file, which users never see, from an error message."""
-    return _LOCATION.sub("", message)
+def is_protected(run: Run, body: Body) -> bool:
+    """Whether the resource names an internal topic or the operator's own user."""
+    if body["kind"] == "User":
+        return run.settings.sasl is not None and object_name(body) == run.settings.sasl.user
+    return body["kind"] == "Topic" and object_name(body) in PROTECTED_TOPICS
+
+
+def check_name(run: Run, body: Body) -> None:
+    """Raise UsageError for a name that a cluster file would misread, or that is the operator's own user."""
+    name = object_name(body)
+    if body["kind"] == "Topic" and ":" in name:  # a cluster file reads NAME:PARTITIONS
+        raise UsageError(
+            f"the topic name {name} has a colon",
+            hint="create a resource with a valid name, and set partitions",
+        )
+    if body["kind"] == "User" and is_protected(run, body):
+        raise UsageError(
+            f"the operator may not change its own user {name}", hint="create a resource with another name"
+        )
 
 
 def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], None]) -> list[str]:
@@ -43,7 +53,7 @@ def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], N
     saves those before the first change and after the last.
     """
     name, before = object_name(body), managed(body) or []
-    source = _source(_sections(body), password)
+    source = source_of(_sections(body), {"PASSWORD": password})
     desired = source.desired
     configs = dict(desired.topics[name].configs) if desired.topics else {}
     now: list[Any] = [*configs, *map(list, desired.acls)]
@@ -58,34 +68,25 @@ def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], N
     session.check()
     if (both := [*now, *dropped]) != managed(body):
         remember(both)
-    _run(session)
+    warnings = execute(session)
     if dropped:
         remember(now)
-    return [step.warning for step in session.plan.steps if step.warning]
+    return warnings
 
 
 def delete(run: Run, body: Body) -> None:
     """Delete the resource's object, and the ACLs that it set. Raises RpkError."""
     name = object_name(body)
-    source = _source({"absent": {SECTIONS[body["kind"]]: [name]}}, "")
+    source = source_of({"absent": {SECTIONS[body["kind"]]: [name]}}, {})
     if body["kind"] == "User":
         source.desired.absent["acls"] = _own_acls(name, managed(body) or [])
     session = Session(run, source, prune=True)
     session.check()
-    _run(session)
+    execute(session)
 
 
 def _own_acls(user: str, saved: list[Any]) -> frozenset[Acl]:
     return frozenset(Acl(*each)._replace(principal=f"User:{user}") for each in saved)
-
-
-def _run(session: Session) -> None:
-    if error := session.apply().failure(len(session.plan.steps)):
-        raise error
-
-
-def _source(sections: Body, password: str) -> Source:
-    return Source(Document(_DOCUMENT, yaml.safe_dump(sections)), Inputs("", {"PASSWORD": password}))
 
 
 def _sections(body: Body) -> dict[str, Any]:

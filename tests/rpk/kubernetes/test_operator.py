@@ -1,8 +1,11 @@
 """The chart and the operator against a real API server with etcd, and a real broker. No pod runs here."""
 
 import base64
+import json
 import os
+import socket
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -11,43 +14,66 @@ from confluent_kafka.admin import AdminClient, ConfigResource
 from cryptography import x509
 
 from tests.support.brokers.broker import BrokerProcess
-from tests.support.kubernetes import control_plane
-from tests.support.kubernetes.control_plane import NAMESPACE, ControlPlane
+from tests.support.kubernetes.control_plane import NAMESPACE
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.interop, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(600)]
 EVERYTHING = ("racks.enabled=true", "console.enabled=true", "external.domain=kafka.example.com")
+DAY_MS = 86_400_000
+LOGIN = {"RPK_USER": "admin", "RPK_PASS": "first-password"}
 
 
-@pytest.fixture(scope="module")
-def plane(tmp_path_factory):
-    if reason := control_plane.missing():
-        pytest.skip(reason)
-    with ControlPlane(tmp_path_factory.mktemp("kubernetes")) as started:
-        started.install()
-        yield started
+@contextmanager
+def operator(plane, broker, release, *flags, **variables):
+    """Run the operator with only the permissions that the chart gives it."""
+    token = plane.call(
+        "POST", f"serviceaccounts/{release}-operator/token", {"spec": {"expirationSeconds": 7200}}
+    )
+    environment = {
+        "PATH": os.environ["PATH"],
+        "HOME": str(plane.directory),
+        "KUBECONFIG": str(plane.write_kubeconfig(f"{release}-operator", token["status"]["token"])),
+        "RPK_BROKERS": broker.bootstrap,
+        "RPK_ADMIN_HOSTS": broker.admin_url,
+        "RPK_REGISTRY_HOSTS": broker.registry_url,
+        **variables,
+    }
+    arguments = ("cluster", "operator", f"--release={release}", f"--namespace={NAMESPACE}", *flags)
+    process = plane.spawn(Path(sys.executable).with_name("rpk"), *arguments, env=environment)
+    try:
+        yield
+    finally:
+        process.terminate()
+    assert process.wait(60) == 0
 
 
 @pytest.fixture(scope="module")
 def broker(plane, tmp_path_factory):
-    """A broker, and the operator with only the rights that the chart gives it."""
-    with BrokerProcess(tmp_path_factory.mktemp("broker"), registry={}) as started:
-        token = plane.call(
-            "POST", "serviceaccounts/kafka-operator/token", {"spec": {"expirationSeconds": 7200}}
-        )
-        environment = {
-            "PATH": os.environ["PATH"],
-            "HOME": str(plane.directory),
-            "KUBECONFIG": str(plane.write_kubeconfig("operator", token["status"]["token"])),
-            "RPK_BROKERS": started.bootstrap,
-            "RPK_ADMIN_HOSTS": started.admin_url,
-            "RPK_REGISTRY_HOSTS": started.registry_url,
-        }
-        words = ("cluster", "operator", "--release=kafka", f"--namespace={NAMESPACE}")
-        operator = plane.spawn(Path(sys.executable).with_name("rpk"), *words, env=environment)
+    """A broker without authentication, and the operator of the release `kafka`."""
+    with (
+        BrokerProcess(tmp_path_factory.mktemp("broker"), registry={}) as started,
+        operator(plane, started, "kafka"),
+    ):
         yield started
-        operator.terminate()
-        assert operator.wait(60) == 0
+
+
+@pytest.fixture(scope="module")
+def secured(plane, tmp_path_factory):
+    """A broker that requires authentication and whose properties differ from those of its release, `secured`."""
+    properties = {
+        "enable_sasl": True,
+        "admin_api_require_auth": True,
+        "superusers": ["admin"],
+        "log_retention_ms": 30 * DAY_MS,
+        "fetch_max_bytes": 1 << 20,
+    }
+    plane.install("clusterProperties.log_retention_ms=86400000", release="secured")
+    with BrokerProcess(
+        tmp_path_factory.mktemp("secured"),
+        cluster=properties,
+        environment={"RP_BOOTSTRAP_USER": "admin:first-password"},
+    ) as started:
+        yield started
 
 
 @pytest.fixture
@@ -60,10 +86,18 @@ def rpk(invoke, broker):
     return run
 
 
-def create(plane, kind, resource, **spec):
+def submit(plane, kind, resource, **spec):
     body = {"apiVersion": "rpk.internal/v1alpha1", "kind": kind, "metadata": {"name": resource}}
     plane.call("POST", f"{kind.lower()}s", {**body, "spec": {"cluster": "kafka", **spec}})
-    return ready(plane, f"{kind.lower()}s/{resource}")
+    return f"{kind.lower()}s/{resource}"
+
+
+def create(plane, kind, resource, **spec):
+    return ready(plane, submit(plane, kind, resource, **spec))
+
+
+def log(plane):
+    return (plane.directory / "rpk.log").read_text()
 
 
 def change(plane, path, **spec):
@@ -189,9 +223,142 @@ def test_a_user_loses_only_the_acls_that_its_resource_set(plane, rpk):
         return [name for name in ("by-hand", "first", "second") if name in listed]
 
     assert (topics(), "shop" in rpk("security", "user", "list")) == (["by-hand", "second"], True)
-    assert (
-        "shop-secret"
-        not in plane.request("GET", "users/shop").text + (plane.directory / "rpk.log").read_text()
-    )
+    assert "shop-secret" not in plane.request("GET", "users/shop").text + log(plane)
     delete(plane, "users/shop")
     assert (topics(), "shop" in rpk("security", "user", "list")) == (["by-hand"], False)
+
+
+def test_each_invalid_resource_gets_its_own_status(plane, broker):
+    invalid = {
+        "has a colon": submit(plane, "Topic", "colon", name="events:3"),
+        "partitions": submit(plane, "Topic", "huge", partitions=2**62),
+        "retention.ms": submit(plane, "Topic", "nested", configs={"retention.ms": {"a": [1]}}),
+        "cleanup.policy": submit(plane, "Topic", "long", configs={"cleanup.policy": "x" * 300_000}),
+        "operations": submit(plane, "User", "odd", acls=[{"topics": ["a"], "operations": [{"b": 1}]}]),
+        "invalid": submit(plane, "Schema", "large", schema="{" * 300_000, deletionPolicy="Delete"),
+    }
+    assert create(plane, "Topic", "corrupt")["status"] == "True"
+    plane.call("PATCH", "topics/corrupt/status", {"status": {"managed": 7}})
+    assert change(plane, "topics/corrupt", partitions=2)["reason"] == "INTERNAL"
+    assert create(plane, "Topic", "valid")["status"] == "True"
+    for text, path in invalid.items():
+        condition = ready(plane, path)
+        assert (condition["status"], text in condition["message"]) == ("False", True), condition
+    for path in (*invalid.values(), "topics/corrupt"):
+        delete(plane, path)
+
+
+def test_an_internal_topic_is_neither_changed_nor_deleted(plane, broker, rpk):
+    assert (
+        create(plane, "Schema", "any-value", schema='"string"', deletionPolicy="Delete")["status"] == "True"
+    )
+    delete(plane, "schemas/any-value")  # the registry has now created its topic
+    before = own_configs(broker, "_schemas")
+    spec = {"name": "_schemas", "configs": {"cleanup.policy": "delete"}, "deletionPolicy": "Delete"}
+    assert "may not change the internal topic" in create(plane, "Topic", "internal", **spec)["message"]
+    # An earlier release applied such a resource.
+    plane.call("PATCH", "topics/internal/status", {"status": {"managed": ["cleanup.policy"]}})
+    delete(plane, "topics/internal")
+    assert own_configs(broker, "_schemas") == before
+
+
+def test_a_password_is_generated_once_and_a_retained_user_is_reported(plane, rpk):
+    assert "keeps its access" in create(plane, "User", "billing")["message"]
+    named = plane.call("GET", "users/billing")["status"]["passwordSecret"]
+    assert named == {"name": "kafka-user-billing", "key": "password"}
+    secret = plane.call("GET", "secrets/kafka-user-billing")
+    delete(plane, "users/billing")
+    wait_until(lambda: "the user billing keeps its password and ACLs" in log(plane), "the warning")
+    assert "billing" in rpk("security", "user", "list")
+
+    assert create(plane, "User", "billing")["status"] == "True"
+    assert plane.call("GET", "secrets/kafka-user-billing") == secret
+    assert base64.b64decode(secret["data"]["password"]).decode() not in log(plane)
+    plane.call("DELETE", "secrets/kafka-user-billing")
+    assert "already has a password" in change(plane, "users/billing", acls=[])["message"]
+    delete(plane, "users/billing")
+    assert "already has a password" in create(plane, "User", "billing")["message"]
+    assert not plane.request("GET", "secrets/kafka-user-billing").ok
+
+
+def admin_get(broker, path):
+    response = requests.get(f"{broker.admin_url}/v1/{path}", auth=tuple(LOGIN.values()), timeout=30)
+    assert response.ok, response.text
+    return response.json()
+
+
+def test_users_are_revoked_while_the_registry_hangs(plane, secured):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        registry = f"127.0.0.1:{silent.getsockname()[1]}"
+        with operator(
+            plane, secured, "secured", "--revoke-deleted-users", **LOGIN, RPK_REGISTRY_HOSTS=registry
+        ):
+            schemas = [
+                submit(plane, "Schema", f"hanging-{at}", cluster="secured", schema='"string"')
+                for at in range(4)
+            ]
+            assert "its own user admin" in create(plane, "User", "admin", cluster="secured")["message"]
+            condition = create(plane, "User", "audit", cluster="secured", acls=[{"topics": ["ledger"]}])
+            assert (condition["status"], condition["message"]) == ("True", "")
+            password = base64.b64decode(plane.call("GET", "secrets/secured-user-audit")["data"]["password"])
+            login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
+            login |= {"sasl.username": "audit", "sasl.password": password.decode()}
+            assert (
+                AdminClient({"bootstrap.servers": secured.bootstrap, **login}).list_topics(timeout=60).brokers
+            )
+            delete(plane, "users/audit")
+            delete(plane, "users/admin")
+            assert admin_get(secured, "security/users") == ["admin"]
+            silent.close()
+            for path in schemas:
+                assert ready(plane, path)["status"] == "False"
+                delete(plane, path)
+
+
+def test_cluster_properties_follow_upgrades(plane, secured):
+    def annotations():
+        return plane.call("GET", "statefulsets/secured")["metadata"]["annotations"]
+
+    def wait_for_status(text):
+        wait_until(lambda: text in annotations().get("rpk.internal/properties", ""), f"the status {text}")
+
+    def upgrade(*values):
+        # Without any value, Helm would reuse the previous ones.
+        plane.install("replicas=3", *(f"clusterProperties.{each}" for each in values), release="secured")
+
+    def wait_for(name, value):
+        wait_until(lambda: admin_get(secured, "cluster_config")[name] == value, f"{name} = {value}")
+
+    with operator(plane, secured, "secured", **LOGIN):
+        wait_for_status("failed: log_retention_ms is 2592000000 in the cluster")
+        upgrade(
+            "log_retention_ms=60d",
+            "superusers={alice}",
+            "enable_sasl=true",
+            "kafka_batch_max_bytes=2MiB",
+            "cloud_storage_secret_key=bucket-secret",
+            "disable_metrics=true",
+        )
+        wait_for_status("restart needed: brokers 0")
+        values = admin_get(secured, "cluster_config")
+        assert (values["log_retention_ms"], values["superusers"]) == (60 * DAY_MS, ["alice", "admin"])
+        assert values["cloud_storage_secret_key"] == "[secret]"
+        assert "bucket-secret" not in json.dumps(annotations()) + log(plane)
+
+        upgrade("sasl_mechanisms={OAUTHBEARER}")
+        wait_for_status("lock you out")
+
+    change_by_hand = {"upsert": {"kafka_batch_max_bytes": 3 << 20}, "remove": []}
+    url = f"{secured.admin_url}/v1/cluster_config"
+    assert requests.put(url, json=change_by_hand, auth=tuple(LOGIN.values()), timeout=30).ok
+    upgrade()
+    with operator(plane, secured, "secured", **LOGIN):
+        wait_for("superusers", ["admin"])
+        wait_until(lambda: annotations()["rpk.internal/managed-properties"] == "{}", "the reset")
+    own = admin_get(secured, "cluster_config?include_defaults=false")
+    assert not {"log_retention_ms", "cloud_storage_secret_key"} & own.keys()
+    assert (own["enable_sasl"], own["fetch_max_bytes"], own["kafka_batch_max_bytes"]) == (
+        True,
+        1 << 20,
+        3 << 20,
+    )

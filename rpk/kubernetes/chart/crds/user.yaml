@@ -23,7 +23,7 @@ spec:
             status: {type: object, x-kubernetes-preserve-unknown-fields: true}
             spec:
               type: object
-              required: [cluster, passwordSecret]
+              required: [cluster]
               x-kubernetes-validations:
                 - rule: self.cluster == oldSelf.cluster && has(self.name) == has(oldSelf.name) && (!has(self.name) || self.name == oldSelf.name)
                   message: cluster and name cannot change; create another resource
@@ -34,9 +34,10 @@ spec:
                   type: string
                   enum: [Retain, Delete]
                   default: Retain
-                  description: Whether deleting the resource deletes the user.
+                  description: Whether deleting the resource deletes the user. The chart value operator.revokeDeletedUsers overrides Retain.
                 mechanism: {type: string, enum: [SCRAM-SHA-256, SCRAM-SHA-512]}
                 passwordSecret:
+                  description: Without it, the operator generates a Secret and names it in status.passwordSecret.
                   type: object
                   required: [name]
                   properties:
