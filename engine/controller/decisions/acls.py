@@ -15,8 +15,7 @@ from engine.security.acls import (
     Resource,
     normalize_host,
 )
-from engine.security.roles import ROLE_TYPE
-from engine.security.user_names import user_name_error
+from engine.security.roles import principal_error
 from engine.wire.error_codes import ErrorCode
 
 ACLS_MAX = 50_000
@@ -64,7 +63,6 @@ def decide_delete(state: ClusterState, command: DeleteAcls) -> Decision:
 
 def acl_error(acl: Acl) -> str | None:
     """Return why the ACL is invalid, or None."""
-    kind, _, name = acl.principal.partition(":")
     if acl.resource_type not in _RESOURCES and acl.resource_type not in REGISTRY_RESOURCES:
         return "the resource type must be topic, group, transactional id or cluster"
     if acl.pattern not in _PATTERNS or acl.permission not in _PERMISSIONS:
@@ -75,12 +73,8 @@ def acl_error(acl: Acl) -> str | None:
         return f"the cluster is called {CLUSTER_NAME} in ACLs"
     if not acl.resource_name or max(len(acl.resource_name), len(acl.principal)) > NAME_CHARS_MAX:
         return f"names in ACLs have from 1 to {NAME_CHARS_MAX} characters"
-    if kind not in {"User", ROLE_TYPE} or not name:
-        return f"an ACL's principal is written User:NAME or {ROLE_TYPE}:NAME; other principal types are not supported"
-    if kind == ROLE_TYPE and (reason := user_name_error(name, "role")) is not None:
+    if (reason := principal_error(acl.principal)) is not None:
         return reason
-    if acl.principal == f"{ROLE_TYPE}:*":
-        return "there is no ACL for all roles: use User:* to match every user"
     try:
         is_plain = acl.host == "*" or normalize_host(acl.host) == acl.host
     except ValueError:
