@@ -24,6 +24,7 @@ OUTPUT = {
     **views.OUTPUT,
     "ok": "boolean: the cluster was read again, and matches",
     "applied": "integer, the steps that succeeded",
+    "skipped": "integer, the steps that another client made unnecessary after planning",
     "revert_file": "string or null",
 }
 
@@ -51,7 +52,7 @@ def command(
         plan.command(file, prune, update_secrets)
         return
     from rpk.declarative.merging import read_source
-    from rpk.declarative.session import Session
+    from rpk.declarative.session import SETTLE_S, Session
 
     if revert_file:
         _check_revert_file(revert_file, file)
@@ -63,27 +64,30 @@ def command(
         run.out.emit(None, views.table(steps))
     views.print_warnings(run.out, session.plan)
     if not steps:
-        result = {"ok": True, "applied": 0, "revert_file": None}
+        result = {"ok": True, "applied": 0, "skipped": 0, "revert_file": None}
         run.out.document({**views.as_data(session.plan, cluster_id), **result}, Text("No changes."))
         return
     if run.out.structured and not run.options.yes:
         run.out.preview(views.table(steps))
     if not run.out.confirm(f"Apply to cluster {cluster_id}: {views.summary(steps)}?"):
         raise OperationFailed("nothing was changed", name="CANCELED")
+    session.skip_finished_steps()
     saved = session.save_revert_file(revert_file)
     run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
     known = len(session.plan.notes)
-    outcome = session.apply()
+    outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
     failure, applied = outcome.failure(len(steps)), sum(error is None for _, error in outcome.results)
     for note in session.plan.notes[known:]:
         run.out.notice(note)
     matching = "the changed objects match" if session.plan.withheld else "the cluster matches"
-    verdict = "" if failure else f"; {matching} the file"
+    verdict = f"; {len(outcome.skipped)} had been made by another client" if outcome.skipped else ""
+    verdict += "" if failure else f"; {matching} the file"
     run.out.document(
         {
             **views.as_data(session.plan, cluster_id),
             "ok": not failure,
             "applied": applied,
+            "skipped": len(outcome.skipped),
             "revert_file": saved,
         },
         Text(f"Applied {applied} of {len(steps)} changes{verdict}."),

@@ -6,9 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from rpk.declarative.state import Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, Step
+from rpk.declarative.topic_steps import PLACEMENT_RACKS
 
 _MIN_ISR, _MODE, _READ = "min.insync.replicas", "redpanda.storage.mode", "redpanda.remote.read"
-_KAFKA_TIERED = "remote.storage.enable"
+_KAFKA_TIERED, _REMOTE_DELETE = "remote.storage.enable", "redpanda.remote.delete"
 CHECKED_CONFIGS = (_MIN_ISR, _MODE, _READ)
 """The topic configs whose effective values the checks need."""
 _HIDES = "consumers can no longer read the records that are only in object storage"
@@ -51,8 +52,16 @@ def _topic(existing: Topic, changes: Mapping[str, str | None]) -> Iterator[str]:
         yield f"{replicas} replica(s) are fewer than {_MIN_ISR} ({minimum}), so writes with acks=all may be rejected"
     if _reads_object_storage(before) and not _reads_object_storage(after):
         yield _HIDES
+    if _value(before, PLACEMENT_RACKS) and not _value(after, PLACEMENT_RACKS):
+        yield f"without {PLACEMENT_RACKS}, its replicas may move out of {before[PLACEMENT_RACKS]} to any broker"
+    if _value(before, _REMOTE_DELETE) == "false" != _value(after, _REMOTE_DELETE):
+        yield f"without {_REMOTE_DELETE}=false, deleting the topic also deletes its records in object storage"
+
+
+def _value(configs: Mapping[str, str | None], key: str) -> str:
+    return (configs.get(key) or "").strip().lower()
 
 
 def _reads_object_storage(configs: Mapping[str, str | None]) -> bool:
-    mode, *switches = ((configs.get(key) or "").strip().lower() for key in (_MODE, _READ, _KAFKA_TIERED))
+    mode, *switches = (_value(configs, key) for key in (_MODE, _READ, _KAFKA_TIERED))
     return "true" in switches if mode in ("", "unset") else mode != "local"

@@ -4,30 +4,34 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from engine.security.acls import normalize_host
 from rpk.client.kafka import client as kafka
-from rpk.client.kafka.configs import BROKER
 from rpk.config.run import Run
 from rpk.declarative import planner, rendering
+from rpk.declarative.acl_checks import acl_refusal
 from rpk.declarative.executor import Executor
 from rpk.declarative.lockout import Caller, affects_access, lockouts
 from rpk.declarative.observer import Observer, Unsupported
+from rpk.declarative.placement import check_placement, is_move
 from rpk.declarative.source import Source
 from rpk.declarative.state import KINDS, Observed
-from rpk.declarative.steps import CREATE, Plan, Refusal, Step
-from rpk.out.errors import AuthError, OperationFailed, RpkError
-from rpk.security.acl_questions import AUTHORIZER, allows_without_acls
+from rpk.declarative.steps import CREATE, UPDATE, Plan, Refusal, Step
+from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
+from rpk.security.acl_questions import allows_without_acls
 from rpk.system import files, paths
 
 SETTLE_S, SETTLE_POLL_S = 20.0, 0.5
 """How long and how often to poll after an apply. Brokers apply a change shortly after the controller
 acknowledges it.
 """
+CONFLICT_S = 5.0
+"""How long a concurrent apply gets to finish an object that it has just created."""
 REVERT_FILES_MAX = 200
+_CLUSTER_ID_CHARS_MAX = 100
+_EXISTS_ERRORS = ("TOPIC_ALREADY_EXISTS", "USER_EXISTS")
 _REVERT_PREFIX = "revert-"
 
 
@@ -37,6 +41,13 @@ class Outcome:
 
     results: list[tuple[Step, RpkError | None]] = field(default_factory=list)
     remaining: list[Step] = field(default_factory=list)
+    skipped: list[Step] = field(default_factory=list)
+    """The steps whose objects already matched the file, because another client changed them after planning."""
+
+    @property
+    def is_moving(self) -> bool:
+        """Whether the only remaining differences are replicas that have yet to move into their racks."""
+        return bool(self.remaining) and all(map(is_move, self.remaining))
 
     def failure(self, planned: int) -> RpkError | None:
         """Return the error to report, if the cluster was not verified to match."""
@@ -47,6 +58,12 @@ class Outcome:
                 cause=f"{step.action} {step.kind} {step.name}: {error.as_json()['message']}",
                 hint=error.hint or "correct the cause and apply the file again",
                 name=error.name,
+            )
+        if self.is_moving:
+            return OperationFailed(
+                f"the cluster accepted all changes, but topic {self.remaining[0].name} still has replicas outside its racks",
+                hint="follow the moves with rpk cluster partitions move-status, or apply again with a longer --timeout",
+                name="REPLICAS_MOVING",
             )
         if self.remaining:
             return OperationFailed(
@@ -79,12 +96,19 @@ class Session:
         self.plan: Plan = planner.plan(
             source.desired, self.observed, prune=prune, update_secrets=update_secrets
         )
+        check_placement(run, source.desired, self.observed, self.plan)
+        self._skipped: list[Step] = []
+        self._revert_path = ""
         if not any(map(source.desired.concerns, KINDS)):
             self.plan.notes.append(f"{source.document.path} declares nothing")
 
     def require_safe(self) -> None:
         """Raise the first reason why the plan is impossible or would lock the caller out, with its line."""
-        refusal = next(iter(self.plan.refusals), None) or self._rewritten_host() or self._lockout()
+        refusal = (
+            next(iter(self.plan.refusals), None)
+            or acl_refusal(self._run, self._source.desired, self.observed)
+            or self._lockout()
+        )
         if refusal is not None:
             raise self._source.error(refusal)
 
@@ -95,7 +119,10 @@ class Session:
             raise self._source.error(refusal)
 
     def save_revert_file(self, path: str = "") -> str:
-        """Write the file that undoes the plan, by default among the latest ones in the state directory."""
+        """Write the file that undoes the plan, by default among the latest ones in the state directory.
+
+        `apply` then removes the steps that it did not run from the file.
+        """
         if not path:
             directory = os.path.join(paths.state_directory(self._run.environment), "reverts")
             stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
@@ -104,7 +131,12 @@ class Session:
                 own = sorted(name for name in os.listdir(directory) if name.startswith(_REVERT_PREFIX))
                 for name in own[: 1 - REVERT_FILES_MAX]:
                     files.remove(os.path.join(directory, name))
-        steps = self.plan.steps
+        self._revert_path = path
+        self._write_revert_file(self._pending())
+        return path
+
+    def _write_revert_file(self, steps: Sequence[Step]) -> None:
+        steps = [step for step in steps if not is_move(step)]
         comments = ["To revert: rpk cluster apply --prune -f FILE"]
         comments += [
             f"Not reverted: {step.kind} {step.name}: {step.irreversible}"
@@ -112,41 +144,127 @@ class Session:
             if step.irreversible
         ]
         files.write_text(
-            path, rendering.text(rendering.revert_file(steps, self._source.desired, self.observed), comments)
+            self._revert_path,
+            rendering.text(rendering.revert_file(steps, self._source.desired, self.observed), comments),
         )
-        return path
 
-    def apply(self, on_result: Callable[[Step, RpkError | None], None] = lambda *_: None) -> Outcome:
-        """Execute the plan, then re-plan until the cluster has converged or `SETTLE_S` has passed."""
-        outcome, executor = Outcome(), Executor(self._run)
-        for step, error in executor.results(self.plan.steps):
+    def skip_finished_steps(self) -> None:
+        """Read the cluster again, and skip the steps whose objects match the file by now. Raises RpkError."""
+        self._skipped += self._finished(self._pending())
+
+    def apply(
+        self,
+        on_result: Callable[[Step, RpkError | None], None] = lambda *_: None,
+        *,
+        move_timeout_s: float = 0,
+    ) -> Outcome:
+        """Execute the plan, then re-plan until the cluster has converged or `SETTLE_S` has passed.
+
+        Replicas get `move_timeout_s` to move into their racks.
+        """
+        outcome, executor = Outcome(skipped=self._skipped), Executor(self._run)
+        pending = self._pending()
+        planned = len(pending)
+
+        def record(step: Step, error: RpkError | None) -> None:
             if error is not None:
                 error.message = self._source.inputs.redacted(error.message)
                 error.cause = error.cause and self._source.inputs.redacted(error.cause)
             outcome.results.append((step, error))
             on_result(step, error)
+
+        while pending and not any(error for _, error in outcome.results):
+            conflicts, executed = [], set()
+            for step, error in executor.results(pending):
+                executed.add(_identity(step))
+                if _is_conflict(step, error):
+                    conflicts.append((step, error))
+                elif error is None and _is_adopted(step, executor.notes):
+                    self._skipped.append(step)
+                else:
+                    record(step, error)
+            if not conflicts:
+                break
+            pending = [step for step in pending if _identity(step) not in executed]
+            finished = self._finished_concurrently([step for step, _ in conflicts], pending)
+            self._skipped += finished
+            identities = set(map(_identity, finished))
+            pending = [step for step in pending if _identity(step) not in identities]
+            for step, error in conflicts:
+                if _identity(step) not in identities:
+                    record(step, error)
         self.plan.notes = list(
             dict.fromkeys([*self.plan.notes, *map(self._source.inputs.redacted, executor.notes)])
         )
-        deadline_s = time.monotonic() + SETTLE_S
-        applied = {(step.kind, step.key) for step in self.plan.steps}
-        # Properties that were not read would count as changing, which alters the steps for topics.
-        kinds = {"properties", *(kind for kind, _ in applied)}
-        while applied and not any(error for _, error in outcome.results):
-            again = planner.plan(self._source.desired, self._observe(kinds).observed, prune=self._prune)
-            outcome.remaining = [step for step in again.steps if (step.kind, step.key) in applied]
-            if not outcome.remaining or time.monotonic() >= deadline_s:
-                break
-            time.sleep(SETTLE_POLL_S)
+        # A failed step may have been applied in part, unless its object was created or deleted by another client.
+        changed = [
+            step for step, error in outcome.results if step.action == UPDATE or not _is_conflict(step, error)
+        ]
+        if len(changed) < planned and self._revert_path and not files.is_stream(self._revert_path):
+            try:
+                self._write_revert_file(changed)
+            except RpkError as error:
+                self.plan.notes.append(
+                    f"the revert file also lists changes that this run did not make: {error.as_json()['message']}"
+                )
+        if self.plan.steps and not any(error for _, error in outcome.results):
+            self._verify(outcome, move_timeout_s)
         return outcome
+
+    def _verify(self, outcome: Outcome, move_timeout_s: float) -> None:
+        start_s = time.monotonic()
+        applied = {(step.kind, step.key): step for step in self.plan.steps}
+        while True:
+            again = self._replan(self.plan.steps)
+            refused = [applied.get((each.kind, each.key)) for each in again.refusals]
+            outcome.remaining = [step for step in again.steps if (step.kind, step.key) in applied]
+            outcome.remaining += filter(None, refused)
+            timeout_s = move_timeout_s if outcome.is_moving else SETTLE_S
+            if not outcome.remaining or time.monotonic() - start_s >= timeout_s:
+                return
+            time.sleep(SETTLE_POLL_S)
+
+    def _pending(self) -> list[Step]:
+        skipped = set(map(_identity, self._skipped))
+        return [step for step in self.plan.steps if _identity(step) not in skipped]
+
+    def _replan(self, steps: Iterable[Step], *, update_secrets: bool = False) -> Plan:
+        # Properties that were not read would count as changing, which alters the steps for topics.
+        observed = self._observe({"properties", *(step.kind for step in steps)}).observed
+        plan = planner.plan(self._source.desired, observed, prune=self._prune, update_secrets=update_secrets)
+        check_placement(self._run, self._source.desired, observed, plan)
+        return plan
+
+    def _finished(self, steps: Sequence[Step]) -> list[Step]:
+        """Return the steps that are no longer needed. A secret that cannot be compared counts as different."""
+        again = self._replan(steps, update_secrets=True)
+        needed = set(map(_identity, again.steps))
+        refused = {(each.kind, each.key) for each in again.refusals}
+        return [
+            step for step in steps if _identity(step) not in needed and (step.kind, step.key) not in refused
+        ]
+
+    def _finished_concurrently(self, conflicts: Sequence[Step], later: Sequence[Step]) -> list[Step]:
+        """Wait up to `CONFLICT_S` for the objects of `conflicts` to match, and return all finished steps."""
+        deadline_s, expected = time.monotonic() + CONFLICT_S, set(map(_identity, conflicts))
+        while True:
+            try:
+                finished = self._finished([*conflicts, *later])
+            except RpkError as error:
+                self._run.debug(error.message)
+                return []  # the conflicts are reported as failures
+            if expected <= set(map(_identity, finished)) or time.monotonic() >= deadline_s:
+                return finished
+            time.sleep(SETTLE_POLL_S)
 
     def _observe(self, kinds: set[str] | None = None) -> Observer:
         source, desired = self._source, self._source.desired
         observer = Observer(self._run, desired)
         if desired.cluster_id not in ("", observer.observed.cluster_id):
-            problem = (
-                f"the file is for cluster {desired.cluster_id}, but this is {observer.observed.cluster_id}"
-            )
+            declared = desired.cluster_id
+            if len(declared) > _CLUSTER_ID_CHARS_MAX:
+                declared = f"{declared[:_CLUSTER_ID_CHARS_MAX]}[...]"
+            problem = f"the file is for cluster {declared}, but this is {observer.observed.cluster_id}"
             raise source.document.error(
                 ("cluster_id",), problem, hint="select the right profile, or remove this line"
             )
@@ -164,27 +282,6 @@ class Session:
             with suppress(Unsupported):
                 observer.read("transforms")  # topics that transforms use must not be deleted
         return observer
-
-    def _rewritten_host(self) -> Refusal | None:
-        """Reject an ACL whose host the cluster would normalize. It would never match, and pruning would
-        delete it as undeclared.
-        """
-        desired = self._source.desired
-        for acl in (*desired.acls, *sorted(desired.absent.get("acls", ()))):
-            try:
-                plain = normalize_host(acl.host or "")
-            except ValueError:
-                continue
-            if plain == acl.host or acl in self.observed.acls:
-                continue
-            with kafka.connect(self._run) as client:
-                node = str(min(client.brokers()))
-                configs = client.configs.describe(BROKER, [node], keys=(AUTHORIZER,))[node]
-            if isinstance(configs, RpkError) or any(each.name == AUTHORIZER for each in configs):
-                return None  # Apache Kafka keeps a host as it is written
-            problem = f"the cluster writes this address as {plain}"
-            return Refusal("acls", acl, problem, f'use host: "{plain}"', ("host",))
-        return None
 
     def _lockout(self) -> Refusal | None:
         if not any(map(affects_access, self.plan.steps)):
@@ -234,6 +331,29 @@ class Session:
                 return Refusal(culprit.kind, culprit.key, problem, error.hint, field_path)
         self.plan.notes += dict.fromkeys(map(self._source.inputs.redacted, executor.notes))
         return None
+
+
+def _identity(step: Step) -> tuple[str, object, bool]:
+    """Return a key that stays the same when a creation becomes an update because the object has appeared."""
+    return step.kind, step.key, step.prunes
+
+
+def _is_adopted(step: Step, notes: Sequence[str]) -> bool:
+    """Whether the executor noted that the user of this step had been created by another client."""
+    return step.kind == "users" and any(
+        note.startswith(f"user {step.key} was created since") for note in notes
+    )
+
+
+def _is_conflict(step: Step, error: RpkError | None) -> bool:
+    """Whether the step failed because another client created, grew or deleted its object after planning."""
+    if error is None:
+        return False
+    if step.prunes:
+        return isinstance(error, NotFound)
+    if step.action == CREATE:
+        return "already exists" in str(error.as_json()["message"]) or error.name in _EXISTS_ERRORS
+    return error.name == "INVALID_PARTITIONS"
 
 
 def _waits_for_earlier_step(step: Step, problem: str, steps: Sequence[Step]) -> bool:

@@ -14,6 +14,7 @@ STORAGE_CONFIGS = ("redpanda.remote.read", "redpanda.remote.write", "redpanda.st
 """The tiered storage configs. A cluster copies its defaults into each new topic, so a reset would disable
 tiered storage.
 """
+PLACEMENT_RACKS = "placement.racks"
 _RECOVERY = "redpanda.remote.recovery"
 """A config that applies only at creation and is not stored with the topic."""
 CREATE_ONLY = {name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only"} - {_RECOVERY}
@@ -28,9 +29,11 @@ def topic_steps(
     """
     for name, declared in desired.topics.items():
         if (existing := observed.topics.get(name)) is not None:
-            yield from _changed(
-                name, declared, existing, can_move=observed.can_change_replicas, pin=defaults_change
-            )
+            # Redpanda, which has its own configs but no replication.factor, reports an override that equals
+            # the default as the default. Setting it would never converge, so that waits until defaults change.
+            hides_overrides = not observed.can_change_replicas and STORAGE_CONFIGS[0] in existing.effective
+            pin = defaults_change or not hides_overrides
+            yield from _changed(name, declared, existing, can_move=observed.can_change_replicas, pin=pin)
             continue
         counts = {"partitions": declared.partitions, "replicas": declared.replicas}
         values = {**{key: str(count) for key, count in counts.items() if count}, **declared.configs}
@@ -76,10 +79,13 @@ def _changed(
             "topics", name, problem, "reassign its partitions with the cluster's own tools", ("replicas",)
         )
         replicas = None
-    # Effective values count too: some brokers report an override that equals the default as the default.
-    # But if the defaults may change, a declared value that is only inherited must be set on the topic.
+    # A declared value that is only inherited would change with the default, so it is set on the topic.
     current = {**existing.defaults, **existing.configs}
-    inherited = {key for key in existing.defaults if pin and key not in existing.configs} - CREATE_ONLY
+    inherited = {
+        key
+        for key, value in declared.configs.items()
+        if pin and key not in existing.configs and same_config(current.get(key), value)
+    } - CREATE_ONLY
     configs = {
         key: value
         for key, value in declared.configs.items()
@@ -91,7 +97,7 @@ def _changed(
         *(Change(key, current.get(key), value) for key, value in configs.items()),
     ]
     if changes:
-        loss = _losses(changes)
+        loss = _losses([each for each in changes if each.key not in inherited])
         changes = [
             each._replace(old=f"{each.old} (default)") if each.key in inherited else each for each in changes
         ]

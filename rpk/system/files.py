@@ -117,7 +117,7 @@ def shorten_text(path: str, text: str) -> None:
 def write_bytes(path: str, data: bytes, *, mode: int = PRIVATE_MODE) -> bool:
     """Replace `path` with `data`, as `write_text` does for text."""
     try:
-        if _is_stream(path):
+        if is_stream(path):
             with open(path, "ab") as file:
                 file.write(data)
             return True
@@ -127,7 +127,7 @@ def write_bytes(path: str, data: bytes, *, mode: int = PRIVATE_MODE) -> bool:
         raise refused("write", path, error) from error
 
 
-def _is_stream(path: str) -> bool:
+def is_stream(path: str) -> bool:
     """Return whether the path is a pipe, a character device or an open descriptor, none of which may be renamed over."""
     if os.path.abspath(path).startswith(("/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/")):
         return True

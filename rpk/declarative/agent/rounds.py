@@ -40,13 +40,17 @@ def reconcile(run: Run, settings: AgentSettings, cache: CommitCache, *, apply: b
         session.check()
         if apply and session.plan.steps:
             status.stage = "apply"
-            if saved := _save_revert_file(session):
-                run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
-            outcome = session.apply(on_result)
+            saved = Path(session.save_revert_file())
+            try:
+                outcome = session.apply(on_result)
+            finally:
+                if not _remove_if_duplicate(saved):
+                    run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
             status.notes = _notes(session.plan)
-            done = {(step.kind, step.action, step.key) for step in status.applied}
+            done = {(step.kind, step.action, step.key) for step in (*status.applied, *outcome.skipped)}
             left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
-            status.drift, status.error = left or outcome.remaining, outcome.failure(len(session.plan.steps))
+            status.drift = left or outcome.remaining
+            status.error = None if outcome.is_moving else outcome.failure(len(session.plan.steps))
     except RpkError as error:
         status.error = error
     return status
@@ -57,17 +61,16 @@ def _notes(plan: Plan) -> list[str]:
     return [*plan.notes, *withheld]
 
 
-def _save_revert_file(session: Session) -> str | None:
-    """Save a revert file and return its path, or None if it duplicates the latest one.
+def _remove_if_duplicate(path: Path) -> bool:
+    """Remove a revert file that equals the latest one before it, and return whether it was removed.
 
     Duplicates are removed so that a step that fails in every round does not evict the older revert files.
     """
-    path = Path(session.save_revert_file())
     latest = max((each for each in path.parent.glob("revert-*.yaml") if each != path), default=None)
     if latest and files.read_text(str(latest)) == files.read_text(str(path)):
         files.remove(str(path))
-        return None
-    return str(path)
+        return True
+    return False
 
 
 def publish(run: Run, settings: AgentSettings, status: Status) -> None:

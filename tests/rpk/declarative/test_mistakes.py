@@ -23,6 +23,11 @@ MODE, READ, MIN_ISR = "redpanda.storage.mode", "redpanda.remote.read", "min.insy
         ({MODE: "tiered", READ: "true"}, Topic(configs={READ: "false"}), ""),
         ({READ: "true"}, Topic(configs={READ: "false"}), "object storage"),
         ({"remote.storage.enable": "true"}, Topic(), "object storage"),
+        ({"placement.racks": "fra"}, Topic(), "move out of fra"),
+        ({"placement.racks": "fra"}, Topic(configs={"placement.racks": ""}), "move out of fra"),
+        ({"placement.racks": "fra"}, Topic(configs={"placement.racks": "nyc"}), ""),
+        ({"redpanda.remote.delete": "false"}, Topic(), "also deletes its records"),
+        ({"redpanda.remote.delete": "true"}, Topic(), ""),
     ],
 )
 def test_topic_changes(configs, declared, expected):

@@ -66,9 +66,10 @@ def test_replicas_move_into_their_racks_and_stay_there(cluster, invoke, monkeypa
     assert "still have replicas outside" in rpk("topic alter-config moved --set placement.racks=nyc")
     wait_until(lambda: is_only_on("moved", {3}))
     Path("cluster.yaml").write_text("topics: [{name: moved, configs: {placement.racks: [fra-2]}}]")
+    assert "replicas outside the racks" in rpk("cluster plan -f cluster.yaml")
     rpk("cluster apply -f cluster.yaml")
-    wait_until(lambda: is_only_on("moved", {1, 2}))
     rpk("cluster plan -f cluster.yaml --exit-code")
+    wait_until(lambda: is_only_on("moved", {1, 2}))
 
     assert "placement.racks=fra-1" in rpk("cluster partitions move pinned -p 0:3", status=1)
     assert "cannot leave" in rpk("redpanda admin brokers decommission 0", status=1)

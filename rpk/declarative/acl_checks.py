@@ -1,0 +1,60 @@
+"""Checks the user names, principals and hosts of a cluster file, which no cluster validates without creating them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from engine.security.acls import normalize_host
+from engine.security.roles import principal_error
+from engine.security.user_names import user_name_error
+from rpk.client.kafka import client as kafka
+from rpk.client.kafka.configs import BROKER
+from rpk.config.run import Run
+from rpk.declarative.state import Desired, Observed
+from rpk.declarative.steps import Refusal
+from rpk.out.errors import RpkError
+from rpk.security.acl_questions import AUTHORIZER
+
+
+def acl_refusal(run: Run, desired: Desired, observed: Observed) -> Refusal | None:
+    """Return the first user, ACL or role member that the cluster would reject or rewrite. Raises RpkError."""
+    for role, members in desired.roles.items():
+        for member in sorted(members.difference(observed.roles.get(role, ()))):
+            if not member.startswith("User:"):
+                problem = f"{member} cannot be a member: only users can have roles"
+                return Refusal("roles", role, problem, "use NAME or User:NAME", ("members",))
+    refusal = next(_invalid_users(desired, observed), None) or next(_invalid_acls(desired, observed), None)
+    return None if refusal is None or _may_be_apache_kafka(run) else refusal
+
+
+def _invalid_users(desired: Desired, observed: Observed) -> Iterator[Refusal]:
+    for name in desired.users:
+        if name not in observed.users and (problem := user_name_error(name)):
+            yield Refusal("users", name, problem, "choose another name", ("name",))
+
+
+def _invalid_acls(desired: Desired, observed: Observed) -> Iterator[Refusal]:
+    accepted = {acl.principal for acl in observed.acls}
+    for acl in (*desired.acls, *sorted(desired.absent.get("acls", ()))):
+        if acl in observed.acls:
+            continue
+        is_new = acl in desired.acls
+        if is_new and acl.principal not in accepted and (problem := principal_error(acl.principal or "")):
+            yield Refusal("acls", acl, problem, "correct the principal", ("principal",))
+        try:
+            host = "*" if acl.host == "*" else normalize_host(acl.host or "")
+        except ValueError:
+            if is_new:
+                yield Refusal("acls", acl, "is not an IP address", 'use one address, or "*"', ("host",))
+            continue
+        if host != acl.host:  # the ACL would never match, and pruning would delete it as undeclared
+            problem = f"the cluster writes this address as {host}"
+            yield Refusal("acls", acl, problem, f'use host: "{host}"', ("host",))
+
+
+def _may_be_apache_kafka(run: Run) -> bool:
+    """Whether the cluster may be Apache Kafka, which stores any user name, principal and host as it is written."""
+    with kafka.connect(run) as client:
+        node = str(min(client.brokers()))
+        configs = client.configs.describe(BROKER, [node], keys=(AUTHORIZER,))[node]
+    return isinstance(configs, RpkError) or any(each.name == AUTHORIZER for each in configs)
