@@ -4,15 +4,20 @@ import json
 import logging
 import re
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, cast
 
 from lightkube import ApiError, Client
 from lightkube.resources import apps_v1, core_v1
 from lightkube.types import PatchType
 
+from engine.controller.tables.versions import SUPPORTED
 from rpk.client import admin
 from rpk.config.run import Run
+from rpk.config.settings import Settings
 from rpk.kubernetes.rollout import Member, ObservedState, PendingRemoval, Pod, Step, next_step
+from rpk.kubernetes.superuser import secret_data, sync_password
+from rpk.kubernetes.trust import trust_problem
 from rpk.out.errors import AuthError, RpkError
 
 logger = logging.getLogger(__name__)
@@ -35,6 +40,7 @@ class Brokers:
         self._set = cast("Any", client.get(apps_v1.StatefulSet, name))  # the model makes every field optional
         self._annotations: dict[str, str] = self._set.metadata.annotations
         self._members: list[Member] = []
+        self._pods: list[Any] = []
 
     def reconcile(self) -> None:
         """Execute the next step, and record it or its failure in the `status` annotation."""
@@ -57,11 +63,17 @@ class Brokers:
 
     def _view(self) -> ObservedState:
         replicas = self._set.spec.replicas
-        listed = self._client.list(core_v1.Pod, labels=self._set.spec.selector.matchLabels)
-        pods = sorted(self._pod(each) for each in listed)
+        desired = int(self._annotations[f"{PREFIX}replicas"])
+        self._pods = list(self._client.list(core_v1.Pod, labels=self._set.spec.selector.matchLabels))
+        pods = sorted(self._pod(each) for each in self._pods)
+        ready = [pod.ordinal for pod in pods if pod.is_ready and not pod.is_terminating]
         members = None
-        if ready := [pod.ordinal for pod in pods if pod.is_ready and not pod.is_terminating]:
+        # A wrong password or CA must not keep a recreated StatefulSet at one replica.
+        if ready and (desired <= replicas or self._leaving()):
             try:
+                if secret := self._annotations.get(f"{PREFIX}auth-secret"):
+                    connect = partial(self._admin_with, ready)
+                    sync_password(self._run, self._client, self._name, secret, connect)
                 with self._admin(*ready) as client:
                     members = self._members = [
                         Member(
@@ -75,7 +87,6 @@ class Brokers:
             except RpkError as error:
                 if isinstance(error, AuthError) or not error.retryable:
                     raise
-        desired = int(self._annotations[f"{PREFIX}replicas"])
         return ObservedState(
             desired_replicas=desired, replicas=replicas, pods=pods, members=members, leaving=self._leaving()
         )
@@ -100,12 +111,14 @@ class Brokers:
 
     def _execute(self, step: Step) -> str | None:
         """Execute a step. Return a status message if it is delayed or still in progress."""
+        if step.action == "restart" and (problem := self._template_problem()):
+            return f"refusing to restart pod {step.number}: {problem}"
         if step.action == "restart" and (delay := self._restart_delay(step.number)):
             return f"waiting to restart pod {step.number}: {delay}"
         match step.action:
             case "scale":
                 self._change(replicas=step.number)
-            case "restart" | "replace":
+            case "restart" | "replace" | "discard":
                 self._client.delete(core_v1.Pod, f"{self._name}-{step.number}")
             case "decommission":
                 return f"{step.status}{self._decommission(step.number)}"
@@ -113,6 +126,24 @@ class Brokers:
                 return self._remove(step.number)
             case "keep":
                 self._change()
+        return None
+
+    def _template_problem(self) -> str | None:
+        """Return why a broker that starts from the current pod template could not rejoin the cluster."""
+        with self._admin(*range(self._set.spec.replicas)) as client:
+            version = client.cluster.version()
+        if version > SUPPORTED.latest:  # the operator runs the template's image
+            return (
+                f"the cluster has version {version}, and the image supports {SUPPORTED}; "
+                "go back to the newer image"
+            )
+        target = _tls_secret(self._set.spec.template)
+        for name in sorted({_tls_secret(pod) for pod in self._pods} - {target}):
+            # If the previous Secret is deleted, only a restart lets its pods recover.
+            if previous := secret_data(self._client, name):
+                secrets = {name: previous, target: secret_data(self._client, target) or {}}
+                if problem := trust_problem(secrets):
+                    return problem
         return None
 
     def _restart_delay(self, ordinal: int) -> str | None:
@@ -180,8 +211,15 @@ class Brokers:
         return int(matched[1]) if matched and host == self._host(int(matched[1])) else None
 
     def _admin(self, *ordinals: int) -> admin.AdminClient:
+        return self._admin_with(ordinals, self._run.settings)
+
+    def _admin_with(self, ordinals: Sequence[int], settings: Settings) -> admin.AdminClient:
         addresses = [f"{self._host(ordinal)}:{ADMIN_PORT}" for ordinal in ordinals]
-        return admin.connect_to(self._run, addresses, TIMEOUT_S, quiet=True)
+        return admin.connect_to(self._run, addresses, TIMEOUT_S, settings=settings, quiet=True)
+
+
+def _tls_secret(pod: Any) -> str:  # noqa: ANN401 - the model makes every field optional
+    return next(str(volume.secret.secretName) for volume in pod.spec.volumes if volume.name == "tls")
 
 
 def pod_problem(status: Any) -> str:  # noqa: ANN401 - the model makes every field optional

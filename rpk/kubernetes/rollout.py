@@ -48,10 +48,11 @@ class ObservedState:
 class Step(NamedTuple):
     """The operator's next action. `number` is the new replica count for `scale`, and otherwise a pod ordinal.
 
-    `restart` deletes a pod if the restart probes allow it; `replace` deletes one that is not serving.
+    `restart` deletes a pod if the restart probes allow it; `replace` deletes one that is not serving, and
+    `discard` one beyond the replica count, which the admission policy keeps from the StatefulSet's controller.
     """
 
-    action: Literal["none", "scale", "restart", "replace", "decommission", "remove", "keep"]
+    action: Literal["none", "scale", "restart", "replace", "discard", "decommission", "remove", "keep"]
     status: str
     number: int = 0
 
@@ -70,6 +71,10 @@ def next_step(view: ObservedState) -> Step:
     if view.members is None:
         problems = (f"; pod {pod.ordinal}: {pod.problem}" for pod in view.pods if pod.problem)
         return Step("none", f"waiting for a broker to answer{next(problems, '')}")
+    for pod in view.pods:
+        # No member has such an ordinal, or its pod would have been restored above.
+        if pod.ordinal >= view.replicas and not pod.is_ready and not pod.is_terminating:
+            return Step("discard", f"deleting pod {pod.ordinal}, which is not a member", pod.ordinal)
     if view.leaving is not None or view.desired_replicas < view.replicas:
         return _shrink(view, view.members, pods)
     return _roll(view, view.members, pods)

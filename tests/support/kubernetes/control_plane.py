@@ -147,21 +147,30 @@ class ControlPlane(AbstractContextManager):
         assert response.ok, response.text
         return response.json()
 
-    def install(self, *values: str, release: str = "kafka") -> None:
-        """`helm upgrade --install` with these `--set` values."""
-        sets = [f"--set={each}" for each in values]
-        argv = [
-            program("helm"),
-            "upgrade",
-            "--install",
-            release,
-            CHART,
-            "--kubeconfig",
-            self.kubeconfig,
-            *sets,
-        ]
+    def start_controllers(self, *names: str) -> subprocess.Popen:
+        """Start the named controllers, or all, each with its own service account as in a real cluster."""
+        return self.spawn(
+            program("kube-controller-manager"),
+            f"--kubeconfig={self.kubeconfig}",
+            "--leader-elect=false",
+            "--secure-port=0",
+            f"--controllers={','.join(names) or '*'}",
+            "--use-service-account-credentials",
+            f"--root-ca-file={self.ca_file}",
+            f"--service-account-private-key-file={self.key_file}",
+            f"--flex-volume-plugin-dir={self.directory}/plugins",
+        )
+
+    def helm(self, *words) -> str:
+        """Run Helm and return its output. Raises `AssertionError` with Helm's message if it fails."""
+        argv = [program("helm"), *words, "--kubeconfig", self.kubeconfig]
         done = subprocess.run(argv, capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def install(self, *values: str, release: str = "kafka") -> None:
+        """`helm upgrade --install` with these `--set` values."""
+        self.helm("upgrade", "--install", release, CHART, *(f"--set={each}" for each in values))
 
     def _is_ready(self) -> bool:
         assert all(process.poll() is None for process in self._processes), f"see the logs in {self.directory}"

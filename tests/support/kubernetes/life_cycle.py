@@ -13,10 +13,18 @@ import requests
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 from tests.support.kubernetes import node
+from tests.support.kubernetes.certificates import create_rotation_secrets
 from tests.support.kubernetes.control_plane import NAMESPACE, ControlPlane
+from tests.support.waiting import wait_until
 
 DOMAIN = f"kafka.{NAMESPACE}.svc.cluster.local"
-VALUES = ("oneBrokerPerNode=false", "resources=null", "racks.enabled=true", "imagePullPolicy=Never")
+VALUES = (
+    "oneBrokerPerNode=false",
+    "resources=null",
+    "racks.enabled=true",
+    "imagePullPolicy=Never",
+    f"storage.className={node.STORAGE_CLASS}",
+)
 FIRST_RECORD_S = 130
 STEP_S = 600
 PARTITIONS = 6
@@ -55,6 +63,7 @@ class Release:
     def __init__(self, plane):
         self.plane = plane
         self.ca_file = plane.directory / "ca.crt"
+        self.tls_secrets = []
 
     def secret(self, name, key):
         return base64.b64decode(self.plane.call("GET", f"secrets/{name}")["data"][key]).decode()
@@ -67,6 +76,15 @@ class Release:
         login = ("admin", self.secret("kafka-auth", "password"))
         url = f"https://kafka-0.{DOMAIN}:9644/v1/{path}"
         return requests.get(url, auth=login, verify=self.ca_file, timeout=30).json()
+
+    def uids(self):
+        return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()}
+
+    def roll(self, description, change, *arguments):
+        """Make a change that restarts the three brokers, and check that it stops one at a time."""
+        before = self.pods().values()
+        change(*arguments)
+        assert self.settle(description, 3, before) == 2
 
     def wait(self, description, condition):
         began, shown = time.monotonic(), None
@@ -136,7 +154,9 @@ def _install(release):
         )
 
     release.wait("the resources", lambda: all(map(is_applied, paths)))
-    release.ca_file.write_text(release.secret("kafka-tls", "ca.crt"))
+    # Clients trust both CAs from the start, as the procedure for a change of CA requires.
+    release.tls_secrets = create_rotation_secrets(plane, "kafka")
+    release.ca_file.write_text(release.secret(release.tls_secrets[0], "ca.crt"))
     settings = {
         "bootstrap.servers": f"{DOMAIN}:9092",
         "security.protocol": "SASL_SSL",
@@ -162,9 +182,7 @@ def _change(release):
     plane = release.plane
     release.settle("the installation", 3)
     changed = (*VALUES, "console.enabled=true", "nodeProperties.crash_loop_limit=7")
-    before = release.pods().values()
-    plane.install(*changed)
-    assert release.settle("the rolling upgrade", 3, before) == 2
+    release.roll("the rolling upgrade", plane.install, *changed)
 
     deleted = release.pods()["kafka-1"]
     plane.call("DELETE", "pods/kafka-1")
@@ -187,11 +205,45 @@ def _change(release):
             lambda: not plane.request("GET", "persistentvolumeclaims/data-kafka-3").ok,
         )
         assert [each["rack"] for each in release.admin("brokers")] == [node.ZONE] * 3
+    changed = _grow_volumes(release, changed)
+    _change_password(release)
+    _roll_back(release, changed)
+    for secret in release.tls_secrets:
+        release.roll(f"the TLS Secret {secret}", plane.install, *changed, f"tls.secretName={secret}")
     release.wait("health", lambda: release.admin("cluster/health_overview")["is_healthy"])
     (console,) = plane.call("GET", "pods?labelSelector=app.kubernetes.io/component=console")["items"]
     assert _is_ready(console)
     for pod in plane.call("GET", "pods")["items"]:
         assert not pod["status"]["containerStatuses"][0]["restartCount"], pod["metadata"]["name"]
+
+
+def _grow_volumes(release, values):
+    """Follow the documented procedure, and return the new values. Host paths have no driver that would resize them."""
+    plane, uids = release.plane, release.uids()
+    for name in uids:
+        request = {"spec": {"resources": {"requests": {"storage": "30Gi"}}}}
+        plane.call("PATCH", f"persistentvolumeclaims/data-{name}", request)
+    plane.call("DELETE", "statefulsets/kafka?propagationPolicy=Orphan")
+    wait_until(lambda: not plane.request("GET", "statefulsets/kafka").ok, "the StatefulSet's deletion")
+    values = (*values, "storage.size=30Gi")
+    plane.install(*values)
+    assert release.settle("growing the volumes", 3) == 3
+    assert release.uids() == uids
+    return values
+
+
+def _change_password(release):
+    release.plane.call("PATCH", "secrets/kafka-auth", {"stringData": {"password": "second-password"}})
+    release.wait("the new password", lambda: release.admin("security/users") == ["admin", "shop"])
+
+
+def _roll_back(release, values):
+    """Upgrade, and roll back to a revision from before the password changed."""
+    plane = release.plane
+    release.roll("the upgrade to undo", plane.install, *values, "nodeProperties.crash_loop_limit=8")
+    release.roll("the rollback", plane.helm, "rollback", "kafka")
+    assert release.secret("kafka-auth", "password") == "second-password"
+    assert release.admin("security/users") == ["admin", "shop"]
 
 
 def _read_all(settings):

@@ -20,6 +20,7 @@ from tests.support.waiting import wait_until
 TOOLS = ("containerd", "runc", "buildah", "catatonit", "debootstrap", "dnsmasq", "unshare", "ip")
 API_ADDRESS, NODE_ADDRESS = "10.96.0.1", "10.244.0.1"
 ZONE = "fra-1"
+STORAGE_CLASS = "expandable"
 CGROUPS = Path("/sys/fs/cgroup")
 CONTROLLERS = ("cpu", "cpuacct", "cpuset", "devices", "freezer", "blkio", "pids")
 """The cgroup v1 controllers to isolate. The memory controller stays the host's: read-only for kubelet, and
@@ -86,15 +87,9 @@ def _remove_cgroup(group: Path) -> bool:
 
 def start(plane: ControlPlane, images: Path, volumes: int) -> None:
     """Start the controllers and the node, inside `run_isolated`."""
-    common = (f"--kubeconfig={plane.kubeconfig}", "--leader-elect=false", "--secure-port=0")
-    plane.spawn(program("kube-scheduler"), *common)
-    plane.spawn(
-        program("kube-controller-manager"),
-        *common,
-        f"--root-ca-file={plane.ca_file}",
-        f"--service-account-private-key-file={plane.key_file}",
-        f"--flex-volume-plugin-dir={plane.directory}/plugins",
-    )
+    options = (f"--kubeconfig={plane.kubeconfig}", "--leader-elect=false", "--secure-port=0")
+    plane.spawn(program("kube-scheduler"), *options)
+    plane.start_controllers()
     _start_containerd(plane, images)
     _start_kubelet(plane)
     hosts = plane.directory / "hosts"
@@ -104,12 +99,19 @@ def start(plane: ControlPlane, images: Path, volumes: int) -> None:
     # SIGHUP kills dnsmasq until it has started.
     wait_until(lambda: "started" in (plane.directory / "dnsmasq.log").read_text(), "dnsmasq")
     threading.Thread(target=_publish_names, args=(plane, hosts, dnsmasq), daemon=True).start()
+    storage_class = {"provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": True}
+    plane.call(
+        "POST",
+        "/apis/storage.k8s.io/v1/storageclasses",
+        {"metadata": {"name": STORAGE_CLASS}, **storage_class},
+    )
     for number in range(volumes):
         path = plane.directory / f"volume-{number}"
         path.mkdir()
         path.chmod(0o777)
         spec = {
             "capacity": {"storage": "20Gi"},
+            "storageClassName": STORAGE_CLASS,
             "accessModes": ["ReadWriteOnce"],
             "hostPath": {"path": str(path)},
         }

@@ -35,3 +35,14 @@
 {{- end }}
 {{- int64 $count }}
 {{- end }}
+
+{{/* Returns the bytes of a Kubernetes quantity. The API server rewrites them, for example 1024Mi as 1Gi. */}}
+{{- define "rpk.quantity" -}}
+{{- $text := toString . }}
+{{- $suffix := regexFind "[kKMGTPE]i?$|m$" $text }}
+{{- $bytes := trimSuffix $suffix $text | float64 }}
+{{- range until (get (dict "k" 1 "K" 1 "M" 2 "G" 3 "T" 4 "P" 5 "E" 6) (trimSuffix "i" $suffix) | int) }}
+{{- $bytes = mulf $bytes (ternary 1024 1000 (hasSuffix "i" $suffix)) }}
+{{- end }}
+{{- ternary (divf $bytes 1000) $bytes (eq $suffix "m") | ceil | int64 }}
+{{- end }}

@@ -15,6 +15,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [delete]}
   - {apiGroups: [""], resources: [secrets], verbs: [get, create]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}-applied-password], verbs: [patch]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name }}], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

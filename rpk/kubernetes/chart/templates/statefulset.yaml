@@ -10,6 +10,7 @@
 {{- $annotations := dict
   "rpk.internal/replicas" (.Values.replicas | int | toString)
   "rpk.internal/domain" $domain
+  "rpk.internal/auth-secret" (include "rpk.authSecret" .)
   "rpk.internal/accepted-risks" (join "," .Values.operator.acceptedRisks) }}
 {{- $podAnnotations := mergeOverwrite (dict) (.Values.podAnnotations | default dict) (dict
   "rpk.internal/config" (include "rpk.redpandaYaml" . | sha256sum)
