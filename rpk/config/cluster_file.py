@@ -98,19 +98,31 @@ class Reference(Struct, forbid_unknown_fields=True):
 
 
 class Schema(Struct, forbid_unknown_fields=True):
-    """A schema, as text or in a file. The type defaults to that of the file's extension, or AVRO."""
+    """A schema, as text or in a file. The type defaults to that of the file's extension, or AVRO.
+
+    With id and version, it is imported under those numbers. Metadata and rule_set are JSON text.
+    """
 
     schema: str = ""
     file: str = ""
     type: Literal["AVRO", "PROTOBUF", "JSON"] | None = None
     references: list[Reference] = field(default_factory=list)
+    id: Annotated[int, Meta(ge=1, lt=2**31)] | None = None
+    version: Annotated[int, Meta(ge=1, lt=2**31)] | None = None
+    deleted: bool = False
+    metadata: str = ""
+    rule_set: str = ""
 
 
 class Subject(Schema, forbid_unknown_fields=True, kw_only=True):
-    """A subject with its latest schema, and optionally the earlier versions to register before it."""
+    """A subject with its latest schema, and optionally the earlier versions to register before it.
+
+    Its settings are mode, normalize and compatibilityGroup. An empty value removes one; one that is left out is not changed.
+    """
 
     name: Name
     earlier: list[Schema] = field(default_factory=list)
+    settings: dict[str, str] = field(default_factory=dict)
     compatibility: (
         Literal[
             "NONE",
@@ -123,6 +135,18 @@ class Subject(Schema, forbid_unknown_fields=True, kw_only=True):
         ]
         | None
     ) = None
+
+
+class Group(Struct, forbid_unknown_fields=True):
+    """The configs of a consumer, share or streams group."""
+
+    name: Name
+    configs: dict[str, str | list[str]] = field(default_factory=dict)
+
+    @property
+    def config_texts(self) -> dict[str, str]:
+        """The configs as brokers take them."""
+        return {name: _config_text(name, value) for name, value in self.configs.items()}
 
 
 class Transform(Struct, forbid_unknown_fields=True):
@@ -150,6 +174,8 @@ class Names(Struct, forbid_unknown_fields=True):
     roles: list[Name] = field(default_factory=list)
     schemas: list[Name] = field(default_factory=list)
     transforms: list[Name] = field(default_factory=list)
+    registry: list[Name] = field(default_factory=list)
+    groups: list[Name] = field(default_factory=list)
 
 
 class Prefixes(Names, forbid_unknown_fields=True):
@@ -178,6 +204,8 @@ class ClusterFile(Struct, forbid_unknown_fields=True):
     quotas: list[Quota] = field(default_factory=list)
     schemas: list[Subject] = field(default_factory=list)
     transforms: list[Transform] = field(default_factory=list)
+    registry: dict[str, str] = field(default_factory=dict)
+    groups: list[Group] = field(default_factory=list)
     prune: Prefixes = field(default_factory=Prefixes)
     absent: Absent = field(default_factory=Absent)
 
@@ -195,7 +223,7 @@ def read(document: Document, *, any_engine: bool) -> ClusterFile:
             _check_acl(document, (*steps, at), acl)
     for at, role in enumerate(cluster_file.roles):
         role.members = [_principal(document, ("roles", at, "members"), member) for member in role.members]
-    for kind in ("topics", "users", "roles", "schemas", "transforms"):
+    for kind in ("topics", "users", "roles", "schemas", "transforms", "groups"):
         _check_unique(document, kind, getattr(cluster_file, kind))
     return cluster_file
 
@@ -252,7 +280,7 @@ def _principal(document: Document, steps: Steps, text: str) -> str:
 
 
 def _check_unique(
-    document: Document, key: str, items: Sequence[Topic | User | Role | Subject | Transform]
+    document: Document, key: str, items: Sequence[Topic | User | Role | Subject | Transform | Group]
 ) -> None:
     first: dict[str, object] = {}
     for at, item in enumerate(items):

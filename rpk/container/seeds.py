@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from rpk.declarative.source import Source
     from rpk.declarative.steps import Step
 
-_NOUNS = {"properties": "property", "acls": "acl"}
+_NOUNS = {"properties": "property", "acls": "acl", "registry": "registry"}
 
 
 class SeedChange(NamedTuple):
@@ -116,6 +116,11 @@ def apply_seeds(run: Run, source: Source, applied: list[SeedChange]) -> None:
     generated = _adapt(run, source)
     session = Session(run, source)
     session.require_safe()
+    # Applications register later versions during development, which must not prevent a start.
+    for step in [step for step in session.plan.steps if step.reports_only]:
+        run.out.warning(f"subject {step.name} keeps its latest version, which is newer than the declared one")
+        session.plan.steps.remove(step)
+        source.desired.schemas[step.key] = source.desired.schemas[step.key]._replace(versions=())
 
     def on_result(step: Step, error: RpkError | None) -> None:
         if error is not None:

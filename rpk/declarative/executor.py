@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
-from graphlib import CycleError, TopologicalSorter
 from itertools import groupby
 
-from rpk.client import admin, registry
+from rpk.client import admin
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka import configs
 from rpk.client.kafka.topics import NewTopic
-from rpk.client.registry import segment
-from rpk.client.users import Users
+from rpk.client.users import Users, add_credential
 from rpk.cluster.config import properties
 from rpk.config.run import Run
-from rpk.declarative.observer import REQUEST_S, batches
-from rpk.declarative.state import Subject, Transform
+from rpk.declarative.observer import REQUEST_S, Observer, batches
+from rpk.declarative.schema_writer import SubjectWriter, set_global
+from rpk.declarative.state import Desired, Transform
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Step
-from rpk.out.errors import NotFound, OperationFailed, RpkError
-from rpk.registry.schema_check import checked
+from rpk.out.errors import OperationFailed, RpkError
 from rpk.security.acl_subsystems import Subsystems
 
 Errors = Sequence[RpkError | None]
@@ -35,6 +32,7 @@ class Executor:
     def __init__(self, run: Run, *, validate_only: bool = False) -> None:
         self._run = run
         self._validate_only = validate_only
+        self._changes_global_level = False
         self.notes: list[str] = []
         """Warnings from the brokers, such as that a setting has no effect."""
 
@@ -42,8 +40,8 @@ class Executor:
         """Yield each step with its error. After a failed phase nothing else runs, so nothing is removed too early."""
         for _, group in groupby(steps, key=lambda step: step.phase):
             phase, failed = list(group), False
-            # Properties are validated together, so they are never split.
-            for batch in [phase] if phase[0].kind == "properties" else batches(_by_references(phase)):
+            # Properties are validated together and subjects are ordered together, so neither is split.
+            for batch in [phase] if phase[0].kind in ("properties", "schemas") else batches(phase):
                 try:
                     errors = self._execute(batch)
                 except RpkError as error:
@@ -62,13 +60,15 @@ class Executor:
             "topics": self._topics,
             "quotas": self._quotas,
             "acls": self._acls,
+            "groups": self._groups,
+            "schemas": self._subjects,
         }
         if kind in together:
             return together[kind](steps)
         single = {
             "users": self._user,
             "roles": self._role,
-            "schemas": self._subject,
+            "registry": self._registry_setting,
             "transforms": self._transform,
         }
         errors: list[RpkError | None] = []
@@ -135,6 +135,19 @@ class Executor:
             )
         return [errors.get(step.key) for step in steps]
 
+    def _groups(self, steps: list[Step]) -> Errors:
+        changes = {
+            step.key: [
+                configs.Change(key, configs.DELETE if value is None else configs.SET, value)
+                for key, value in step.payload.items()
+            ]
+            for step in steps
+        }
+        with kafka.connect(self._run, timeout_s=REQUEST_S) as client:
+            errors = client.configs.alter(configs.GROUP, changes, validate_only=self._validate_only)
+            self.notes += client.broker_warnings
+        return [errors.get(step.key) for step in steps]
+
     def _acls(self, steps: list[Step]) -> Errors:
         if self._validate_only:
             return [None] * len(steps)
@@ -149,10 +162,30 @@ class Executor:
         users = Users(self._run, kafka_only=True)
         if step.action == DELETE:
             users.delete(step.key)
+        elif step.action == UPDATE:
+            users.update(step.key, step.payload.password, step.payload.mechanism)
         else:
-            (users.create if step.action == CREATE else users.update)(
-                step.key, step.payload.password, step.payload.mechanism
-            )
+            try:
+                users.create(step.key, step.payload.password, step.payload.mechanism)
+            except OperationFailed as error:
+                if error.name != "USER_EXISTS" or not self._set_unverifiable_password(step):
+                    error.hint = "apply the file again" if error.name == "USER_EXISTS" else error.hint
+                    raise
+
+    def _set_unverifiable_password(self, step: Step) -> bool:
+        """Set the password of a user that appeared since the plan was made, as with a concurrent apply.
+
+        Return False without a change if the password can be tested, so that the session can compare the user instead.
+        """
+        name, password, mechanism = step.key, step.payload.password, step.payload.mechanism
+        if Observer(self._run, Desired()).accepts(name, password, mechanism) is not None:
+            return False
+        with kafka.connect(self._run) as client:
+            add_credential(client, name, password, mechanism)
+        self.notes.append(
+            f"user {name} was created since the plan was made; its password was set from the file"
+        )
+        return True
 
     def _role(self, step: Step) -> None:
         with self._admin() as client:
@@ -167,32 +200,16 @@ class Executor:
                 members = (member.split(":", 1) for member in step.payload)
                 change(step.key, [{"principal_type": kind, "name": name} for kind, name in members])
 
-    def _subject(self, step: Step) -> None:
-        config_path, desired = f"/config/{segment(step.key)}", step.payload or Subject()
-        with registry.connect(self._run) as client:
-            if self._validate_only:
-                # References, and the compatibility of later versions, depend on steps that have not run yet.
-                for at, schema in enumerate(() if step.prunes else desired.versions):
-                    if schema.references:
-                        continue
-                    status, messages = checked(client, step.key, schema.body())
-                    if status == "invalid" or (status == "incompatible" and not at and not desired.level):
-                        raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
-            elif step.action == DELETE:
-                # The level goes last, so that a subject that cannot be deleted keeps it.
-                if desired.versions:
-                    client.delete_subject(step.key)
-                with suppress(NotFound):
-                    client.change("DELETE", config_path)
-            elif step.action == RESET:
-                # The registry can only delete the whole config, of which the file manages the level.
-                options = client.get(config_path)
-                options.pop("compatibilityLevel", None)
-                client.change("DELETE", config_path)
-                if options:
-                    client.change("PUT", config_path, options)
-            else:
-                _register(client, step.key, desired, level_last=step.changes[-1].key == "compatibility")
+    def _subjects(self, steps: list[Step]) -> Errors:
+        writer = SubjectWriter(self._run, steps)
+        if self._validate_only:
+            return writer.validate(new_global_level=self._changes_global_level)
+        return writer.execute()
+
+    def _registry_setting(self, step: Step) -> None:
+        self._changes_global_level |= step.key == "compatibility"
+        if not self._validate_only:
+            set_global(self._run, step)
 
     def _transform(self, step: Step) -> None:
         with self._admin() as client:
@@ -213,37 +230,6 @@ def _attempt(execute: Callable[[Step], None], step: Step) -> RpkError | None:
     except RpkError as error:
         return error
     return None
-
-
-def _register(client: registry.RegistryClient, name: str, desired: Subject, *, level_last: bool) -> None:
-    has_history = level_last and desired.versions
-    if desired.level:
-        client.set_level(name, "NONE" if has_history else desired.level)
-    for schema in desired.versions:
-        client.register(name, schema.body())
-    # Skipped after a failure, because the final level would keep the next apply from registering the
-    # remaining versions.
-    if has_history and desired.level:
-        client.set_level(name, desired.level)
-
-
-def _by_references(steps: list[Step]) -> list[Step]:
-    """Put subjects after those that their schemas refer to, or before them to delete them."""
-    if steps[0].kind != "schemas" or steps[0].action == RESET:
-        return steps
-    by_name = {step.key: step for step in steps}
-    uses = {
-        name: sorted(
-            {subject for schema in step.payload.versions for _, subject, _ in schema.references}
-            & by_name.keys() - {name}
-        )
-        for name, step in by_name.items()
-    }
-    try:
-        ordered = [by_name[name] for name in TopologicalSorter(uses).static_order()]
-    except CycleError:
-        return steps
-    return ordered[::-1] if steps[0].action == DELETE else ordered
 
 
 def _config_changes(step: Step) -> list[configs.Change]:

@@ -9,7 +9,7 @@ from typer import Option
 
 from rpk.config.lists import comma_separated
 from rpk.config.run import current
-from rpk.out.errors import OperationFailed, UsageError
+from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.system import files
 
 EXAMPLES = (
@@ -28,14 +28,14 @@ def command(
         Option(
             "--only",
             metavar="LIST",
-            help="Any of properties, topics, users, roles, acls, quotas, schemas, transforms.",
+            help="Any of properties, topics, users, roles, acls, quotas, schemas, transforms, registry, groups.",
         ),
     ] = None,
 ) -> None:
     """Write topics, users, ACLs and more to a cluster file.
 
-    Includes only settings that differ from the defaults. What the file cannot reproduce, such as passwords, internal topics,
-    schema IDs and group configs, is listed in its first lines and on stderr.
+    Includes only settings that differ from the defaults. What the file cannot reproduce, such as passwords and internal
+    topics, is listed in its first lines and on stderr. Schemas keep their IDs and version numbers.
     """
     from rpk.declarative import omissions, rendering
     from rpk.declarative.observer import Observer, Unsupported
@@ -52,16 +52,16 @@ def command(
     for kind in kinds or KINDS:
         try:
             observer.read(kind)
-        except Unsupported as error:
-            if kinds:
+        except RpkError as error:
+            # Global settings and group configs need permissions that the other sections do not.
+            if kinds or not (
+                isinstance(error, Unsupported) or (kind in ("registry", "groups") and not error.retryable)
+            ):
                 raise
             left_out.append(f"{kind}: {error.message}")
-        else:
-            if kind == "schemas":
-                left_out += omissions.of_registry(run, state.schemas)
+    if "schemas" in kinds and "registry" not in kinds:
+        left_out.append("the global compatibility level and mode; add registry to --only")
     left_out += omissions.of_objects(state)
-    if not kinds:
-        left_out += omissions.of_groups(run)
     for name, reason in sorted(omissions.unportable_subjects(state.schemas).items()):
         del state.schemas[name]
         left_out.append(f"subject {name}: {reason}")

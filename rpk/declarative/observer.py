@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any, TypeVar
 
@@ -12,16 +12,19 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.configs import TOPIC
-from rpk.client.registry import RegistryClient, segment
+from rpk.client.kafka.configs import GROUP, TOPIC
+from rpk.client.kafka.errors import broker_error
+from rpk.client.registry import RegistryClient
 from rpk.client.users import Users
 from rpk.cluster.config.properties import NEVER_WRITTEN
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.config.settings import Settings, Value
+from rpk.declarative import schema_reader
 from rpk.declarative.mistakes import CHECKED_CONFIGS
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS
-from rpk.declarative.state import Desired, Observed, Schema, Subject, Topic, Transform, User
+from rpk.declarative.state import Desired, Observed, Subject, Topic, Transform, User
+from rpk.declarative.subject_names import context_of
 from rpk.declarative.topic_steps import CREATE_ONLY
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.wasm.deployed import list_transforms
@@ -38,6 +41,9 @@ _API_ABSENT_ERRORS = (
 )
 _INTERNAL_TOPIC = re.compile(r"__|_schemas$|_redpanda\.|_confluent[-_]")
 """The names of the topics of brokers and registries, not all of which are flagged as internal."""
+
+_BUNDLED_ONLY = "broker_overrides"
+"""A property that Redpanda lacks. Redpanda may omit a property that was set to its default from the set ones."""
 
 T = TypeVar("T")
 
@@ -57,7 +63,8 @@ def batches(items: Iterable[T]) -> Iterator[list[T]]:
 
 class Observer:
     """A reader that fills `observed`, one kind at a time. Objects that `desired` neither declares nor deletes
-    are only listed. With `all_topics`, every topic that is not internal is read.
+    are only listed. With `all_topics`, as for an export, every topic that is not internal is read, and so are deleted
+    subjects and the settings of contexts.
     """
 
     def __init__(self, run: Run, desired: Desired, *, all_topics: bool = False) -> None:
@@ -73,6 +80,7 @@ class Observer:
         readers = {
             "properties": self._properties, "topics": self._topics, "users": self._users, "roles": self._roles,
             "acls": self._acls, "quotas": self._quotas, "schemas": self._schemas, "transforms": self._transforms,
+            "registry": self._registry_settings, "groups": self._groups,
         }  # fmt: skip
         readers[kind]()
 
@@ -117,6 +125,7 @@ class Observer:
                 client.config.values(defaults=False),
             )
         )
+        self.observed.reports_set_defaults = _BUNDLED_ONLY in self.property_schema
         self.observed.properties = {
             name: value
             for name, value in own.items()
@@ -167,11 +176,11 @@ class Observer:
         for name, mechanisms in Users(self._run).mechanisms().items():
             declared = self._desired.users.get(name, User())
             mechanism = declared.mechanism if declared.mechanism in mechanisms else mechanisms[0]
-            accepts = self._accepts(name, declared.password, mechanism) if declared.password else None
+            accepts = self.accepts(name, declared.password, mechanism) if declared.password else None
             others = tuple(each for each in mechanisms if each != mechanism)
             self.observed.users[name] = User(mechanism, accepts=accepts, other_mechanisms=others)
 
-    def _accepts(self, user: str, password: str, mechanism: str) -> bool | None:
+    def accepts(self, user: str, password: str, mechanism: str) -> bool | None:
         """Test a password by authenticating with it, since brokers never reveal passwords. Return None if the
         result is unknown.
         """
@@ -229,29 +238,56 @@ class Observer:
                 entity: limits for entity, limits in client.quotas.describe().items() if limits
             }
 
-    def _schemas(self) -> None:
-        existing = set(self._registry(lambda client: client.subjects()))
-        for name in sorted({*existing, *self._desired.schemas, *self._desired.absent.get("schemas", ())}):
-            if self._is_relevant("schemas", name):
-                with registry.connect(self._run) as client:
-                    subject = self._subject(client, name, exists=name in existing)
-                if name in existing or subject.level:
-                    self.observed.schemas[name] = subject
+    def _groups(self) -> None:
+        names = {*self._desired.groups, *self._desired.absent.get("groups", ())}
+        with self._kafka() as client:
+            if self._desired.prefixes.get("groups"):
+                if not client.bootstrap().supports("ListConfigResources", 1):
+                    raise Unsupported(
+                        "the cluster cannot list group configs", hint="that needs Apache Kafka 4.1"
+                    )
+                response = client.bootstrap().call("ListConfigResources", 1, lowest=1, resource_types=[GROUP])
+                if response.error_code:
+                    raise broker_error(response.error_code, "cannot list group configs")
+                names.update(each.resource_name for each in response.config_resources)
+            for batch in batches(name for name in sorted(names) if self._is_relevant("groups", name)):
+                client.renew(self._run.timeout_s(REQUEST_S))
+                for name, configs in client.configs.describe(GROUP, batch).items():
+                    if isinstance(configs, RpkError):
+                        raise configs
+                    if own := {
+                        each.name: each.value
+                        for each in configs
+                        if each.source == "DYNAMIC_GROUP_CONFIG" and each.value is not None
+                    }:
+                        self.observed.groups[name] = own
 
-    def _subject(self, client: RegistryClient, name: str, *, exists: bool) -> Subject:
-        config = _unless_missing(lambda: client.get(f"/config/{segment(name)}"))
-        level = (config or {}).get("compatibilityLevel")  # a config may have only other options
-        numbers: Sequence[int] = sorted(client.versions(name)) if exists else ()
-        if name not in self._desired.schemas:
-            versions = tuple(_schema(client.version(name, number)) for number in numbers)
-            options = tuple(key for key in config or () if key != "compatibilityLevel")
-            return Subject(level, versions, numbers=tuple(numbers), options=options)
-        known: dict[Schema, int] = {}
-        for schema in self._desired.schemas[name].versions if exists else ():
-            # Only the registry knows which texts are the same schema.
-            if registered := _unless_missing(lambda: client.lookup(name, schema.body())):  # noqa: B023 - called at once
-                known[schema] = registered["version"]
-        return Subject(level, tuple(known), is_latest=not known or list(known.values())[-1] == numbers[-1])
+    def _registry_settings(self) -> None:
+        self.observed.registry, self.observed.unsupported_registry_settings = self._registry(
+            schema_reader.global_settings
+        )
+
+    def _schemas(self) -> None:
+        names = set(self._registry(lambda client: client.subjects(deleted=self._all_topics)))
+        if self._all_topics:
+            names |= set(map(context_of, names)) - {""}
+        for name in sorted({*names, *self._desired.schemas, *self._desired.absent.get("schemas", ())}):
+            if not self._is_relevant("schemas", name):
+                continue
+            subject = self._subject(name)
+            has_content = subject.numbers or subject.level or subject.settings
+            is_history_needed = self._all_topics or name in self._desired.schemas
+            if has_content or (is_history_needed and (subject.versions or subject.options)):
+                self.observed.schemas[name] = subject
+
+    def _subject(self, name: str) -> Subject:
+        with registry.connect(self._run) as client:
+            if name not in self._desired.schemas:
+                return schema_reader.whole_subject(client, name)
+            subject, conflict = schema_reader.declared_subject(client, name, self._desired.schemas[name])
+        if conflict:
+            self.observed.schema_conflicts[name] = conflict
+        return subject
 
     def _transforms(self) -> None:
         try:
@@ -273,22 +309,3 @@ class Observer:
             self.observed.transforms[each["name"]] = Transform(
                 settings, bool(each.get("is_paused")), env, each.get("code_sha256")
             )
-
-
-def _unless_missing(request: Callable[[], Any]) -> Any:  # noqa: ANN401 - JSON
-    """Send a registry request. Return None if the object is missing or the schema invalid; validation reports
-    that with its line.
-    """
-    try:
-        return request()
-    except RpkError as error:
-        if isinstance(error, NotFound) or error.name == "INVALID_SCHEMA":
-            return None
-        raise
-
-
-def _schema(response: Mapping[str, Any]) -> Schema:
-    references = tuple(
-        (each["name"], each["subject"], each["version"]) for each in response.get("references") or ()
-    )
-    return Schema(response["schema"], response.get("schemaType") or "AVRO", references)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from engine.config.url_credentials import is_masked, mask_setting
 from rpk.client.kafka.config_changes import data_loss
 from rpk.declarative.mistakes import likely_mistakes
+from rpk.declarative.schema_steps import registry_steps, subject_steps
 from rpk.declarative.state import HIDDEN, KEY_PAIRS, Desired, Observed, Transform
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Plan, Refusal, Step
 from rpk.declarative.topic_steps import topic_steps
@@ -42,7 +43,9 @@ def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_se
         *_roles(desired, observed),
         *_acls(desired, observed),
         *_quotas(desired, observed),
-        *_schemas(desired, observed),
+        *_groups(desired, observed),
+        *registry_steps(desired, observed),
+        *subject_steps(desired, observed, prune=prune),
         *_transforms(desired, observed, update_secrets=update_secrets),
     ):
         if isinstance(item, str):
@@ -105,6 +108,11 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool, update_sec
             if old and name in rotated.values():
                 lost = f"the previous value needs the previous {KEY_PAIRS[name]}, which is not saved"
             yield Step("properties", UPDATE, name, (Change("value", *shown),), value, loss, loss or lost)
+        elif name not in observed.properties and observed.reports_set_defaults and value is not None:
+            # A later release may have another default.
+            shown_value = HIDDEN if name in desired.secret_properties else _text(value)
+            change = Change("value", f"{shown_value} (default)", shown_value)
+            yield Step("properties", UPDATE, name, (change,), value)
     for name in _deleted("properties", desired, observed):
         old = observed.properties[name]
         loss = _retention_warning(name, old, "?")
@@ -191,38 +199,19 @@ def _quotas(desired: Desired, observed: Observed) -> Items:
         yield step(DELETE, entity, dict(observed.quotas[entity]), dict.fromkeys(observed.quotas[entity]))
 
 
-def _schemas(desired: Desired, observed: Observed) -> Items:
-    for name, declared in desired.schemas.items():
-        existing = observed.schemas.get(name)
-        known, old_level = (existing.versions, existing.level) if existing else ((), None)
-        missing = tuple(each for each in declared.versions if each not in known)
-        if declared.versions and declared.versions[-1] in known:
-            missing = ()  # an earlier version that was deleted must not become the latest
-            if existing and not existing.is_latest:
-                yield f"subject {name} has a later version than the declared one"
-        level = declared.level if declared.level != old_level else None
-        changes = [Change("compatibility", old_level, level)] if level else []
-        changes += [Change("version", None, f"a new {each.type} schema") for each in missing]
-        # The history of an exported subject may predate its level, which is then set last.
-        # An interrupted apply leaves such a subject at NONE.
-        if level and len(declared.versions) > 1 and (existing is None or old_level == "NONE"):
-            changes.append(changes.pop(0))
-        if changes:
-            lasting = "a registered version is not removed" if existing and missing else ""
-            payload = declared._replace(level=level, versions=missing)
-            yield Step(
-                "schemas", UPDATE if existing else CREATE, name, tuple(changes), payload, irreversible=lasting
-            )
-        if old_level and not declared.level:
-            yield Step("schemas", RESET, name, (Change("compatibility", old_level, None),))
-    for name in _deleted("schemas", desired, observed):
-        subject = observed.schemas[name]
-        lost = "its versions return with new version numbers" if subject.versions else ""
-        if any(
-            desired.deletes("schemas", used) for each in subject.versions for _, used, _ in each.references
-        ):
-            lost += ", and its references to other deleted subjects must then be corrected"
-        yield Step("schemas", DELETE, name, payload=subject, irreversible=lost)
+def _groups(desired: Desired, observed: Observed) -> Items:
+    def step(action: str, name: str, new: Mapping[str, str | None]) -> Step:
+        old = observed.groups.get(name, {})
+        return Step("groups", action, name, tuple(Change(key, old.get(key), new[key]) for key in new), new)
+
+    for name, declared in desired.groups.items():
+        existing = observed.groups.get(name, {})
+        if changed := {key: value for key, value in declared.items() if existing.get(key) != value}:
+            yield step(UPDATE if existing else CREATE, name, changed)
+        if extra := [key for key in existing if key not in declared]:
+            yield step(RESET, name, dict.fromkeys(extra))
+    for name in _deleted("groups", desired, observed):
+        yield step(DELETE, name, dict.fromkeys(observed.groups[name]))
 
 
 def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -> Items:

@@ -10,7 +10,18 @@ from rpk.client.kafka.acls import Acl
 from rpk.cluster.quotas.texts import DEFAULT_NAME, number_text
 from rpk.config import yaml_file
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS, QUOTA_PARTS
-from rpk.declarative.state import HIDDEN, KEY_PAIRS, KINDS, Desired, Entity, Observed, Schema, State, Subject
+from rpk.declarative.state import (
+    HIDDEN,
+    KEY_PAIRS,
+    KINDS,
+    REGISTRY_DEFAULTS,
+    Desired,
+    Entity,
+    Observed,
+    Schema,
+    State,
+    Subject,
+)
 from rpk.declarative.steps import CREATE, DELETE, UPDATE, Step
 from rpk.declarative.topic_steps import STORAGE_CONFIGS
 
@@ -69,6 +80,8 @@ def sections(state: State) -> Json:
                 _without_defaults({"name": name, **each.settings, "paused": each.paused})
                 for name, each in sorted(state.transforms.items())
             ],
+            "registry": dict(state.registry),
+            "groups": [{"name": name, "configs": dict(each)} for name, each in sorted(state.groups.items())],
         }
     )
 
@@ -79,7 +92,11 @@ def revert_file(steps: Sequence[Step], desired: Desired, observed: Observed) -> 
     absent: dict[str, list[Any]] = {kind: [] for kind in KINDS}
     for step in steps:
         kind, key = step.kind, step.key
-        if step.action == CREATE or key not in observed.of(kind):
+        if step.reports_only:
+            continue
+        if kind == "registry":
+            before.registry[key] = observed.registry.get(key, REGISTRY_DEFAULTS[key])
+        elif step.action == CREATE or key not in observed.of(kind):
             absent[kind].append(key)
         elif kind == "topics":
             topic = observed.topics[key]
@@ -88,7 +105,9 @@ def revert_file(steps: Sequence[Step], desired: Desired, observed: Observed) -> 
             topic = topic._replace(configs={**storage, **topic.configs})
             before.topics[key] = topic if step.action == DELETE else topic._replace(partitions=None)
         elif kind == "schemas" and step.action != DELETE:
-            before.schemas[key] = Subject(observed.schemas[key].level)
+            subject = observed.schemas[key]
+            settings = {name: subject.settings.get(name, "") for name in desired.schemas[key].settings}
+            before.schemas[key] = Subject(subject.level, settings=settings)
         elif kind == "transforms":
             if step.action == UPDATE:  # only the paused state can be restored without the code
                 before.transforms[key] = desired.transforms[key]._replace(
@@ -122,13 +141,30 @@ def _entity(entity: Entity) -> Json:
 
 def _schema(schema: Schema) -> Json:
     return _without_defaults(
-        {"type": schema.type, "schema": schema.text, "references": schema.body()["references"]}
+        {
+            "id": schema.id,
+            "version": schema.version,
+            "deleted": schema.deleted,
+            "type": schema.type,
+            "schema": schema.text,
+            "references": schema.body()["references"],
+            "metadata": schema.metadata,
+            "rule_set": schema.rule_set,
+        }
     )
 
 
 def _subject(name: str, subject: Subject) -> Json:
     *earlier, latest = [*map(_schema, subject.versions)] or [{}]
-    return _without_defaults({"name": name, "compatibility": subject.level, **latest, "earlier": earlier})
+    return _without_defaults(
+        {
+            "name": name,
+            "compatibility": subject.level,
+            "settings": dict(subject.settings),
+            **latest,
+            "earlier": earlier,
+        }
+    )
 
 
 def _acls(acls: Iterable[Acl]) -> list[Json]:

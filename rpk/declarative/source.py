@@ -17,7 +17,20 @@ from rpk.config.config_values import property_value
 from rpk.config.typed_yaml import Document, Steps
 from rpk.declarative.inputs import Inputs, refuse_placeholder
 from rpk.declarative.limits import OBJECTS_MAX, read_document
-from rpk.declarative.state import KINDS, Desired, Entity, Schema, Subject, Topic, Transform, User, name_of
+from rpk.declarative.schema_source import check_versions, setting
+from rpk.declarative.state import (
+    KINDS,
+    REGISTRY_DEFAULTS,
+    SUBJECT_SETTINGS,
+    Desired,
+    Entity,
+    Schema,
+    Subject,
+    Topic,
+    Transform,
+    User,
+    name_of,
+)
 from rpk.declarative.steps import Refusal
 from rpk.out.errors import ConfigError, RpkError, UsageError
 from rpk.registry.schema_file import schema_type
@@ -47,7 +60,10 @@ class Source:
         self.desired = Desired(cluster_id=file.cluster_id)
         for name, value in file.properties.items():
             self._add("properties", name, self._property(name, value), ("properties", name))
-        for kind in KINDS[1:]:
+        for name, text in file.registry.items():
+            with self._errors_at("registry", name):
+                self._add("registry", name, setting(name, text, REGISTRY_DEFAULTS), ("registry", name))
+        for kind in (kind for kind in KINDS if kind not in ("properties", "registry")):
             for at, item in enumerate(getattr(file, kind)):
                 with self._errors_at(kind, at):
                     objects = list(self._objects(kind, item, (kind, at)))
@@ -165,8 +181,9 @@ class Source:
         elif kind == "quotas":
             yield _entity(item), {key: parse_quota_value(text, key, key) for key, text in item.limits.items()}
         elif kind == "schemas":
-            versions = [*item.earlier, *([item] if item.schema or item.file or item.earlier else [])]
-            yield item.name, Subject(item.compatibility, tuple(map(self._schema, versions)))
+            yield item.name, self._subject(item, steps)
+        elif kind == "groups":
+            yield item.name, item.config_texts
         else:
             yield item.name, self._transform(item, steps)
 
@@ -182,6 +199,16 @@ class Source:
             cluster_file.Secret(**{key: str(each) for key, each in value.items()}), "properties", name
         )
 
+    def _subject(self, item: cluster_file.Subject, steps: Steps) -> Subject:
+        has_schema = item.schema or item.file or item.earlier or item.id or item.version or item.deleted
+        versions = tuple(map(self._schema, [*item.earlier, *([item] if has_schema else [])]))
+        check_versions(versions)
+        settings = {}
+        for name, text in item.settings.items():
+            with self._errors_at(*steps, "settings", name):
+                settings[name] = setting(name, text, SUBJECT_SETTINGS, allow_empty=True)
+        return Subject(item.compatibility, versions, settings=settings)
+
     def _schema(self, item: cluster_file.Schema) -> Schema:
         if bool(item.schema) == bool(item.file):
             raise UsageError("needs exactly one of schema and file")
@@ -189,7 +216,9 @@ class Source:
             files.decode(self.inputs.file(item.file), item.file), item.file
         )
         kind = item.type or (schema_type(item.file, None) if item.file else "AVRO")
-        return Schema(text, kind, tuple((each.name, each.subject, each.version) for each in item.references))
+        references = tuple((each.name, each.subject, each.version) for each in item.references)
+        numbers = item.id or 0, item.version or 0
+        return Schema(text, kind, references, item.metadata, item.rule_set, *numbers, item.deleted)
 
     def _transform(self, item: cluster_file.Transform, steps: Steps) -> Transform:
         if bool(item.dead_letter_topic) != (item.on_error == "dead-letter"):

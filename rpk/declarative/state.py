@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
@@ -9,7 +10,18 @@ from typing import Any, NamedTuple
 
 from rpk.client.kafka.acls import Acl
 
-KINDS = ("properties", "topics", "users", "roles", "acls", "quotas", "schemas", "transforms")
+KINDS = (
+    "properties",
+    "topics",
+    "users",
+    "roles",
+    "acls",
+    "quotas",
+    "schemas",
+    "transforms",
+    "registry",
+    "groups",
+)
 """The kinds of objects in a cluster file, one per section."""
 HIDDEN = "[secret]"
 """The placeholder that brokers return for a secret value."""
@@ -20,6 +32,9 @@ KEY_PAIRS = {
     "iceberg_rest_catalog_client_id": "iceberg_rest_catalog_client_secret",
 }
 """Each property that identifies a login, and the secret property that is valid only with it."""
+REGISTRY_DEFAULTS = {"compatibility": "BACKWARD", "normalize": "false", "mode": "READWRITE"}
+"""The registry's global settings that a file can declare, with their defaults."""
+SUBJECT_SETTINGS = ("mode", "normalize", "compatibilityGroup")
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
 
 Entity = tuple[tuple[str, str | None], ...]
@@ -53,18 +68,36 @@ class User(NamedTuple):
 
 
 class Schema(NamedTuple):
-    """One version of a subject. References are (name, subject, version)."""
+    """One version of a subject. References are (name, subject, version); `metadata` and `rule_set` are JSON.
+
+    If `id` and `version` are 0, the registry assigns them.
+    """
 
     text: str
     type: str = "AVRO"
     references: tuple[tuple[str, str, int], ...] = ()
+    metadata: str = ""
+    rule_set: str = ""
+    id: int = 0
+    version: int = 0
+    deleted: bool = False
 
     def body(self) -> dict[str, Any]:
-        """Return the body of the Schema Registry request."""
+        """Return the body of the Schema Registry request, without the ID and version."""
         references = [
             dict(zip(("name", "subject", "version"), each, strict=True)) for each in self.references
         ]
-        return {"schema": self.text, "schemaType": self.type, "references": references}
+        contract = {"metadata": self.metadata, "ruleSet": self.rule_set}
+        return {
+            "schema": self.text,
+            "schemaType": self.type,
+            "references": references,
+            **{key: json.loads(text) for key, text in contract.items() if text},
+        }
+
+    def has_content_of(self, other: Schema) -> bool:
+        """Whether both have the same text, type, references, metadata and rules."""
+        return self.body() == other.body()
 
 
 class Subject(NamedTuple):
@@ -79,9 +112,13 @@ class Subject(NamedTuple):
     is_latest: bool = True
     """Whether the last of `versions` is the subject's latest."""
     numbers: tuple[int, ...] = ()
-    """The version numbers of `versions`; observed only for a subject that the file does not declare."""
+    """The observed numbers of all versions that are not deleted."""
     options: tuple[str, ...] = ()
-    """The names of the subject's other settings, such as `normalize`; observed like `numbers`."""
+    """The names of the observed settings that a file cannot declare, such as `alias`."""
+    settings: Mapping[str, str] = _EMPTY
+    """The subject's own `SUBJECT_SETTINGS`. In a desired state, "" removes one."""
+    latest: Schema | None = None
+    """The observed latest version, if it is not the declared one."""
 
 
 class Transform(NamedTuple):
@@ -108,6 +145,8 @@ class State:
     quotas: dict[Entity, Mapping[str, float]] = field(default_factory=dict)
     schemas: dict[str, Subject] = field(default_factory=dict)
     transforms: dict[str, Transform] = field(default_factory=dict)
+    registry: dict[str, str] = field(default_factory=dict)
+    groups: dict[str, Mapping[str, str]] = field(default_factory=dict)
 
     def of(self, kind: str) -> dict[Any, Any]:
         """Return the objects of one of `KINDS`."""
@@ -127,6 +166,11 @@ class Observed(State):
     """The topics that an export skips."""
     unsupported_acls: list[Acl] = field(default_factory=list)
     """The ACLs that a cluster file cannot express."""
+    unsupported_registry_settings: list[str] = field(default_factory=list)
+    schema_conflicts: dict[str, str] = field(default_factory=dict)
+    """For each declared subject with an ID or version number that is taken, the description of the conflict."""
+    reports_set_defaults: bool = True
+    """Whether `properties` includes those that were set to their default value."""
 
 
 @dataclass(slots=True)

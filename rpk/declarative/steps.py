@@ -9,6 +9,8 @@ from rpk.declarative.state import name_of
 
 CREATE, UPDATE, RESET, DELETE = "create", "update", "reset", "delete"
 """Step actions. A reset removes settings or members from an object without deleting it."""
+LATEST_VERSION = "latest version"
+"""The key of the change that reports a subject with a later version than the declared one."""
 ACCESS_PROPERTIES = frozenset(
     (
         "superusers",
@@ -24,14 +26,18 @@ _ORDER = (
     # the grants that they restrict. A shorter default retention waits until the topics have their own
     # overrides.
     "properties update", "users create", "users update", "topics create", "topics update", "expiry update", "deny create",
-    "roles create", "roles update", "allow create", "quotas create", "quotas update", "schemas create",
-    "schemas update", "transforms create", "transforms update",
+    "roles create", "roles update", "allow create", "quotas create", "quotas update", "groups create",
+    "groups update", "unlock update", "registry update", "schemas update", "transforms create", "transforms update",
     # Removals come last: dependents before their dependencies, and access at the very end. A topic keeps its
     # own retention until the default that it will inherit is final.
-    "transforms delete", "schemas reset", "schemas delete", "expiry delete", "topics reset", "topics delete",
+    "transforms delete", "unlock delete", "schemas reset", "schemas delete", "registry delete",
+    "groups reset", "groups delete", "expiry delete", "topics reset", "topics delete",
     "quotas reset", "quotas delete",
     "properties delete", "access update", "access delete", "roles reset", "allow delete", "roles delete", "deny delete",
     "users delete",
+    # The registry's other global settings would block or rewrite the changes to subjects. A report never succeeds,
+    # so it must not hold up another phase.
+    "lock update", "report update",
 )  # fmt: skip
 
 
@@ -54,6 +60,13 @@ class Step(NamedTuple):
     warning: str = ""
     irreversible: str = ""
     """A description of the effect that the revert file cannot undo; empty if there is none."""
+    diff: str = ""
+    """The unified diff from a subject's latest schema to the declared one."""
+
+    @property
+    def reports_only(self) -> bool:
+        """Whether it stands for a difference that apply cannot correct."""
+        return self.kind == "schemas" and any(change.key == LATEST_VERSION for change in self.changes)
 
     @property
     def name(self) -> str:
@@ -72,6 +85,14 @@ class Step(NamedTuple):
             group = "access"
         elif self.kind == "properties" and self.warning:
             group = "expiry"
+        elif self.kind == "registry" and self.payload == "READWRITE":
+            group = "unlock"
+        elif self.kind == "registry" and self.action == UPDATE and self.key != "compatibility":
+            group = "lock"
+        elif self.reports_only:
+            group = "report"
+        elif self.kind == "schemas" and self.action == CREATE:
+            return _ORDER.index("schemas update")  # new and existing subjects may refer to each other
         return _ORDER.index(f"{group} {self.action}")
 
 

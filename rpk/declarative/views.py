@@ -25,11 +25,12 @@ UpdateSecrets: TypeAlias = Annotated[
 OUTPUT = {
     "schema_version": "integer",
     "cluster_id": "string",
-    "steps": "list of {action, kind, name, changes: list of {key, old, new}, warning, irreversible}",
+    "steps": "list of {action, kind, name, changes: list of {key, old, new}, warning, irreversible, diff}",
     "withheld": "list of the same; the steps that --prune would add",
     "notes": "list of strings",
 }
 WARNINGS_MAX = 20
+DIFF_LINES_MAX = 200
 _COLUMNS = (
     Column("ACTION", "action"),
     Column("KIND", "kind"),
@@ -54,17 +55,32 @@ def _step(step: Step) -> dict[str, Any]:
         "changes": [change._asdict() for change in step.changes],
         "warning": step.warning,
         "irreversible": step.irreversible,
+        "diff": step.diff,
     }
 
 
 def table(steps: Sequence[Step]) -> Table:
-    """Return a row for each changed setting."""
+    """Return a row for each changed setting, and for each line of a schema's diff."""
     rows = [
         {"action": step.action, "kind": step.kind, "name": step.name, **change}
         for step in steps
-        for change in [each._asdict() for each in step.changes] or [{"key": "", "old": "", "new": ""}]
+        for change in [*(each._asdict() for each in step.changes), *_diff_rows(step.diff)]
+        or [{"key": "", "old": "", "new": ""}]
     ]
     return Table(_COLUMNS, rows)
+
+
+def _diff_rows(diff: str) -> list[dict[str, str]]:
+    lines = diff.split("\n")[3:]  # without the file names and the first hunk header
+    rows = []
+    for line in lines[:DIFF_LINES_MAX]:
+        sign, text = (" ", "...") if line.startswith("@@") else (line[0], line[1:])
+        key = f"schema {sign}".rstrip()
+        rows.append({"key": key, "old": "" if sign == "+" else text, "new": "" if sign == "-" else text})
+    if len(lines) > DIFF_LINES_MAX:
+        rest = f"{len(lines) - DIFF_LINES_MAX} more lines in --format json"
+        rows.append({"key": "schema", "old": "", "new": rest})
+    return rows
 
 
 def summary(steps: Sequence[Step]) -> str:

@@ -15,7 +15,9 @@ from rpk.config.typed_yaml import Document
 from rpk.declarative.inputs import Inputs
 from rpk.out.errors import UsageError
 
-Kind = Literal["properties", "topics", "users", "roles", "acls", "quotas", "schemas", "transforms"]
+Kind = Literal[
+    "properties", "topics", "users", "roles", "acls", "quotas", "schemas", "transforms", "registry", "groups"
+]
 
 
 class Remote(Struct, forbid_unknown_fields=True):

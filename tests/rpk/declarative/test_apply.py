@@ -59,7 +59,10 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
     assert "Applied 2 of 2 changes; the cluster matches the file." in changed.stdout
 
     rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
-    assert yaml.safe_load(rpk("cluster", "export").stdout) == before
+    after = yaml.safe_load(rpk("cluster", "export").stdout)
+    for data in (before, after):  # the revert soft-deletes the new subject, which an export includes
+        data["schemas"] = [each for each in data.get("schemas", ()) if not each.get("deleted")]
+    assert after == before
 
 
 @pytest.mark.parametrize(

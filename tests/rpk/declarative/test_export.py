@@ -32,21 +32,19 @@ def test_an_export_keeps_application_topics_and_lists_what_it_leaves_out(rpk, br
     register(
         "outer", {"type": "array", "items": "Inner"}, [{"name": "Inner", "subject": "inner", "version": 2}]
     )
+    register("nickname", "int")
+    send("PUT", "/config/nickname", {"alias": "inner"})
     send("PUT", "/config/inner", {"normalize": True})
     send("PUT", "/mode/inner", {"mode": "READONLY"})
 
     result = rpk("cluster", "export")
     data = yaml.safe_load(result.stdout)
     assert [each["name"] for each in data["topics"]] == topics
-    assert [each["name"] for each in data["schemas"]] == ["inner"]
-    for expected in (
-        "the global compatibility level, NONE",
-        "settings of subject inner: mode READONLY, normalize",
-        "schema IDs",
-        "the configs of the groups: billing",
-        "internal topics: ",
-        "subject outer: its reference to version 2 of inner",
-    ):
+    assert [each["name"] for each in data["schemas"]] == ["inner", "outer"]
+    assert data["registry"] == {"compatibility": "NONE"}
+    assert data["schemas"][0]["settings"] == {"mode": "READONLY", "normalize": "true"}
+    assert data["groups"] == [{"name": "billing", "configs": {"consumer.session.timeout.ms": "50000"}}]
+    for expected in ("internal topics: ", "subject nickname: it is an alias"):
         assert f"# Left out: {expected}" in result.stdout
         assert f"Left out: {expected}" in result.stderr
     Path("cluster.yaml").write_text(result.stdout)
@@ -54,15 +52,12 @@ def test_an_export_keeps_application_topics_and_lists_what_it_leaves_out(rpk, br
 
 
 @pytest.mark.parametrize("context", ["", ":.staging:"])
-@pytest.mark.parametrize(
-    ("numbers", "version", "is_portable"),
-    [((1, 2), 2, True), ((1, 3), 1, True), ((1, 3), 3, False), ((2, 3), 2, False), ((1, 3), 2, False)],
-)
-def test_a_reference_is_exported_only_if_its_version_keeps_its_number(context, numbers, version, is_portable):
+@pytest.mark.parametrize(("version", "is_portable"), [(3, True), (2, False)])
+def test_a_subject_is_exported_only_with_the_versions_that_it_refers_to(context, version, is_portable):
     subjects = {
-        f"{context}top": Subject(None, (Schema("t", references=(("M", "middle", 1),)),), numbers=(1,)),
-        f"{context}middle": Subject(None, (Schema("m", references=(("B", "base", version),)),), numbers=(1,)),
-        f"{context}base": Subject(None, (Schema("a"), Schema("b")), numbers=numbers),
+        f"{context}top": Subject(None, (Schema("t", references=(("M", "middle", 1),), version=1),)),
+        f"{context}middle": Subject(None, (Schema("m", references=(("B", "base", version),), version=1),)),
+        f"{context}base": Subject(None, (Schema("a", version=1), Schema("b", version=3))),
     }
     expected = set() if is_portable else {f"{context}top", f"{context}middle"}
     assert unportable_subjects(subjects).keys() == expected
