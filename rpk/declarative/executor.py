@@ -35,6 +35,8 @@ class Executor:
         self._changes_global_level = False
         self.notes: list[str] = []
         """Warnings from the brokers, such as that a setting has no effect."""
+        self.adopted_users: set[str] = set()
+        """The users that another client created after planning, and whose passwords were then set."""
 
     def results(self, steps: Sequence[Step]) -> Iterator[tuple[Step, RpkError | None]]:
         """Yield each step with its error. After a failed phase nothing else runs, so nothing is removed too early."""
@@ -182,6 +184,7 @@ class Executor:
             return False
         with kafka.connect(self._run) as client:
             add_credential(client, name, password, mechanism)
+        self.adopted_users.add(name)
         self.notes.append(
             f"user {name} was created since the plan was made; its password was set from the file"
         )

@@ -12,7 +12,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.configs import GROUP, TOPIC
+from rpk.client.kafka.configs import GROUP, TOPIC, Config
 from rpk.client.kafka.errors import broker_error
 from rpk.client.registry import RegistryClient
 from rpk.client.users import Users
@@ -59,6 +59,15 @@ def batches(items: Iterable[T]) -> Iterator[list[T]]:
     iterator = iter(items)
     while batch := list(islice(iterator, BATCH)):
         yield batch
+
+
+def _fallback(config: Config) -> str | None:
+    """Return the value that a topic config has without its override, or None if it is unknown."""
+    for name, value, source in config.synonyms:
+        if source != "DYNAMIC_TOPIC_CONFIG":
+            # Apache Kafka reports these synonyms of a millisecond config in their own units.
+            return None if name.endswith((".hours", ".minutes")) else value
+    return None
 
 
 class Observer:
@@ -142,7 +151,9 @@ class Observer:
                     topics.append(each)
             for batch in batches(topics):
                 client.renew(self._run.timeout_s(REQUEST_S))
-                described = client.configs.describe(TOPIC, [each.name for each in batch])
+                described = client.configs.describe(
+                    TOPIC, [each.name for each in batch], synonyms=not self._all_topics
+                )
                 for topic in batch:
                     configs = topic.error or described[topic.name]
                     if isinstance(configs, NotFound):
@@ -170,6 +181,11 @@ class Observer:
                         topic_id=topic.topic_id,
                         internal=topic.internal,
                         effective={key: values[key] for key in CHECKED_CONFIGS if key in values},
+                        fallbacks={
+                            each.name: value
+                            for each in configs
+                            if each.name in own and (value := _fallback(each))
+                        },
                     )
 
     def _users(self) -> None:
@@ -279,6 +295,17 @@ class Observer:
             is_history_needed = self._all_topics or name in self._desired.schemas
             if has_content or (is_history_needed and (subject.versions or subject.options)):
                 self.observed.schemas[name] = subject
+                if not self._all_topics:
+                    self._referrers(name, subject)
+
+    def _referrers(self, name: str, subject: Subject) -> None:
+        declared = self._desired.schemas.get(name)
+        for number in subject.numbers:
+            if declared is None or any(each.deleted and each.version == number for each in declared.versions):
+                with registry.connect(self._run) as client:
+                    self.observed.schema_referrers[name, number] = schema_reader.referrers(
+                        client, name, number
+                    )
 
     def _subject(self, name: str) -> Subject:
         with registry.connect(self._run) as client:

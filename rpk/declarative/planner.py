@@ -20,6 +20,7 @@ _TOPIC_DEFAULTS = {
     "retention_bytes": "retention.bytes",
     "log_cleanup_policy": "cleanup.policy",
 }
+_BUILT_IN_DEFAULTS = {"log_cleanup_policy": "delete", "retention_bytes": None}
 _PROTECTIONS = {
     "enable_sasl": "the login requirement of the Kafka API",
     "admin_api_require_auth": "the login requirement of the Admin API",
@@ -115,7 +116,7 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool, update_sec
             yield Step("properties", UPDATE, name, (change,), value)
     for name in _deleted("properties", desired, observed):
         old = observed.properties[name]
-        loss = _retention_warning(name, old, "?")
+        loss = _retention_warning(name, old, _BUILT_IN_DEFAULTS.get(name, "?"))
         lost = "the secret is not saved" if old == HIDDEN or is_masked(mask_setting(old)) else ""
         yield Step("properties", DELETE, name, (Change("value", _text(old), None),), None, loss, loss or lost)
 

@@ -94,6 +94,8 @@ def revert_file(steps: Sequence[Step], desired: Desired, observed: Observed) -> 
         kind, key = step.kind, step.key
         if step.reports_only:
             continue
+        if kind == "schemas" and step.action == CREATE and step.irreversible:
+            continue  # the registry would refuse the deletion, which would block the other steps
         if kind == "registry":
             before.registry[key] = observed.registry.get(key, REGISTRY_DEFAULTS[key])
         elif step.action == CREATE or key not in observed.of(kind):

@@ -8,6 +8,8 @@ from typing import Any
 
 from rpk.client.registry import RegistryClient, segment
 from rpk.config.scalars import as_text
+from rpk.declarative.schema_references import references
+from rpk.declarative.schema_text import is_same_json_schema
 from rpk.declarative.state import REGISTRY_DEFAULTS, SUBJECT_SETTINGS, Schema, Subject
 from rpk.declarative.subject_names import context_of
 from rpk.out.errors import NotFound, RpkError
@@ -66,12 +68,31 @@ def declared_subject(client: RegistryClient, name: str, declared: Subject) -> tu
             return subject, f"schema ID {schema.id} is taken by another schema, {holder}"
     last = known.get(declared.versions[-1]) if declared.versions else None
     is_current = not live or not declared.versions or last == live[-1]
+    latest = None if is_current else _schema(client.version(name, live[-1]))
+    if latest and not declared.versions[-1].id and is_same_json_schema(latest, declared.versions[-1]):
+        known[declared.versions[-1]] = latest.version
+        subject, is_current, latest = subject._replace(has_other_key_order=True), True, None
     return subject._replace(
         versions=tuple(known),
         is_latest=is_current or last is None,
         numbers=live,
-        latest=None if is_current else _schema(client.version(name, live[-1])),
+        latest=latest,
     ), ""
+
+
+def referrers(client: RegistryClient, name: str, number: int) -> list[tuple[str, int]]:
+    """Return the subject and number of each live version that references this one."""
+    query = {"subject": context_of(name)} if context_of(name) else {}
+
+    def holders(schema_id: int) -> Any:  # noqa: ANN401 - JSON
+        return _unless_missing(lambda: client.get_all(f"/schemas/ids/{schema_id}/versions", **query)) or ()
+
+    ids = _unless_missing(lambda: client.referenced_by(name, number)) or ()
+    versions = [(each["subject"], each["version"]) for schema_id in ids for each in holders(schema_id)]
+    # The ID of a referrer in another context may belong to an unrelated schema in this one.
+    return [
+        each for each in versions if (name, number) in references(each[0], _schema(client.version(*each)))
+    ]
 
 
 def _settings(client: RegistryClient, name: str, *, with_mode: bool) -> Subject:
@@ -133,7 +154,7 @@ def _unless_missing(request: Callable[[], Any]) -> Any:  # noqa: ANN401 - JSON
 
 
 def _schema(response: Mapping[str, Any]) -> Schema:
-    references = tuple(
+    used = tuple(
         (each["name"], each["subject"], each["version"]) for each in response.get("references") or ()
     )
     metadata, rule_set = (
@@ -141,6 +162,4 @@ def _schema(response: Mapping[str, Any]) -> Schema:
         for key in ("metadata", "ruleSet")
     )
     kind = response.get("schemaType") or "AVRO"
-    return Schema(
-        response["schema"], kind, references, metadata, rule_set, response["id"], response["version"]
-    )
+    return Schema(response["schema"], kind, used, metadata, rule_set, response["id"], response["version"])

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import difflib
-import json
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 
+from rpk.declarative.schema_references import referenced_deletions, unpinned_targets, with_lasting_targets
+from rpk.declarative.schema_text import schema_diff
 from rpk.declarative.state import REGISTRY_DEFAULTS, Desired, Observed, Schema, Subject
 from rpk.declarative.steps import CREATE, DELETE, LATEST_VERSION, RESET, UPDATE, Change, Refusal, Step
 from rpk.declarative.subject_names import context_of
 
-ID_HINT = "remove id and version to register it as a new version; records with the old ID will not use it"
+ID_HINT = (
+    "to change a schema, move the old version with its id, version and text into earlier, "
+    "and declare the new one without id and version; existing records and references need the old one"
+)
 
 
 def registry_steps(desired: Desired, observed: Observed) -> Iterator[Step]:
@@ -28,6 +30,16 @@ def registry_steps(desired: Desired, observed: Observed) -> Iterator[Step]:
 def subject_steps(desired: Desired, observed: Observed, *, prune: bool) -> Iterator[Step | Refusal | str]:
     """Yield the steps, refusals and notes for subjects."""
     yield from _duplicate_ids(desired.schemas)
+    items = list(_differences(desired, observed, prune=prune))
+    steps = [each for each in items if isinstance(each, Step)]
+    yield from (each for each in items if not isinstance(each, Step))
+    yield from unpinned_targets(steps, observed)
+    if prune:
+        yield from referenced_deletions(steps, observed)
+    yield from with_lasting_targets(steps)
+
+
+def _differences(desired: Desired, observed: Observed, *, prune: bool) -> Iterator[Step | Refusal | str]:
     for name, declared in desired.schemas.items():
         if name in observed.schema_conflicts:
             yield Refusal("schemas", name, observed.schema_conflicts[name], ID_HINT)
@@ -35,10 +47,15 @@ def subject_steps(desired: Desired, observed: Observed, *, prune: bool) -> Itera
         existing = observed.schemas.get(name)
         yield from _additions(name, declared, existing)
         if existing:
+            if existing.has_other_key_order:
+                yield f"the latest schema of {name} differs from the file only in key order, so no version is registered"
             yield from _removals(name, declared, existing)
             yield from _later_versions(name, declared, existing, prune=prune)
     for name, subject in observed.schemas.items():
         if desired.deletes("schemas", name):
+            if prune and subject.numbers and subject.settings.get("mode") == "READONLY":
+                problem = f"subject {name} cannot be deleted: it is read-only"
+                yield Refusal("schemas", name, problem, f"run rpk registry mode reset {name} first")
             yield Step("schemas", DELETE, name, payload=subject)
 
 
@@ -133,21 +150,3 @@ def _later_versions(name: str, declared: Subject, existing: Subject, *, prune: b
         diff = schema_diff(existing.latest, live[-1]) if existing.latest else ""
         yield Step("schemas", UPDATE, name, (change,), diff=diff)
         yield f"subject {name} has a later version than the declared one; apply reports that and does not delete it"
-
-
-def schema_diff(old: Schema, new: Schema) -> str:
-    """Return the unified diff of two schemas, ignoring the formatting of JSON."""
-    return "\n".join(difflib.unified_diff(_lines(old), _lines(new), "cluster", "file", lineterm=""))
-
-
-def _lines(schema: Schema) -> list[str]:
-    text = schema.text
-    with suppress(ValueError, RecursionError):
-        text = json.dumps(json.loads(text), indent=2, sort_keys=True, ensure_ascii=False)
-    return [
-        f"type: {schema.type}",
-        *(f"reference: {name} = {subject} version {number}" for name, subject, number in schema.references),
-        *([f"metadata: {schema.metadata}"] if schema.metadata else []),
-        *([f"rules: {schema.rule_set}"] if schema.rule_set else []),
-        *(line.rstrip() for line in text.splitlines() if line.strip()),
-    ]

@@ -13,9 +13,9 @@ from rpk.client import registry
 from rpk.client.registry import RegistryClient, segment
 from rpk.config.run import Run
 from rpk.declarative.schema_reader import own_mode
+from rpk.declarative.schema_references import references
 from rpk.declarative.state import Schema, Subject
 from rpk.declarative.steps import DELETE, RESET, Step
-from rpk.declarative.subject_names import referenced_subject
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 from rpk.registry.schema_check import checked
 
@@ -89,7 +89,8 @@ class SubjectWriter:
                     raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
 
     def _add(self, subjects: dict[str, Subject]) -> None:
-        ordered = _in_order(subjects)
+        # Imports come first, or the registry could assign one of their IDs to a new schema.
+        ordered = sorted(_in_order(subjects), key=lambda each: not each[1].id)
         imported: list[Version] = []
         for (name, has_id), versions in groupby(ordered, key=lambda each: (each[0], bool(each[1].id))):
             schemas = [schema for _, schema in versions]
@@ -226,15 +227,11 @@ def _set_options(client: RegistryClient, name: str, step: Step) -> None:
         client.change("PUT", f"/config/{segment(name)}", options)
 
 
-def _references(name: str, schema: Schema) -> list[tuple[str, int]]:
-    return [(referenced_subject(used, name), number) for _, used, number in schema.references]
-
-
 def _by_references(subjects: dict[str, Subject]) -> list[str]:
     """Order subjects after those that their live versions refer to, unless they form a cycle."""
     uses = {
         name: sorted(
-            {used for each in subject.versions if not each.deleted for used, _ in _references(name, each)}
+            {used for each in subject.versions if not each.deleted for used, _ in references(name, each)}
             & subjects.keys() - {name}
         )
         for name, subject in subjects.items()
@@ -253,7 +250,7 @@ def _in_order(subjects: dict[str, Subject]) -> list[Version]:
     while True:
         count = len(ordered)
         for name, queue in queues.items():
-            while queue and pending.isdisjoint(_references(name, queue[0])):
+            while queue and pending.isdisjoint(references(name, queue[0])):
                 pending.discard((name, queue[0].version))
                 ordered.append((name, queue.popleft()))
         if len(ordered) == count:

@@ -179,7 +179,7 @@ class Session:
                 executed.add(_identity(step))
                 if _is_conflict(step, error):
                     conflicts.append((step, error))
-                elif error is None and _is_adopted(step, executor.notes):
+                elif error is None and step.kind == "users" and step.key in executor.adopted_users:
                     self._skipped.append(step)
                 else:
                     record(step, error)
@@ -336,13 +336,6 @@ class Session:
 def _identity(step: Step) -> tuple[str, object, bool]:
     """Return a key that stays the same when a creation becomes an update because the object has appeared."""
     return step.kind, step.key, step.prunes
-
-
-def _is_adopted(step: Step, notes: Sequence[str]) -> bool:
-    """Whether the executor noted that the user of this step had been created by another client."""
-    return step.kind == "users" and any(
-        note.startswith(f"user {step.key} was created since") for note in notes
-    )
 
 
 def _is_conflict(step: Step, error: RpkError | None) -> bool:

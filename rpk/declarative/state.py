@@ -42,7 +42,7 @@ Entity = tuple[tuple[str, str | None], ...]
 
 
 class Topic(NamedTuple):
-    """A topic and its config overrides. In a desired state, a count of None is unmanaged; the last four
+    """A topic and its config overrides. In a desired state, a count of None is unmanaged; the last five
     fields are only observed.
     """
 
@@ -53,6 +53,8 @@ class Topic(NamedTuple):
     topic_id: str = ""
     internal: bool = False
     effective: Mapping[str, str] = _EMPTY
+    fallbacks: Mapping[str, str] = _EMPTY
+    """The value that each override would inherit after a reset, if the cluster reports it."""
 
 
 class User(NamedTuple):
@@ -119,6 +121,8 @@ class Subject(NamedTuple):
     """The subject's own `SUBJECT_SETTINGS`. In a desired state, "" removes one."""
     latest: Schema | None = None
     """The observed latest version, if it is not the declared one."""
+    has_other_key_order: bool = False
+    """Whether the observed latest version is the declared JSON Schema with its keys in another order."""
 
 
 class Transform(NamedTuple):
@@ -169,6 +173,8 @@ class Observed(State):
     unsupported_registry_settings: list[str] = field(default_factory=list)
     schema_conflicts: dict[str, str] = field(default_factory=dict)
     """For each declared subject with an ID or version number that is taken, the description of the conflict."""
+    schema_referrers: dict[tuple[str, int], list[tuple[str, int]]] = field(default_factory=dict)
+    """For each (subject, version) that `--prune` would delete, the live versions that reference it."""
     reports_set_defaults: bool = True
     """Whether `properties` includes those that were set to their default value."""
 

@@ -33,6 +33,8 @@ def topic_steps(
             # the default as the default. Setting it would never converge, so that waits until defaults change.
             hides_overrides = not observed.can_change_replicas and STORAGE_CONFIGS[0] in existing.effective
             pin = defaults_change or not hides_overrides
+            if defaults_change:
+                existing = existing._replace(fallbacks={})
             yield from _changed(name, declared, existing, can_move=observed.can_change_replicas, pin=pin)
             continue
         counts = {"partitions": declared.partitions, "replicas": declared.replicas}
@@ -109,7 +111,8 @@ def _changed(
         for key, value in existing.configs.items()
         if key not in declared.configs and key not in STORAGE_CONFIGS and key not in CREATE_ONLY
     ]:
-        yield Step("topics", RESET, name, tuple(extra), None, _losses(extra), _losses(extra))
+        loss = _losses([each._replace(new=existing.fallbacks.get(each.key)) for each in extra])
+        yield Step("topics", RESET, name, tuple(extra), None, loss, loss)
 
 
 def _losses(changes: list[Change]) -> str:

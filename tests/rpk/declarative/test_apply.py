@@ -193,7 +193,7 @@ schemas:
 - {name: c, compatibility: NONE}
 """
     cluster(rpk, "apply", text, "--revert-file", "revert.yaml")
-    cluster(rpk, "apply", "absent: {schemas: [a]}", "--prune", status=1)
+    cluster(rpk, "apply", "absent: {schemas: [a]}", "--prune", status=2)
     assert steps(rpk, "plan", text) == []
     rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
     assert steps(rpk, "plan", text) == ["create a", "create b", "create c"]

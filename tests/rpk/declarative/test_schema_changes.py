@@ -1,10 +1,13 @@
 """Plans and applies of schemas with IDs, of registry settings, of group configs and of default properties."""
 
 import json
+from pathlib import Path
 
 import pytest
 import requests
 
+from rpk.declarative.schema_text import schema_diff
+from rpk.declarative.state import Schema
 from tests.rpk.declarative.test_apply import cluster, steps
 
 
@@ -94,3 +97,63 @@ groups: [{name: billing, configs: {consumer.session.timeout.ms: 50s}}]
     assert len(steps(rpk, "apply", text, "--revert-file", "revert.yaml")) == 5
     rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
     assert rpk("cluster", "export").stdout == before
+
+
+def referrer(name, used, number, **more):
+    references = [{"name": "Row", "subject": used, "version": number}]
+    schema = json.dumps({"type": "record", "name": "Outer", "fields": [{"name": "row", "type": "Row"}]})
+    return {"name": name, "schema": schema, "references": references, **more}
+
+
+def test_an_edited_export_must_keep_the_referenced_version(rpk):
+    outer = referrer("outer", "inner", 1, id=901, version=1)
+    edited = {"name": "inner", "schema": record("a", "b")}
+    refused = cluster(rpk, "plan", json.dumps({"schemas": [outer, edited]}), status=2)
+    assert "references version 1 of inner" in refused.stderr
+    # The new version must not be assigned ID 901.
+    edited["earlier"] = [{"id": 900, "version": 1, "schema": record("a")}]
+    cluster(rpk, "apply", json.dumps({"schemas": [outer, edited]}))
+    in_place = file(name="inner", id=900, version=1, schema=record("c"))
+    assert "into earlier" in cluster(rpk, "plan", in_place, status=2).stderr
+
+
+def test_plan_refuses_to_delete_a_referenced_version(rpk):
+    used = {"name": "gone.used", "id": 1000, "version": 1, "schema": record("gone")}
+    cluster(rpk, "apply", json.dumps({"schemas": [used, referrer("gone.user", "gone.used", 1)]}))
+    for text in ("prune: {schemas: [gone.used]}\n...\n", file(**used, deleted=True)):
+        assert "referenced by gone.user" in cluster(rpk, "plan", text, "--prune", status=2).stderr
+        cluster(rpk, "plan", text)
+    assert len(steps(rpk, "apply", "prune: {schemas: [gone.]}\n...\n", "--prune")) == 2
+
+
+def test_a_read_only_subject_and_its_references_do_not_block_a_revert(rpk):
+    frozen = referrer("frozen", "part", 1, settings={"mode": "READONLY"})
+    text = json.dumps({"topics": ["brief"], "schemas": [frozen, {"name": "part", "schema": record("p")}]})
+    cluster(rpk, "apply", text, "--revert-file", "revert.yaml")
+    revert = Path("revert.yaml").read_text()
+    assert revert.count("Not reverted") == 2
+    assert steps(rpk, "apply", revert, "--prune") == ["delete brief"]
+    assert "read-only" in cluster(rpk, "plan", "absent: {schemas: [frozen]}", "--prune", status=2).stderr
+
+
+def test_key_order_of_a_json_schema_is_no_change(rpk):
+    first = {"type": "object", "title": "t"}
+    cluster(rpk, "apply", file(name="keys", type="JSON", schema=json.dumps(first)))
+    reordered = file(name="keys", type="JSON", schema=json.dumps(first, sort_keys=True))
+    result = cluster(rpk, "apply", reordered)
+    assert result.stdout == "No changes.\n"
+    assert "only in key order" in result.stderr
+
+
+def test_a_diff_omits_inherited_metadata_and_protobuf_formatting():
+    old = Schema('syntax = "proto3";\n\nmessage M {\n  int64 u = 1;\n}\n', "PROTOBUF", metadata='{"a": 1}')
+    new = Schema('syntax="proto3"; // note\nmessage M { int64 u=1; map<int32,M> n = 2; }', "PROTOBUF")
+    changed = [line for line in schema_diff(old, new).splitlines()[2:] if line[0] in "+-"]
+    assert changed == ["+  map<int32, M> n = 2;"]
+
+
+@pytest.mark.parametrize(("policy", "warns"), [("delete", False), ("compact", True)])
+def test_a_reset_warns_only_if_the_default_deletes_more(rpk, policy, warns):
+    cluster(rpk, "apply", f"topics: [{{name: {policy}, configs: {{cleanup.policy: {policy}}}}}]")
+    result = cluster(rpk, "plan", f"topics: [{policy}]", "--prune", "--exit-code", status=11)
+    assert ("may delete records" in result.stdout + result.stderr) == warns
