@@ -275,3 +275,29 @@ def test_the_operator_deletes_a_surplus_pod_that_never_joined(serving):
         "deletionTimestamp"
         not in serving.plane.call("GET", f"persistentvolumeclaims/data-{serving.name}-1")["metadata"]
     )
+
+
+@pytest.mark.parametrize("value", ["storage.size=20GiB", "storage.className=-"])
+def test_invalid_storage_values_install_nothing(plane, value):
+    with pytest.raises(AssertionError, match="/storage/"):
+        plane.helm("install", "invalid", CHART, "--skip-crds", f"--set={value}")
+    assert not plane.request("GET", "secrets/invalid-auth").ok
+
+
+def test_a_namespace_administrator_can_install(plane):
+    controller = plane.start_controllers("clusterrole-aggregation")
+    try:
+        role = "/apis/rbac.authorization.k8s.io/v1/clusterroles/admin"
+        wait_until(lambda: "rpk.internal" in plane.request("GET", role).text, "the aggregated role")
+        wait_until(lambda: "poddisruptionbudgets" in plane.request("GET", role).text, "the built-in rules")
+    finally:
+        controller.kill()
+        controller.wait()
+    binding = {
+        "metadata": {"name": "team"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "admin"},
+        "subjects": [{"kind": "User", "name": "team"}],
+    }
+    plane.call("POST", f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/rolebindings", binding)
+    plane.helm("install", "team", CHART, "--skip-crds", "--kube-as-user=team")
+    assert plane.request("GET", "deployments/team-operator").ok
