@@ -21,6 +21,9 @@ DOMAIN = f"kafka.{NAMESPACE}.svc.cluster.local"
 VALUES = (
     "oneBrokerPerNode=false",
     "resources=null",
+    # The node has no memory controller, so it cannot start a container with a limit.
+    "operator.resources=null",
+    "console.resources=null",
     "racks.enabled=true",
     "imagePullPolicy=Never",
     f"storage.className={node.STORAGE_CLASS}",
