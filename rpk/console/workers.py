@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TypeVar
@@ -22,7 +22,7 @@ SEND_S = 30.0
 """The send timeout, after which a browser that does not read its stream is disconnected."""
 
 T = TypeVar("T")
-Events = Generator[Json | None, None, None]
+Events = Generator[Mapping[str, object] | None, None, None]
 """The events of a streaming operation. It yields at least every second (None without an event), so that it
 can be canceled.
 """
@@ -111,7 +111,7 @@ class EventStream(Response):
         await self._workers.stream(self._events, self._stop_check, receive, send)
 
 
-def _next(events: Events) -> Json | None:
+def _next(events: Events) -> Mapping[str, object] | None:
     try:
         return next(events, {"end": True})
     except Exception as failure:  # noqa: BLE001 - the status was sent, so the error becomes the last event

@@ -19,10 +19,10 @@ from rpk.console.api import (
     topics,
     transforms,
 )
-from rpk.console.call import Call, Json, Plan
+from rpk.console.call import Call, Plan
 from rpk.console.workers import Events
 
-QUERIES: Mapping[str, Callable[[Call, Any], Json]] = {
+QUERIES: Mapping[str, Callable[[Call, Any], Mapping[str, object]]] = {
     "features": overview.features,
     "brokers": overview.brokers,
     "traffic": overview.traffic,

@@ -1,4 +1,7 @@
-"""The tools that check the console's JavaScript. `python -m tests.support.external.javascript` formats it."""
+"""The tools that check the console's JavaScript.
+
+`python -m tests.support.external.javascript [FILE...]` formats it; files are relative to `rpk/console`.
+"""
 
 import hashlib
 import json
@@ -12,7 +15,7 @@ STATIC = Path(__file__).resolve().parents[3] / "rpk/console/static"
 VENDORED = {"preact": "11.3.0", "htm": "3.1.1", "uplot": "1.6.32"}
 PACKAGES = {**VENDORED, "typescript": "7.1.2", "@biomejs/biome": "2.6.11", "axe-core": "4.14.1"}
 BIOME = {
-    "files": {"includes": ["**/*.js", "**/*.ts", "**/*.css", "!**/vendor"]},
+    "files": {"includes": ["**/*.js", "**/*.ts", "**/*.css", "!**/vendor", "!**/static/types"]},
     "formatter": {"indentStyle": "space", "lineWidth": 120},
     "linter": {
         "rules": {
@@ -34,7 +37,7 @@ TYPESCRIPT = {
         "lib": ["es2023", "dom", "dom.iterable"],
         "types": [],
     },
-    "files": ["static/main.js", "static/types.d.ts"],
+    "include": ["static/main.js", "static/**/*.d.ts"],
 }
 
 
@@ -64,10 +67,14 @@ def run_tool(directory: Path, tool: str, *arguments: str) -> subprocess.Complete
 
 
 if __name__ == "__main__":
+    import sys
     import tempfile
 
     with tempfile.TemporaryDirectory() as temporary:
-        done = run_tool(Path(temporary), "biome", "check", "--write", "static")
-        shutil.copytree(Path(temporary) / "static", STATIC, dirs_exist_ok=True)
+        done = run_tool(Path(temporary), "biome", "check", "--write", *(sys.argv[1:] or ["static"]))
+        for name in sys.argv[1:]:
+            shutil.copy(Path(temporary) / name, STATIC.parent / name)
+        if not sys.argv[1:]:
+            shutil.copytree(Path(temporary) / "static", STATIC, dirs_exist_ok=True)
     print(done.stdout, done.stderr)
     raise SystemExit(done.returncode)
