@@ -91,6 +91,8 @@ class Plan:
     """Performs the change and returns at least `message`. Raises RpkError."""
     steps: Sequence[Step] = ()
     warnings: Sequence[str] = ()
+    diff: Sequence[str] = ()
+    """The lines of a unified diff, for a change that edits a text."""
     confirmation: str = ""
     """Text that the user must type to confirm a change that destroys data."""
 
