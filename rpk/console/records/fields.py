@@ -1,12 +1,10 @@
 """Keys, values and headers as the page shows them: always as text, so that the browser parses and rounds nothing."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Literal, NamedTuple, NotRequired, TypedDict
 from uuid import UUID
 
 import msgspec
@@ -16,6 +14,7 @@ from rpk.client.record_schemas import SchemaRecords
 from rpk.client.records.header_names import check_header_name, text_header_names
 from rpk.config.run import Run
 from rpk.console.call import Json
+from rpk.console.records.filters import RecordsParams
 from rpk.console.records.reader import Record
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 
@@ -25,6 +24,64 @@ INDENTED_DEPTH_MAX = 200
 UNKNOWN_SCHEMAS_MAX = 20
 _CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f]")
 _LINE_START = re.compile(rb"\n {%d}" % (2 * INDENTED_DEPTH_MAX))
+
+
+class Preview(TypedDict):
+    """The start of a key or value in its display form; binary data is in hex. `size` is the stored size."""
+
+    kind: Literal["binary", "text", "schema"]
+    size: int
+    error: str | None
+    text: str
+
+
+class FullField(TypedDict):
+    """A key, value or header value. `text` and `indented` are the display form, and `editable` is the text that
+    encodes to the same data again, if there is one. `message` is the Protobuf message name.
+    """
+
+    kind: Literal["binary", "text", "schema"]
+    size: int
+    error: str | None
+    text: str | None
+    indented: str | None
+    editable: str | None
+    base64: str
+    schema: str | None
+    message: str | None
+    cut: bool
+
+
+class Header(TypedDict):
+    name: str
+    value: FullField | None
+
+
+class Summary(TypedDict):
+    """A record's position, its size with headers, and the state of its transaction unless that is committed."""
+
+    partition: int
+    offset: str
+    timestamp: str
+    size: int
+    aborted: NotRequired[bool]
+    open: NotRequired[bool]
+
+
+class Row(Summary):
+    """A record in the table."""
+
+    key: Preview | None
+    value: Preview | None
+
+
+class Details(Summary):
+    """A record in the record panel."""
+
+    key: FullField | None
+    value: FullField | None
+    headers: list[Header]
+    headers_error: str | None
 
 
 class Field(NamedTuple):
@@ -50,6 +107,10 @@ class Decoder:
         self._known: set[int | UUID] = set()
         self._failed: dict[int | UUID, str] = {}
         self._lookup_error = ""
+
+    @classmethod
+    def for_request(cls, run: Run, params: RecordsParams) -> "Decoder":
+        return cls(run, enabled=params.decode)
 
     def field(self, data: bytes, headers: Headers | None, side: str) -> Field:
         """Decode a key or a value, as `side` says."""
@@ -128,13 +189,13 @@ def indented(text: str) -> str | None:
     return None if _LINE_START.search(formatted) else formatted.decode()
 
 
-def row(record: Record, decoder: Decoder) -> Json:
+def row(record: Record, decoder: Decoder) -> Row:
     """Return a record as a row of the table, with the start of its key and value."""
     key, value = decoder.fields(record, readable_headers(record))
     return {**_position(record), "key": _preview(key), "value": _preview(value)}
 
 
-def details(record: Record, decoder: Decoder) -> Json:
+def details(record: Record, decoder: Decoder) -> Details:
     """Return a whole record, up to `DETAIL_BYTES_MAX` for each field."""
     headers: Sequence[tuple[str, bytes | None]] = ()
     headers_error = None

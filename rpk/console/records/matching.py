@@ -6,15 +6,13 @@ import json
 import re
 from collections.abc import Sequence
 from itertools import chain
-from typing import Literal
 
 import re2
 
 from rpk.console.records.fields import Decoder, readable_headers
+from rpk.console.records.filters import FilterParams, Scope
 from rpk.console.records.reader import Record
 from rpk.out.errors import UsageError
-
-Scope = Literal["any", "key", "value", "header"]
 
 PATTERN_BYTES_MAX = 2 << 20
 """Memory for the compiled pattern."""
@@ -42,6 +40,10 @@ class Matcher:
         self._search_group = None if _ANCHORED_PATTERN.search(pattern) else _compiled(f"(?m){pattern}").search
         self.undecoded = 0
         """The number of schema-encoded fields that could not be decoded and were searched as bytes."""
+
+    @classmethod
+    def for_request(cls, params: FilterParams, decoder: Decoder) -> Matcher:
+        return cls(params.text, params.scope, decoder, regex=params.regex)
 
     def select(self, records: Sequence[Record]) -> list[Record]:
         """Return the matching records."""
