@@ -82,6 +82,18 @@ def details(call: Call, params: GroupsParams) -> Json:
     return {"time": time.time(), "groups": rows}
 
 
+def reading(call: Call, topic: str) -> list[str]:
+    """Return the sorted names of the visible groups that subscribe to a topic or have committed offsets for it."""
+    with kafka.connect(call.run) as client:
+        listings, _ = client.groups.list()
+        return [
+            group.name
+            for group in client.groups.describe([each.name for each in listings])
+            if any(topic in member.topics for member in group.members)
+            or any(name == topic for name, _ in client.groups.offsets(group.name))
+        ]
+
+
 def _total(partitions: list[PartitionLag]) -> str | None:
     """Return the total lag, or None if a partition is unavailable, since the sum would understate it."""
     known = [each for each in partitions if each.error != "UNKNOWN_TOPIC_OR_PARTITION"]

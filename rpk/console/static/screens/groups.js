@@ -67,6 +67,11 @@ function GroupList() {
     )}`;
 }
 
+/** @param {{ topic: string }} props */
+export function TopicGroups({ topic }) {
+  return html`<p class="muted">Groups of ${topic}</p>`;
+}
+
 /** @type {Column<Queries["group"]["partitions"][number]>[]} */
 const PARTITION_COLUMNS = [
   { title: "Topic", cell: (each) => link("topics", each.topic), kind: "wrap" },
