@@ -62,4 +62,6 @@ interface Column<Item> {
   kind?: string;
   /** Replaces the title, which then remains for screen readers. */
   head?: Children;
+  /** Makes the column sortable. Offsets and other numbers that arrive as strings need `BigInt`. */
+  sort?: (item: Item) => string | number | bigint | null | undefined;
 }
