@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.client.kafka.client import connect
+from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.errors import broker_error, is_retriable
 from rpk.client.kafka.leaders import find_leaders
 from rpk.client.kafka.model import TopicPartition
@@ -68,16 +68,17 @@ class BatchConsumer:
         on_batch: Callable[[TopicPartition, BatchHeader, int], None] | None = None,
         request_s: float = _REQUEST_S,
         outage_s: float | None = _OUTAGE_MAX_S,
+        client: KafkaClient | None = None,
     ) -> None:
         """on_batch: receives each batch's header and size in bytes; `fetch` then decodes and returns no
         records.
 
         request_s: the timeout of each request. outage_s: how long transient errors are retried; None leaves
-        the limit to the caller.
+        the limit to the caller. client: an existing client, whose connections are reused.
         """
         self._outage_s = outage_s
         self._request_s = request_s
-        self._client = connect(run)
+        self._client = client or connect(run)
         self._options = options
         self._control_records = control_records
         self._on_batch = on_batch
@@ -117,6 +118,10 @@ class BatchConsumer:
         if starts:
             self._next_offsets.update(starts)
             self._by_broker = None
+
+    def seek(self, key: TopicPartition, offset: int) -> None:
+        """Move an assigned partition to `offset`, without looking up its leader again."""
+        self._next_offsets[key] = offset
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""

@@ -3,35 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing
 
+from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.model import TopicPartition
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.compression import decompress
 from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.config.run import Run
+from rpk.console.call import POLL_S
 from rpk.out.errors import RpkError
 
-FETCH_BYTES_MAX = 512 << 10
-DECOMPRESSED_BYTES = 2 << 20
+FETCH_BYTES_MAX = 1 << 20
+DECOMPRESSED_BYTES = 4 << 20
 """The target size of a decompressed fetch response. A broker always returns one whole batch, whatever its size."""
-SAMPLE_S = 1.0
 _SAMPLE = ConsumerOptions(fetch_max_bytes=32 << 10, fetch_max_partition_bytes=8 << 10, fetch_max_wait_ms=1)
 
 
-def fetch_bytes(run: Run, starts: Mapping[TopicPartition, int]) -> int:
+def fetch_bytes(run: Run, client: KafkaClient, starts: Mapping[TopicPartition, int]) -> int:
     """Return the fetch size for reading from these offsets, estimated from the first batches there."""
     stored = expanded = 0
+    source = BatchConsumer(run, _SAMPLE, control_records=False, request_s=POLL_S, client=client)
+    source.assign(starts)
     try:
-        with closing(BatchConsumer(run, _SAMPLE, control_records=False, request_s=SAMPLE_S)) as source:
-            source.assign(starts)
-            for batch in source.fetch_batches(0):
-                stored += len(batch.body)
-                expanded += len(decompress(batch.header.compression_type, batch.body))
-                if expanded > DECOMPRESSED_BYTES:
-                    break
-    except (RpkError, WireError) as error:  # the read that follows reports a lasting one
+        for batch in source.fetch_batches(0):
+            stored += len(batch.body)
+            expanded += len(decompress(batch.header.compression_type, batch.body))
+            if expanded > DECOMPRESSED_BYTES:
+                break
+    except (RpkError, WireError) as error:  # the read that follows reports a persistent error
         run.debug(f"the compression ratio is unknown: {error}")
     if not expanded:
         return FETCH_BYTES_MAX

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Self
 
 from rpk.client.kafka import client as kafka
-from rpk.client.kafka.model import EARLIEST, LATEST
+from rpk.client.kafka.model import EARLIEST, LATEST, Topic
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.consumer import RecordConsumer
 from rpk.client.records.librdkafka import ConsumerOptions
@@ -16,12 +15,13 @@ from rpk.config.run import Run
 from rpk.console.allocator import release_free_memory
 from rpk.console.call import POLL_S
 from rpk.console.records.fetch_size import FETCH_BYTES_MAX, fetch_bytes
+from rpk.console.records.transactions import Place, State, transaction_states
 from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.topic.bounds import PartitionBounds
 from rpk.topic.consume_session import ConsumeSession, Selection
 
-RESAMPLE_S = 2.0
-"""The minimum interval between samples of the records, from which the fetch size is chosen."""
+READS_PER_SAMPLE = 8
+"""The number of reads after which the compression ratio, and so the fetch size, is estimated again."""
 PREFETCHED_FETCH_BYTES_MIN = 16 << 10
 """The smallest fetch size for the prefetching `RecordConsumer`. Smaller fetches use `BatchConsumer`, which is
 slower, does not read ahead and has no minimum size.
@@ -49,11 +49,11 @@ class Reader:
         self, run: Run, topic: str, *, read_committed: bool = False, wait_ms: int = RANGE_WAIT_MS
     ) -> None:
         self._run = run
-        """The context of this rpk invocation, which supplies the connection settings."""
         self._topic = topic
         self._read_committed = read_committed
-        self._next_sample_at = 0.0
-        """The monotonic time before which the fetch size is not sampled again."""
+        self._reads = 0
+        self._client = kafka.connect(run, timeout_s=POLL_S)
+        """Sends every request except the consumer's, because each new connection costs several round trips."""
         self._options = ConsumerOptions(
             read_committed=read_committed,
             fetch_max_bytes=FETCH_BYTES_MAX,
@@ -69,45 +69,47 @@ class Reader:
 
     def __exit__(self, *_exception: object) -> None:
         self._source.close()
+        self._client.close()
         release_free_memory()
 
     def layout(self) -> tuple[str, set[int]]:
         """Return the topic's ID and its partitions that have a leader. Raises RpkError if it does not exist."""
-        with kafka.connect(self._run, timeout_s=POLL_S) as client:
-            (topic,) = client.named_topics([self._topic])
+        topic = self._describe()
         return str(topic.topic_id), {each.index for each in topic.partitions if each.leader >= 0}
 
     def offset_ranges(
-        self, only: int | None, from_ms: int = EARLIEST
+        self, only: int | None, from_ms: int = EARLIEST, until_ms: int | None = None
     ) -> tuple[dict[int, range], dict[int, RpkError]]:
-        """Return the offsets of each partition from a time on, and the errors of unavailable partitions.
+        """Return the offsets of each partition between two times, and the errors of unavailable partitions.
 
         Raises RpkError if the topic or the partition `only` does not exist, or no partition is available.
         """
-        with kafka.connect(self._run, timeout_s=POLL_S) as client:
-            (topic,) = client.named_topics([self._topic])
-            partitions = [each for each in topic.partitions if only in (None, each.index)]
-            if not partitions:
-                raise NotFound(f"topic {topic.name} has no partition {only}")
-            errors: dict[int, RpkError] = {
-                each.index: TransientError(f"partition {topic.name}/{each.index} has no leader")
-                for each in partitions
-                if each.leader < 0
-            }
+        topic = self._describe()
+        partitions = [each for each in topic.partitions if only in (None, each.index)]
+        if not partitions:
+            raise NotFound(f"topic {topic.name} has no partition {only}")
+        errors: dict[int, RpkError] = {
+            each.index: TransientError(f"partition {topic.name}/{each.index} has no leader")
+            for each in partitions
+            if each.leader < 0
+        }
 
-            def offsets_at(time_ms: int) -> dict[int, int]:
-                client.renew(self._run.timeout_s(POLL_S))
-                keys = {(topic.name, each.index): time_ms for each in partitions if each.index not in errors}
-                results = client.offsets.list(keys, read_committed=self._read_committed)
-                errors.update({key[1]: each for key, each in results.items() if isinstance(each, RpkError)})
-                return {
-                    key[1]: each.offset for key, each in results.items() if not isinstance(each, RpkError)
-                }
+        def offsets_at(time_ms: int) -> dict[int, int]:
+            keys = {(topic.name, each.index): time_ms for each in partitions if each.index not in errors}
+            self._client.renew(self._run.timeout_s(POLL_S))
+            results = self._client.offsets.list(keys, read_committed=self._read_committed)
+            errors.update({key[1]: each for key, each in results.items() if isinstance(each, RpkError)})
+            return {key[1]: each.offset for key, each in results.items() if not isinstance(each, RpkError)}
 
-            starts, ends = offsets_at(from_ms), offsets_at(LATEST)
+        starts = offsets_at(from_ms)
+        stops = {} if until_ms is None else offsets_at(until_ms)
+        ends = offsets_at(LATEST)
         if not ends:
             raise next(iter(errors.values()))
-        # The start is negative if no record is that recent.
+        # The offset for a time is negative if no record is that recent.
+        ends.update(
+            {index: min(stops[index], end) for index, end in ends.items() if stops.get(index, -1) >= 0}
+        )
         return {
             index: range(end if starts[index] < 0 else starts[index], end) for index, end in ends.items()
         }, errors
@@ -139,9 +141,13 @@ class Reader:
 
         Raises NotFound at the first one that no longer exists.
         """
+        partitions = {partition for partition, _ in positions}
+        extents, errors = self.offset_ranges(min(partitions) if len(partitions) == 1 else None)
         for partition, offsets in offset_runs(positions, GAP_MAX):
+            if partition not in extents:
+                raise errors.get(partition) or NotFound(f"topic {self._topic} has no partition {partition}")
             missing = set(offsets)
-            extent = self._partition_range(partition)
+            extent = extents[partition]
             offset_range = range(max(offsets[0], extent.start), min(offsets[-1] + 1, extent.stop))
             for records in self.read({partition: offset_range}):
                 yield None
@@ -155,12 +161,38 @@ class Reader:
                     cause="it was deleted or compacted, or the offset is that of a transaction marker",
                 )
 
+    def transaction_states(self, places: Iterable[Place]) -> Generator[None, None, dict[Place, State]]:
+        """Return the state of each of these existing records that is not committed. Yields while it waits."""
+        return transaction_states(self._run, self._client, self._topic, places)
+
+    def states(self, places: Iterable[Place]) -> dict[Place, State]:
+        """Run `transaction_states` to completion."""
+        steps = self.transaction_states(places)
+        try:
+            while True:
+                next(steps)
+        except StopIteration as end:
+            states: dict[Place, State] = end.value
+            return states
+
+    def uncommitted(self, places: Iterable[Place]) -> set[Place]:
+        """Return those of these existing records that belong to an aborted or open transaction."""
+        return set(self.states(places))
+
+    def _describe(self) -> Topic:
+        self._client.renew(self._run.timeout_s(POLL_S))
+        (topic,) = self._client.named_topics([self._topic])
+        return topic
+
     def _adjust_fetch_size(self, starts: Mapping[int, int]) -> None:
         """Replace the consumer if the records at these offsets need much smaller fetches."""
-        if not starts or time.monotonic() < self._next_sample_at:
+        if not starts:
             return
-        size = fetch_bytes(self._run, {(self._topic, index): start for index, start in starts.items()})
-        self._next_sample_at = time.monotonic() + RESAMPLE_S
+        self._reads += 1
+        if self._reads % READS_PER_SAMPLE != 1:
+            return
+        keyed = {(self._topic, index): start for index, start in starts.items()}
+        size = fetch_bytes(self._run, self._client, keyed)
         if 2 * size <= self._options.fetch_max_bytes:
             self._options = replace(self._options, fetch_max_bytes=size, fetch_max_partition_bytes=size)
             previous = self._source
@@ -169,12 +201,6 @@ class Reader:
             else:
                 self._source = RecordConsumer(self._run, self._options)
             previous.close()
-
-    def _partition_range(self, partition: int) -> range:
-        key = (self._topic, partition)
-        return range(
-            self._source.offsets_at([key], EARLIEST)[key], self._source.offsets_at([key], LATEST)[key]
-        )
 
     def _session(self, limits: Mapping[int, tuple[int, int | None]], idle_s: float) -> ConsumeSession:
         bounds = {
