@@ -17,6 +17,7 @@ from rpk.client.kafka import client as kafka
 from rpk.config.settings import Sasl
 from rpk.config.token import user_of
 from rpk.console.access import Access, Session
+from rpk.console.api.records import TailParams
 from rpk.console.api.table import CHANGES, QUERIES, STREAMS
 from rpk.console.call import Call, Name, Params, error_json
 from rpk.console.clusters import Cluster, Clusters
@@ -29,6 +30,8 @@ SESSION_HEADER = "x-rpk-session"
 BODY_BYTES_MAX = 4 << 20
 LOGIN_BYTES_MAX = 32 << 10
 BODY_S = 30.0
+READS_MAX, TAILS_MAX = 12, 32
+USER_READS_MAX, USER_TAILS_MAX = 4, 4
 _STATUS_BY_NAME = {"LOGIN_REQUIRED": 401, "TOKEN_REQUIRED": 401, "TOO_LARGE": 413, "TOO_MANY_LOGINS": 429}
 _STATUS_BY_EXIT_CODE = {2: 400, 3: 503, 4: 403, 5: 404, 70: 500}
 
@@ -62,7 +65,9 @@ class Api:
         self._plans = Plans()
         self._requests = Workers("requests", threads=16, admitted_max=128)
         self._logins = Workers("logins", threads=2, admitted_max=16)
-        self._streams = Workers("searches, exports and live tails", threads=8, admitted_max=8)
+        self._reads = Workers("searches and exports", READS_MAX, READS_MAX, USER_READS_MAX)
+        # Tails last as long as their tabs are open, so they must not take the threads of other reads.
+        self._tails = Workers("live tails", TAILS_MAX, TAILS_MAX, USER_TAILS_MAX)
 
     def routes(self) -> list[Route]:
         """Return the routes, relative to the page."""
@@ -146,7 +151,8 @@ class Api:
                 None if login is None or self._access.holds(cluster.name, login) else _not_logged_in(cluster)
             )
 
-        return EventStream(self._streams, operation(call, params), refusal)
+        workers = self._tails if isinstance(params, TailParams) else self._reads
+        return EventStream(workers, operation(call, params), refusal, login.user if login else None)
 
     async def _plan(self, request: Request) -> Response:
         session, cluster, call, raw = await self._open(request)
@@ -159,6 +165,7 @@ class Api:
                 "summary": plan.summary,
                 "steps": [step._asdict() for step in plan.steps],
                 "warnings": plan.warnings,
+                "diff": plan.diff,
                 "command": plan.command,
                 "confirmation": plan.confirmation,
             }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import Counter
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -39,25 +40,33 @@ def as_error(failure: Exception) -> RpkError:
 
 
 class Workers:
-    """A pool of threads that refuses work beyond `admitted_max` running or queued tasks. Event loop only."""
+    """A pool of threads that refuses work beyond `admitted_max` running or queued tasks. Event loop only.
 
-    def __init__(self, work_name: str, threads: int, admitted_max: int) -> None:
+    `per_user_max` limits the streams of one user, so that nobody can fill the pool alone.
+    """
+
+    def __init__(
+        self, work_name: str, threads: int, admitted_max: int, per_user_max: int | None = None
+    ) -> None:
         self._work_name = work_name
         self._pool = ThreadPoolExecutor(threads, "console")
         self._admitted_max = admitted_max
-        self._admitted = 0
+        self._per_user_max = per_user_max or admitted_max
+        self._admitted: Counter[str | None] = Counter()
 
     async def run(self, work: Callable[[], T]) -> T:
         """Return the result of `work`. Raises TransientError if the pool is full."""
-        self._admit()
+        self._admit(None)
         try:
             return await self._on_thread(work)
         finally:
-            self._admitted -= 1
+            self._release(None)
 
-    async def stream(self, events: Events, stop_check: StopCheck, receive: Receive, send: Send) -> None:
+    async def stream(
+        self, events: Events, stop_check: StopCheck, user: str | None, receive: Receive, send: Send
+    ) -> None:
         """Send each event as a line of JSON, then `end` or `error`. A disconnect or a refusal closes `events`."""
-        self._admit()
+        self._admit(user)
         disconnected = asyncio.ensure_future(receive())  # the body was read, so nothing else can arrive
 
         async def write(event: Json, *, more: bool) -> None:
@@ -83,32 +92,42 @@ class Workers:
             try:
                 await self._on_thread(lambda: _close(events))
             finally:
-                self._admitted -= 1
+                self._release(user)
 
-    def _admit(self) -> None:
-        if self._admitted >= self._admitted_max:
+    def _admit(self, user: str | None) -> None:
+        if user is not None and self._admitted[user] >= self._per_user_max:
+            raise TransientError(
+                f"you are already running {self._per_user_max} {self._work_name}",
+                hint="stop one in another tab, then try again",
+                name="BUSY",
+            )
+        if self._admitted.total() >= self._admitted_max:
             raise TransientError(
                 f"the console is already running {self._admitted_max} {self._work_name}",
                 hint="try again in a moment",
                 name="BUSY",
             )
-        self._admitted += 1
+        self._admitted[user] += 1
+
+    def _release(self, user: str | None) -> None:
+        self._admitted -= Counter([user])  # also removes the users without work
 
     async def _on_thread(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._pool, work)
 
 
 class EventStream(Response):
-    """The response of an operation that streams."""
+    """The response of an operation that streams. `user` is None on a console without logins."""
 
-    def __init__(self, workers: Workers, events: Events, stop_check: StopCheck) -> None:
+    def __init__(self, workers: Workers, events: Events, stop_check: StopCheck, user: str | None) -> None:
         super().__init__()
         self._workers = workers
         self._events = events
         self._stop_check = stop_check
+        self._user = user
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        await self._workers.stream(self._events, self._stop_check, receive, send)
+        await self._workers.stream(self._events, self._stop_check, self._user, receive, send)
 
 
 def _next(events: Events) -> Mapping[str, object] | None:

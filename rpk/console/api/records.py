@@ -5,21 +5,22 @@ from __future__ import annotations
 import re
 import time
 from collections import deque
-from typing import Annotated, Literal
+from collections.abc import Generator, Iterable
+from typing import Annotated, Literal, TypedDict
 
 import msgspec
 
 from rpk.client.kafka.model import EARLIEST
 from rpk.config.moments import parse_time
-from rpk.console.call import Call, Int32, Json, Name, Offset, Params, as_json_string
+from rpk.console.call import Call, Int32, Name, Offset, as_json_string
 from rpk.console.records.export import CSV_HEADER, csv_line, json_line
-from rpk.console.records.fields import Decoder, details, row
-from rpk.console.records.matching import Matcher, Scope
+from rpk.console.records.fields import Decoder, Details, Row, Summary, details, row
+from rpk.console.records.filters import FilterParams, RecordsParams
+from rpk.console.records.matching import Matcher
 from rpk.console.records.page import Page
 from rpk.console.records.reader import TAIL_WAIT_MS, Reader
 from rpk.console.records.search import Search
-from rpk.console.workers import Events
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import OperationFailed, RpkError, UsageError
 
 REPORT_S = 0.25
 TAIL_ROWS_MAX = 50
@@ -34,31 +35,15 @@ EXPORT_BYTES_MAX = 64 << 20
 Positions = Annotated[list[tuple[Int32, Offset]], msgspec.Meta(min_length=1, max_length=SELECTION_MAX)]
 
 
-class RecordsParams(Params, frozen=True):
-    """Common parameters of record requests. With `decode`, schema-encoded fields are shown and searched as JSON."""
-
-    topic: Name
-    decode: bool = False
-
-
-class FilterParams(RecordsParams, frozen=True):
-    """Filters that select the records to show."""
-
-    partition: Int32 | None = None
-    text: Annotated[str, msgspec.Meta(max_length=1000)] = ""
-    scope: Scope = "any"
-    regex: bool = False
-    committed: bool = False
-
-
 class SearchParams(FilterParams, frozen=True):
     """A search. Without `offset`, `time` or `oldest`, the newest records come first. `cursor` continues an
-    earlier search.
+    earlier search. `until` ends each partition before its first record at or after that time.
     """
 
     oldest: bool = False
     offset: Offset | None = None
     time: Name | None = None
+    until: Name | None = None
     limit: Annotated[int, msgspec.Meta(ge=1, le=500)] = 50
     cursor: dict[int, tuple[Offset, Offset]] | None = None
 
@@ -84,15 +69,43 @@ class ExportParams(RecordsParams, frozen=True, kw_only=True):
     format: Literal["jsonl", "csv"]
 
 
-def search(call: Call, params: SearchParams) -> Events:
+class SearchEvent(TypedDict):
+    """The page so far. `read` counts the records that `cursor` has passed, so the counts of pages add up."""
+
+    records: list[Row]
+    cursor: dict[int, tuple[str, str]]
+    read: int
+    offsets: str
+    offsets_left: str
+    undecoded: int
+    timed_out: bool
+    unavailable: list[str]
+
+
+class TailEvent(TypedDict):
+    """The records since the previous event, newest first."""
+
+    records: list[Row]
+    read: int
+    matched: int
+    cursor: dict[int, str | None]
+    topic_id: str
+    unavailable: list[str]
+
+
+class ExportEvent(TypedDict):
+    """The next part of the file."""
+
+    text: str
+
+
+def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, None, None]:
     """Search the topic, and stream the page of results as it fills."""
-    decoder = Decoder(call.run, enabled=params.decode)
-    matcher = Matcher(params.text, params.scope, decoder, regex=params.regex)
-    from_ms = EARLIEST
-    if params.time is not None and params.cursor is None:
-        from_ms = _milliseconds(params.time)
+    decoder = Decoder.for_request(call.run, params)
+    matcher = Matcher.for_request(params, decoder)
+    from_ms, until_ms = _time_range(params)
     with Reader(call.run, params.topic, read_committed=params.committed) as reader:
-        extents, errors = reader.offset_ranges(params.partition, from_ms)
+        extents, errors = reader.offset_ranges(params.partition, from_ms, until_ms)
         if params.cursor is None:
             requested = dict.fromkeys(extents, range(int(params.offset or 0), 1 << 63))
         else:
@@ -109,18 +122,19 @@ def search(call: Call, params: SearchParams) -> Events:
         is_forward = params.oldest or params.offset is not None or params.time is not None
         page = Page(ranges, params.limit, newest_first=not is_forward)
         running = Search(reader, matcher, decoder, page)
+        problems = [error.message for error in errors.values()]
 
-        def state() -> Json:
+        def state() -> SearchEvent:
             cursor = {**page.cursor(), **postponed}
             return {
                 "records": [match.row for match in page.matches],
                 "cursor": {index: (str(each.start), str(each.stop)) for index, each in cursor.items()},
-                "read": running.read,
+                "read": page.records_read(),
                 "offsets": str(sum(map(len, ranges.values()))),
                 "offsets_left": str(sum(map(len, cursor.values()))),
                 "undecoded": matcher.undecoded,
                 "timed_out": running.timed_out,
-                "unavailable": [error.message for error in errors.values()],
+                "unavailable": problems,
             }
 
         report_s = time.monotonic() + REPORT_S
@@ -128,20 +142,46 @@ def search(call: Call, params: SearchParams) -> Events:
             is_due = time.monotonic() >= report_s
             yield state() if is_due else None
             report_s = time.monotonic() + REPORT_S if is_due else report_s
+        if page.matches and not params.committed:
+            yield state()  # the rows need not wait for their marks
+            problems += yield from _mark_transactions(reader, [match.row for match in page.matches])
         yield state()
 
 
-def _milliseconds(text: str) -> int:
+def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None, None, list[str]]:
+    """Set `aborted` or `open` in the rows that are not committed. Return the problems, which do not end a stream."""
+    by_place = {(each["partition"], int(each["offset"])): each for each in rows}
+    try:
+        states = yield from reader.transaction_states(by_place)
+    except RpkError as error:
+        return [f"whether these records were committed: {error.message}"]
+    for place, state in states.items():
+        by_place[place][state] = True
+    return []
+
+
+def _time_range(params: SearchParams) -> tuple[int, int | None]:
+    """Return the start and end times of a new search. A cursor already holds the resulting offsets."""
+    if params.cursor is not None:
+        return EARLIEST, None
+    from_ms = EARLIEST if params.time is None else _milliseconds(params.time, "time")
+    until_ms = None if params.until is None else _milliseconds(params.until, "until")
+    if until_ms is not None and until_ms <= from_ms:
+        raise UsageError("the end time is not after the start time", hint="choose a later end time")
+    return from_ms, until_ms
+
+
+def _milliseconds(text: str, name: str) -> int:
     """Parse a time. Digits are epoch milliseconds, which `parse_time` would recognize only with exactly 13 digits."""
     if re.fullmatch("[0-9]{1,18}", text):
         return int(text)
-    return max(0, parse_time(text, int(time.time() * 1000), option_name="time"))
+    return max(0, parse_time(text, int(time.time() * 1000), option_name=name))
 
 
-def tail(call: Call, params: TailParams) -> Events:
+def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, None]:
     """Stream new records. Each event has the cursor at which a later tail resumes."""
-    decoder = Decoder(call.run, enabled=params.decode)
-    matcher = Matcher(params.text, params.scope, decoder, regex=params.regex)
+    decoder = Decoder.for_request(call.run, params)
+    matcher = Matcher.for_request(params, decoder)
     with Reader(call.run, params.topic, read_committed=params.committed, wait_ms=TAIL_WAIT_MS) as reader:
         layout = topic_id, _ = reader.layout()
         extents, errors = reader.offset_ranges(params.partition)
@@ -156,7 +196,7 @@ def tail(call: Call, params: TailParams) -> Events:
             for index, each in extents.items()
         }
         cursor.update(starts)
-        rows: deque[Json] = deque(maxlen=TAIL_ROWS_MAX)
+        rows: deque[Row] = deque(maxlen=TAIL_ROWS_MAX)
         read = matched = 0
         report_s, check_s, end_s = 0.0, time.monotonic() + METADATA_CHECK_S, time.monotonic() + TAIL_S
         for records in reader.follow(starts):
@@ -166,13 +206,16 @@ def tail(call: Call, params: TailParams) -> Events:
             read, matched = read + len(records), matched + len(matches)
             if (now_s := time.monotonic()) < report_s:
                 continue
+            problems = [error.message for error in errors.values()]
+            if rows and not params.committed:
+                problems += yield from _mark_transactions(reader, rows)
             yield {
                 "records": list(reversed(rows)),
                 "read": read,
                 "matched": matched,
                 "cursor": {index: as_json_string(offset) for index, offset in cursor.items()},
                 "topic_id": topic_id,
-                "unavailable": [error.message for error in errors.values()],
+                "unavailable": problems,
             }
             if now_s >= end_s:
                 return
@@ -181,24 +224,24 @@ def tail(call: Call, params: TailParams) -> Events:
                     return
                 check_s = time.monotonic() + METADATA_CHECK_S
             rows.clear()
-            read, matched, report_s = 0, 0, now_s + REPORT_S
+            read, matched, report_s = 0, 0, time.monotonic() + REPORT_S
 
 
-def get_record(call: Call, params: RecordParams) -> Json:
+def get_record(call: Call, params: RecordParams) -> Details:
     """Return one record with its full key, value and headers."""
+    decoder = Decoder.for_request(call.run, params)
+    places = [(params.partition, int(params.offset))]
     with Reader(call.run, params.topic) as reader:
-        reader.offset_ranges(params.partition)  # raises a specific error if the topic or partition is missing
-        (record,) = (
-            each
-            for each in reader.read_positions([(params.partition, int(params.offset))])
-            if each is not None
-        )
-        return details(record, Decoder(call.run, enabled=params.decode))
+        (record,) = (each for each in reader.read_positions(places) if each is not None)
+        result = details(record, decoder)
+        for state in reader.states(places).values():
+            result[state] = True
+        return result
 
 
-def export(call: Call, params: ExportParams) -> Events:
+def export(call: Call, params: ExportParams) -> Generator[ExportEvent | None, None, None]:
     """Stream a file of whole records, by partition and offset."""
-    decoder = Decoder(call.run, enabled=params.decode)
+    decoder = Decoder.for_request(call.run, params)
     line_of = csv_line if params.format == "csv" else json_line
     if params.format == "csv":
         yield {"text": CSV_HEADER}

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import NamedTuple
 
-from rpk.console.call import Json
+from rpk.console.records.fields import Row
 
 PARTITIONS_MAX = 32
 """Maximum partitions read at once. Each may contribute a whole page before the page is trimmed."""
@@ -25,7 +25,9 @@ class Match(NamedTuple):
     partition: int
     offset: int
     timestamp: int
-    row: Json
+    row: Row
+    ordinal: int
+    """The number of records with a lower offset in the partition's window."""
 
 
 @dataclass(slots=True)
@@ -33,6 +35,10 @@ class _PartitionScan:
     remaining: range
     matches: list[Match] = field(default_factory=list)
     """The partition's matches on the page, in search order."""
+    read: int = 0
+    """The number of records in the offsets that are no longer `remaining`."""
+    read_before: dict[int, int] = field(default_factory=dict)
+    """For the offset of each match, the value of `read` if the next page starts there."""
     furthest_ms: int | None = None
     """The timestamp of the furthest record that was read."""
     was_read: bool = False
@@ -53,6 +59,10 @@ class Page:
         """Return the offsets that the next page starts with."""
         return {partition: scan.remaining for partition, scan in self._scans.items() if scan.remaining}
 
+    def records_read(self) -> int:
+        """Return the number of records that the cursor has passed. No other page counts them."""
+        return sum(scan.read for scan in self._scans.values())
+
     def has_seen_all(self) -> bool:
         """Return whether every partition has been read at least once."""
         return all(scan.was_read or not scan.remaining for scan in self._scans.values())
@@ -67,18 +77,28 @@ class Page:
         }
 
     def add(
-        self, windows: Mapping[int, range], matches: Iterable[Match], furthest_timestamps: Mapping[int, int]
+        self,
+        windows: Mapping[int, range],
+        matches: Iterable[Match],
+        furthest_timestamps: Mapping[int, int],
+        counts: Mapping[int, int],
     ) -> None:
-        """Merge the result of reading `windows`: the first `size + 1` matches and the furthest timestamp of each."""
+        """Merge the result of reading `windows`: the first `size + 1` matches, the furthest timestamp and the number
+        of records of each.
+        """
+        for match in sorted(matches, key=lambda each: each.offset, reverse=self.newest_first):
+            scan = self._scans[match.partition]
+            scan.matches.append(match)
+            before = counts[match.partition] - 1 - match.ordinal if self.newest_first else match.ordinal
+            scan.read_before[match.offset] = scan.read + before
         for partition, window in windows.items():
             scan = self._scans[partition]
             scan.remaining = (
                 scan.remaining[: -len(window)] if self.newest_first else scan.remaining[len(window) :]
             )
             scan.furthest_ms = furthest_timestamps.get(partition, scan.furthest_ms)
+            scan.read += counts.get(partition, 0)
             scan.was_read = True
-        for match in sorted(matches, key=lambda each: each.offset, reverse=self.newest_first):
-            self._scans[match.partition].matches.append(match)
         runs = (scan.matches for scan in self._scans.values() if scan.matches)
         self.matches = list(
             islice(heapq.merge(*runs, key=lambda each: self._rank(each.timestamp)), self.size)
@@ -91,6 +111,8 @@ class Page:
                 scan.remaining = (
                     range(left.start, offset + 1) if self.newest_first else range(offset, left.stop)
                 )
+                scan.read = scan.read_before[offset]
+                scan.read_before = {each.offset: scan.read_before[each.offset] for each in scan.matches}
                 scan.overflowed = True
 
     def _rank(self, timestamp: int) -> int:

@@ -6,7 +6,7 @@ from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Self
 
-from rpk.client.kafka import client as kafka
+from rpk.client.kafka.caching_client import CachingClient
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.consumer import RecordConsumer
@@ -52,7 +52,7 @@ class Reader:
         self._topic = topic
         self._read_committed = read_committed
         self._reads = 0
-        self._client = kafka.connect(run, timeout_s=POLL_S)
+        self._client = CachingClient(run, timeout_s=POLL_S)
         """Sends every request except the consumer's, because each new connection costs several round trips."""
         self._options = ConsumerOptions(
             read_committed=read_committed,
@@ -93,6 +93,10 @@ class Reader:
             for each in partitions
             if each.leader < 0
         }
+        if isinstance(self._source, RecordConsumer):
+            # librdkafka connects to a leader only for an assignment. Let it do so while the offsets are listed.
+            by_leader = {each.leader: each.index for each in partitions if each.leader >= 0}
+            self._source.assign({(topic.name, index): LATEST for index in by_leader.values()})
 
         def offsets_at(time_ms: int) -> dict[int, int]:
             keys = {(topic.name, each.index): time_ms for each in partitions if each.index not in errors}
@@ -180,6 +184,7 @@ class Reader:
         return set(self.states(places))
 
     def _describe(self) -> Topic:
+        self._client.forget()
         self._client.renew(self._run.timeout_s(POLL_S))
         (topic,) = self._client.named_topics([self._topic])
         return topic

@@ -58,6 +58,8 @@ def test_users_get_their_own_acls_and_console_stops_with_its_cluster(tmp_path):
             log_in(alice, "alice", password)
             assert [each["name"] for each in alice.query("topics")["topics"]] == ["mine"]
             assert alice.search(topic="mine")["records"][0]["value"]["text"] == "hello"
+            with pytest.raises(Refused, match="TOPIC_AUTHORIZATION_FAILED"):
+                list(alice.events("records.export", topic="other", format="jsonl", places=[[0, "0"]]))
             for denied in (
                 lambda: alice.search(topic="other"),
                 lambda: alice.change("record.produce", topic="mine"),

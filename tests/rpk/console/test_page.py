@@ -15,13 +15,18 @@ partitions = st.lists(
 def fill(page, logs, width, rounds=None):
     done = 0
     while done != rounds and (windows := page.windows(width)):
-        matches, edges = [], {}
+        matches, edges, counts = [], {}, {}
         for index, window in windows.items():
             offsets = sorted((each for each in logs[index] if each in window), reverse=page.newest_first)
-            hits = [Match(index, each, logs[index][each][0], {}) for each in offsets if logs[index][each][1]]
+            hits = [
+                Match(index, each, logs[index][each][0], {}, sorted(offsets).index(each))
+                for each in offsets
+                if logs[index][each][1]
+            ]
+            counts[index] = len(offsets)
             matches += hits[: page.size + 1]
             edges.update({index: logs[index][offsets[-1]][0]} if offsets else {})
-        page.add(windows, matches, edges)
+        page.add(windows, matches, edges, counts)
         done += 1
     return page
 
@@ -29,13 +34,15 @@ def fill(page, logs, width, rounds=None):
 @settings(max_examples=examples(150))
 @given(partitions, st.integers(1, 6), st.integers(1, 12), st.booleans(), st.none() | st.integers(1, 3))
 def test_pages_hold_each_match_once_in_the_order_of_its_partition(logs, size, width, newest_first, rounds):
-    cursor, seen = dict.fromkeys(range(len(logs)), range(40)), []
+    cursor, seen, read = dict.fromkeys(range(len(logs)), range(40)), [], 0
     while cursor:
         page = fill(Page(cursor, size, newest_first=newest_first), logs, width, rounds)
         assert page.cursor() != cursor
         cursor = page.cursor()
         assert rounds or not cursor or len(page.matches) == size
         seen += page.matches
+        read += page.records_read()
+    assert read == sum(map(len, logs))
     for index, log in enumerate(logs):
         expected = sorted((offset for offset, (_, matches) in log.items() if matches), reverse=newest_first)
         assert [match.offset for match in seen if match.partition == index] == expected

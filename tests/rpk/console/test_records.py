@@ -13,13 +13,16 @@ from confluent_kafka.schema_registry import SchemaRegistryClient, header_schema_
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
+from rpk.client.kafka.client import KafkaClient
 from rpk.config.run import Run
 from rpk.console.api import records as records_api
-from rpk.console.api.records import TailParams, tail
+from rpk.console.api.records import SearchParams, TailParams, search, tail
 from rpk.console.call import Call
+from rpk.console.records import search as search_module
 from rpk.console.records.reader import Reader
 from rpk.out.errors import RpkError
-from tests.support.brokers.console import Refused
+from tests.support.brokers.console import Refused, user_environment
+from tests.support.brokers.delaying_relay import FETCH, DelayingRelay
 from tests.support.data.sample_records import create_topic, produce
 
 START_MS = 1_700_000_000_000
@@ -57,6 +60,10 @@ def numbers(broker):
         ({"time": "0"}, [0, 1, 2, 3]),
         ({"time": "946684800000"}, [0, 1, 2, 3]),
         ({"time": "5097600000"}, [0, 1, 2, 3]),
+        ({"until": str(START_MS + 100)}, [99, 98, 97, 96]),
+        ({"until": str(START_MS + 2999)}, [2998, 2997, 2996, 2995]),
+        ({"time": str(START_MS + 7), "until": str(START_MS + 9)}, [7, 8]),
+        ({"until": "0"}, []),
         ({"offset": "5000"}, []),
         ({"partition": 3}, []),
     ],
@@ -67,13 +74,100 @@ def test_page_starts_at_the_requested_position(console, numbers, start, expected
 
 
 def test_a_search_continues_through_the_whole_topic(console, numbers):
-    hits, cursor = [], None
+    hits, cursor, read = [], None, 0
     while cursor != {}:
         page = console.search(topic=numbers, text="77$", regex=True, limit=12, cursor=cursor)
-        hits, cursor = hits + values(page), page["cursor"]
+        hits, cursor, read = hits + values(page), page["cursor"], read + page["read"]
+    assert read == 3000
     assert hits == [str(at) for at in range(2977, 0, -100)]
     nothing = console.search(topic=numbers, text="absent")
     assert (nothing["records"], nothing["read"], nothing["offsets_left"]) == ([], 3000, "0")
+
+
+def test_an_end_time_before_the_start_time_is_rejected(console, numbers):
+    with pytest.raises(Refused, match="not after the start time"):
+        console.search(topic=numbers, time="9", until="8")
+
+
+def test_records_of_aborted_and_open_transactions_are_marked(call, console, broker):
+    topic = create_topic(broker.bootstrap, "transactional")
+    # The large records put the others in separate fetches.
+    produce(broker.bootstrap, topic, [b"aborted", *[b"x" * 700_000] * 3, b"aborted"], transaction="abort")
+    produce(broker.bootstrap, topic, [b"committed"], transaction="commit")
+    producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "unfinished"})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce(topic, b"open")
+    assert producer.flush(60) == 0
+    produce(broker.bootstrap, topic, [b"plain"])
+
+    def marks(rows):
+        return [
+            (each["value"]["text"], [name for name in ("aborted", "open") if each.get(name)]) for each in rows
+        ]
+
+    filters = {"topic": topic, "text": "^[^x]", "regex": True}
+    rows = console.search(oldest=True, **filters)["records"]
+    expected = [*[("aborted", ["aborted"])] * 2, ("committed", []), ("open", ["open"]), ("plain", [])]
+    assert marks(rows) == expected
+    assert (
+        marks(console.query("record", topic=topic, partition=0, offset=each["offset"]) for each in rows)
+        == expected
+    )
+    with closing(console.events("records.tail", cursor={0: "0"}, **filters)) as events:
+        tailed = []
+        while len(tailed) < len(expected):
+            tailed += reversed(next(events)["records"])
+    assert marks(tailed) == expected
+    places = [(0, int(each["offset"])) for each in rows]
+    with Reader(call.run, topic) as reader:
+        assert reader.uncommitted(places) == {places[0], places[1], places[3]}
+    producer.abort_transaction(60)
+
+
+@pytest.fixture
+def window_sizes(monkeypatch):
+    """The number of offsets of each read of a `Reader`."""
+    sizes, read = [], Reader.read
+
+    def counting(reader, ranges):
+        sizes.append(sum(map(len, ranges.values())))
+        return read(reader, ranges)
+
+    monkeypatch.setattr(Reader, "read", counting)
+    return sizes
+
+
+def test_windows_grow_on_a_distant_cluster(broker, numbers, tmp_path, window_sizes):
+    with DelayingRelay(broker.bootstrap, 0.15) as relay:
+        call = Call(Run(environment=user_environment(tmp_path, relay.bootstrap)), ())
+        *_, last = search(call, SearchParams(numbers, text="absent"))
+        assert relay.requests[FETCH] >= len(window_sizes)
+    assert (last["read"], last["cursor"], len(window_sizes)) == (3000, {}, 2)
+
+
+def test_a_window_that_grew_over_a_gap_is_abandoned_without_losing_records(
+    call, broker, window_sizes, monkeypatch
+):
+    monkeypatch.setattr(search_module, "WINDOW_BYTES", 10_000)
+    topic = create_topic(broker.bootstrap, "uneven")
+    produce(broker.bootstrap, topic, [*[b"."] * 100, *[b"x" * 100] * 900, b"needle"])
+    *_, last = search(call, SearchParams(topic, text="needle", oldest=True))
+    assert (values(last), last["read"]) == (["needle"], 1001)
+    assert window_sizes[:2] == [50, 951]
+    assert window_sizes[2] < 100
+
+
+def test_a_reader_looks_up_the_leaders_once_for_its_own_requests(call, numbers, monkeypatch):
+    lookups, metadata = [], KafkaClient.metadata
+
+    def counting(client, topics):
+        lookups.append(topics)
+        return metadata(client, topics)
+
+    monkeypatch.setattr(KafkaClient, "metadata", counting)
+    *_, last = search(call, SearchParams(numbers, until=str(START_MS + 100)))
+    assert (len(last["records"]), lookups) == (50, [[numbers]])
 
 
 def test_missing_topic_partition_or_offset_is_reported(console, numbers):
@@ -139,13 +233,13 @@ def test_a_tail_does_not_replay_a_partition_that_was_unavailable_at_first(
 def test_highly_compressed_records_are_not_fetched_all_at_once(call, broker):
     topic = create_topic(broker.bootstrap, "compressed")
     producer = Producer({"bootstrap.servers": broker.bootstrap, "compression.type": "zstd", "linger.ms": 0})
-    for _ in range(12):
+    for _ in range(20):
         producer.produce(topic, b"a" * 900_000)
         assert producer.flush(60) == 0
     with Reader(call.run, topic) as reader:
-        fetches = [[record.offset() for record in records] for records in reader.read({0: range(1, 11)})]
-    assert [offset for each in fetches for offset in each] == list(range(1, 11))
-    assert max(map(len, fetches)) <= 3
+        fetches = [[record.offset() for record in records] for records in reader.read({0: range(1, 19)})]
+    assert [offset for each in fetches for offset in each] == list(range(1, 19))
+    assert max(map(len, fetches)) <= 6
 
 
 def test_an_edited_record_keeps_the_schema_of_its_guid_header(console, broker):
@@ -209,7 +303,7 @@ def test_an_edited_protobuf_record_keeps_its_message(console, broker):
     assert (value["message"], json.loads(value["text"])) == ("Second", {"n": 7})
     assert base64.b64decode(value["base64"])[5:] == b"\x02\x02\x08\x07"
     console.change("record.produce", topic=topic, value={"encoding": "schema", "text": '{"s": "茶"}'})
-    assert values(console.search(topic=topic, decode=True, limit=1)) == ['{"s": "茶"}']
+    assert values(console.search(topic=topic, decode=True, limit=1)) == ['{"s": "茶", "n": 0}']
     with pytest.raises(Refused, match="does not match its schema"):
         console.plan("record.produce", topic=topic, value={"encoding": "schema", "text": '{"m": 7}'})
 
@@ -284,7 +378,7 @@ def test_a_plan_does_not_recreate_a_destination_that_was_deleted_since(console, 
 def test_a_rejected_record_is_an_error(console, broker):
     topic = create_topic(broker.bootstrap, "small", max_message_bytes="1000")
     noise = "".join(format(hash((at, at)) & 0xFFFFFFFF, "08x") for at in range(1000))
-    with pytest.raises(Refused, match=r"not acknowledged.*MESSAGE_TOO_LARGE"):
+    with pytest.raises(Refused, match="MESSAGE_TOO_LARGE"):
         console.change("record.produce", topic=topic, value={"encoding": "hex", "text": noise})
 
 

@@ -1,5 +1,7 @@
 """The console server's request checks and its plan-then-apply changes."""
 
+import asyncio
+import itertools
 import shlex
 import subprocess
 from contextlib import ExitStack, closing
@@ -10,6 +12,9 @@ import requests
 from rpk.client.kafka import client as kafka
 from rpk.config.run import Run
 from rpk.console.api.table import CHANGES, QUERIES, STREAMS
+from rpk.console.routes import TAILS_MAX
+from rpk.console.workers import Workers
+from rpk.out.errors import TransientError
 from tests.support.brokers.console import ConsoleProcess, Refused
 from tests.support.data.sample_records import create_topic, produce
 from tests.support.waiting import wait_until
@@ -65,7 +70,7 @@ def test_bad_requests_get_clear_errors(console):
         console.plan("schema.register", subject="s", schema="{}", type="AVRO", references="references.csv")
 
 
-def test_streams_are_bounded_and_end_with_their_request(console, broker):
+def test_tails_are_bounded_leave_room_for_searches_and_end_with_their_request(console, broker):
     topic = create_topic(broker.bootstrap, "followed")
 
     def follow(stack):
@@ -74,17 +79,40 @@ def test_streams_are_bounded_and_end_with_their_request(console, broker):
     def are_all_free():
         with ExitStack() as stack:
             try:
-                for _ in range(8):
+                for _ in range(TAILS_MAX):
                     follow(stack)
             except Refused:
                 return False
             with pytest.raises(Refused, match="BUSY"):
                 follow(stack)
             assert console.query("topic", topic=topic)["records_max"] == "0"
+            assert console.search(topic=topic)["records"] == []
         return True
 
     wait_until(are_all_free)
     wait_until(are_all_free)
+
+
+def test_one_user_cannot_fill_a_pool():
+    async def scenario():
+        workers, disconnected, sent = Workers("tails", 3, 3, per_user_max=1), asyncio.Event(), asyncio.Queue()
+
+        def stream(user):
+            events = (each for each in itertools.repeat(None))
+            return asyncio.create_task(
+                workers.stream(events, lambda: None, user, disconnected.wait, sent.put)
+            )
+
+        running = [stream("first"), stream("second")]
+        for _ in running:
+            assert (await asyncio.wait_for(sent.get(), 60))["status"] == 200
+        with pytest.raises(TransientError, match="you are already running 1 tails"):
+            await asyncio.wait_for(stream("first"), 60)
+        disconnected.set()
+        await asyncio.gather(*running)
+        await stream("first")
+
+    asyncio.run(scenario())
 
 
 def test_a_plan_changes_nothing_and_warns_of_lost_data(console, broker):

@@ -1,24 +1,114 @@
+// Generated from rpk/console/api/records.py by tools/console_types.py. Do not edit.
+
 interface Queries {
-  record: Row<Whole> & { headers: { name: string; value: Whole | null }[]; headers_error: string | null };
+  "record": {
+    aborted?: boolean;
+    headers: Array<{
+      name: string;
+      value: {
+        base64: string;
+        cut: boolean;
+        editable: string | null;
+        error: string | null;
+        indented: string | null;
+        kind: "binary" | "schema" | "text";
+        message: string | null;
+        schema: string | null;
+        size: number;
+        text: string | null;
+      } | null;
+    }>;
+    headers_error: string | null;
+    key: {
+      base64: string;
+      cut: boolean;
+      editable: string | null;
+      error: string | null;
+      indented: string | null;
+      kind: "binary" | "schema" | "text";
+      message: string | null;
+      schema: string | null;
+      size: number;
+      text: string | null;
+    } | null;
+    offset: string;
+    open?: boolean;
+    partition: number;
+    size: number;
+    timestamp: string;
+    value: {
+      base64: string;
+      cut: boolean;
+      editable: string | null;
+      error: string | null;
+      indented: string | null;
+      kind: "binary" | "schema" | "text";
+      message: string | null;
+      schema: string | null;
+      size: number;
+      text: string | null;
+    } | null;
+  };
 }
+
 interface Streams {
   "records.search": {
-    records: Row[];
     cursor: Record<string, [string, string]>;
-    read: number;
     offsets: string;
     offsets_left: string;
-    undecoded: number;
+    read: number;
+    records: Array<{
+      aborted?: boolean;
+      key: {
+        error: string | null;
+        kind: "binary" | "schema" | "text";
+        size: number;
+        text: string;
+      } | null;
+      offset: string;
+      open?: boolean;
+      partition: number;
+      size: number;
+      timestamp: string;
+      value: {
+        error: string | null;
+        kind: "binary" | "schema" | "text";
+        size: number;
+        text: string;
+      } | null;
+    }>;
     timed_out: boolean;
-    unavailable: string[];
+    unavailable: Array<string>;
+    undecoded: number;
   };
   "records.tail": {
-    records: Row[];
-    read: number;
-    matched: number;
     cursor: Record<string, string | null>;
+    matched: number;
+    read: number;
+    records: Array<{
+      aborted?: boolean;
+      key: {
+        error: string | null;
+        kind: "binary" | "schema" | "text";
+        size: number;
+        text: string;
+      } | null;
+      offset: string;
+      open?: boolean;
+      partition: number;
+      size: number;
+      timestamp: string;
+      value: {
+        error: string | null;
+        kind: "binary" | "schema" | "text";
+        size: number;
+        text: string;
+      } | null;
+    }>;
     topic_id: string;
-    unavailable: string[];
+    unavailable: Array<string>;
   };
-  "records.export": { text: string };
+  "records.export": {
+    text: string;
+  };
 }
