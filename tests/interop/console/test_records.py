@@ -91,6 +91,7 @@ def test_search_text_is_matched_but_never_executed_and_search_can_be_canceled(sc
     screen.page.keyboard.type("/needle\n")
     expect(screen.column("Records", 5)).to_have_text(["c", "needle"])
     screen.expect_text("2 results in 3 records read (100% of the range)")
+    screen.click("Options")
     screen.fill(Search_in="value")
     expect(screen.column("Records", 5)).to_have_text(["c"])
     screen.fill(Contains=script)

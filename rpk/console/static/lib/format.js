@@ -44,12 +44,20 @@ export function duration(ms) {
   return `${Number((ms / length).toPrecision(3))} ${unit}`;
 }
 
+/**
+ * @param {string} timestamp Milliseconds since the epoch.
+ * @param {boolean} isUtc Otherwise the time is in the browser's time zone.
+ */
+export function dateTime(timestamp, isUtc) {
+  const ms = Number(timestamp);
+  if (ms < 0) return UNKNOWN;
+  const shifted = new Date(isUtc ? ms : ms - new Date(ms).getTimezoneOffset() * 60_000);
+  return Number.isNaN(shifted.getTime()) ? timestamp : shifted.toISOString().replace("T", " ").slice(0, -1);
+}
+
 /** @param {string} timestamp Milliseconds since the epoch, shown in the browser's time zone. */
 export function localTime(timestamp) {
-  const ms = Number(timestamp);
-  const shifted = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
-  if (ms < 0) return UNKNOWN;
-  return Number.isNaN(shifted.getTime()) ? timestamp : shifted.toISOString().replace("T", " ").slice(0, -1);
+  return dateTime(timestamp, false);
 }
 
 /** @param {string} message An error of rpk, which starts in lower case and has no period. */

@@ -1,44 +1,100 @@
 // One whole record, in a panel beside the table.
-import { useMemo, useState } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import { useQuery } from "../lib/api.js";
-import { bytesOf, download, hex, hexDump, localTime, size } from "../lib/format.js";
+import { bytesOf, count, dateTime, hex, size } from "../lib/format.js";
 import { html } from "../lib/html.js";
+import { setQuery } from "../lib/route.js";
 import { pagedTable } from "../lib/table.js";
 import { Badge, Copy, Dialog, loaded, Warnings } from "../lib/ui.js";
 import { Produce } from "./produce.js";
+import { FieldView } from "./record_field.js";
+import { transactionBadge } from "./record_table.js";
 
-/** Longer text is rendered only on request, since a megabyte of text takes the browser seconds. */
-const SHOWN_CHARS = 32_768;
 const HEADER_CHARS = 2000;
+/** @type {Record<string, number | undefined>} */
+const STEP_KEYS = { j: 1, ArrowRight: 1, k: -1, ArrowLeft: -1 };
+/** @type {Column<Queries["record"]["headers"][number]>[]} */
+const HEADER_COLUMNS = [
+  { title: "Name", cell: ({ name }) => html`<code>${name}</code>`, sort: ({ name }) => name, kind: "wrap" },
+  { title: "Value", cell: ({ value }) => headerValue(value), kind: "wrap" },
+];
 
-/** @param {{ topic: string, place: string, decode: boolean, close: () => void }} props */
-export function RecordDetails({ topic, place, decode, close }) {
-  const [partition, offset = ""] = place.split(":");
-  const query = useQuery("record", { topic, decode, partition: Number(partition), offset });
-  /** @type {Column<Queries["record"]["headers"][number]>[]} */
-  const columns = [
-    { title: "Name", cell: ({ name }) => html`<code>${name}</code>`, kind: "wrap" },
-    { title: "Value", cell: ({ value }) => headerValue(value), kind: "wrap" },
-  ];
-  /** @param {Queries["record"]} record */
-  function content(record) {
-    const fields = [record.key, record.value, ...record.headers.map(({ value }) => value)];
-    const isWhole = !record.headers_error && !fields.some((field) => field?.cut);
-    const name = `${topic}-${partition}-${offset}`;
-    return html`<div class="toolbar">
-        <span class="muted">${localTime(record.timestamp)} (${record.timestamp})</span>
-        <div class="actions end">
-          <${Copy} label="Copy link" text=${location.href} />
-          <${Produce} topic=${topic} label="Edit and resend" kind="small" original=${record} disabled=${!isWhole} onDone=${close} />
-        </div>
-      </div>
-      <${FieldView} title="Key" field=${record.key} file="${name}.key" />
-      <${FieldView} title="Value" field=${record.value} file="${name}.value" />
-      <h3>Headers</h3>
-      <${Warnings} texts=${record.headers_error ? [record.headers_error] : []} />
-      ${record.headers.length ? pagedTable("Headers", columns, record.headers) : !record.headers_error && html`<p class="muted">None</p>`}`;
+/** @param {{ listing: RecordListing, position: string, order: string[], close: () => void }} props */
+export function RecordDetails({ listing, position, order, close }) {
+  const [partition, offset = ""] = position.split(":");
+  const query = useQuery("record", { ...listing.source, partition: Number(partition), offset });
+  const content = loaded(query, (record) => html`<${Content} record=${record} listing=${listing} close=${close} />`);
+  return html`<${Dialog} title="Partition ${partition}, offset ${offset}" kind="panel" onClose=${close}>
+    <${Stepper} position=${position} order=${order} />
+    ${content}
+  <//>`;
+}
+
+/** @param {{ position: string, order: string[] }} props Opens the table's previous or next record. */
+function Stepper({ position, order }) {
+  const index = order.indexOf(position);
+  /** @param {number} distance */
+  const neighbor = (distance) => (index < 0 ? undefined : order[index + distance]);
+  /** @param {number} distance */
+  function step(distance) {
+    const record = neighbor(distance);
+    if (record) setQuery({ record }, { replace: true });
   }
-  return html`<${Dialog} title="Partition ${partition}, offset ${offset}" kind="panel" onClose=${close}>${loaded(query, content)}<//>`;
+  useLayoutEffect(() => {
+    /** @param {KeyboardEvent} event */
+    function onKey(event) {
+      const distance = STEP_KEYS[event.key];
+      const isModified = event.ctrlKey || event.metaKey || event.altKey || event.shiftKey;
+      const isCovered = document.querySelectorAll("dialog[open]").length > 1;
+      const { scrollWidth, clientWidth } = document.activeElement ?? document.body;
+      const isScrolling = event.key.startsWith("Arrow") && scrollWidth > clientWidth;
+      if (distance && !isModified && !isCovered && !isScrolling) step(distance);
+    }
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, [position, order]);
+  /**
+   * @param {string} label
+   * @param {number} distance
+   * @param {string} keys
+   */
+  const button = (label, distance, keys) => html`<button type="button" class="small" title=${keys}
+    aria-disabled=${!neighbor(distance)} onClick=${() => step(distance)}>${label}</button>`;
+  return html`<div class="toolbar stepper" role="group" aria-label="Records in the table">
+    ${button("Previous", -1, "← or k")} ${button("Next", 1, "→ or j")}
+    ${index >= 0 && html`<span class="muted">${count(index + 1)} of ${count(order.length)}</span>`}
+    <div class="end"><${Copy} label="Copy link" text=${location.href} /></div>
+  </div>`;
+}
+
+/** @param {{ record: Queries["record"], listing: RecordListing, close: () => void }} props */
+function Content({ record, listing: { source, isUtc }, close }) {
+  const fields = [record.key, record.value, ...record.headers.map(({ value }) => value)];
+  const isWhole = !record.headers_error && !fields.some((field) => field?.cut);
+  const file = `${source.topic}-${record.partition}-${record.offset}`;
+  const warnings = [
+    record.aborted && "this record's transaction was aborted, so read_committed consumers never receive it.",
+    record.open && "this record's transaction is still open, so read_committed consumers have not received it.",
+  ];
+  return html`<div class="toolbar">
+      <span class="muted">${dateTime(record.timestamp, isUtc)}${isUtc && " UTC"} (${record.timestamp})</span>
+      ${transactionBadge(record)}
+      <div class="end">
+        <${Produce} topic=${source.topic} label="Edit and resend" kind="small" original=${record}
+          disabled=${!isWhole} onDone=${close} />
+      </div>
+    </div>
+    <${Warnings} texts=${warnings.filter(Boolean)} />
+    <${FieldView} title="Key" field=${record.key} subject="${source.topic}-key" file="${file}.key" />
+    <${FieldView} title="Value" field=${record.value} subject="${source.topic}-value" file="${file}.value" />
+    <h3>Headers</h3>
+    ${headerTable(record)}`;
+}
+
+/** @param {Queries["record"]} record */
+function headerTable({ headers, headers_error }) {
+  if (headers_error) return html`<${Warnings} texts=${[headers_error]} />`;
+  return headers.length ? pagedTable("Headers", HEADER_COLUMNS, headers) : html`<p class="muted">None</p>`;
 }
 
 /** @param {Whole | null} value */
@@ -47,38 +103,4 @@ function headerValue(value) {
   const text = value.text ?? hex(bytesOf(value.base64).subarray(0, HEADER_CHARS));
   return html`${value.text === null && html`<${Badge}>hex<//> `}<code>${text.slice(0, HEADER_CHARS)}</code>
     ${text.length > HEADER_CHARS && html`<span class="muted">… (${size(value.size)})</span>`}`;
-}
-
-/** @param {{ title: string, field: Whole | null, file: string }} props */
-function FieldView({ title, field, file }) {
-  const formats = [...(field?.indented ? ["JSON"] : []), ...(field?.text === null ? [] : ["Text"]), "Hex"];
-  const [format, setFormat] = useState(formats[0]);
-  const [isExpanded, setExpanded] = useState(false);
-  const text = useMemo(() => {
-    if (format === "Hex") return hexDump(bytesOf(field?.base64 ?? ""));
-    return (format === "JSON" ? field?.indented : field?.text) ?? "";
-  }, [field, format]);
-  if (!field) return html`<h3>${title}</h3><p class="muted"><i>null</i>${title === "Value" && " (a tombstone)"}</p>`;
-  const isCut = !isExpanded && text.length > SHOWN_CHARS;
-  const warnings = [
-    field.error && `not decoded: ${field.error}`,
-    field.cut && "only the first 2 MiB are shown; export the record for all of it",
-  ];
-  return html`<section aria-label=${title}>
-    <div class="toolbar">
-      <h3>${title}</h3>
-      <span class="muted">${size(field.size)}</span>
-      ${field.schema && html`<${Badge} tone="info">Schema ${field.schema}${field.message && ` · ${field.message}`}<//>`}
-      <div class="actions end">
-        <div class="segments" role="group" aria-label="Format">
-          ${formats.map((each) => html`<button type="button" class="small" aria-pressed=${each === format} onClick=${() => setFormat(each)}>${each}</button>`)}
-        </div>
-        <${Copy} text=${text} />
-        <button type="button" class="small" disabled=${field.cut} onClick=${() => download(file, [bytesOf(field.base64)])}>Download</button>
-      </div>
-    </div>
-    <${Warnings} texts=${warnings.filter(Boolean)} />
-    <pre class="code ${format === "Hex" ? "" : "wrap"}" tabindex="0">${isCut ? `${text.slice(0, SHOWN_CHARS)}…` : text}</pre>
-    ${isCut && html`<div class="pager"><button type="button" class="small" onClick=${() => setExpanded(true)}>Show all</button></div>`}
-  </section>`;
 }

@@ -12,7 +12,7 @@ const SILENT_MS = 2000;
 /**
  * @typedef {object} SearchState
  * @property {Row[]} rows
- * @property {number} found Matching records, including those that no longer fit in `rows`.
+ * @property {number} matched Matching records, including those that no longer fit in `rows`.
  * @property {number} undecoded
  * @property {string[]} unavailable Errors from all pages, because a partition that the first page missed is never read.
  * @property {number} read Records that were examined.
@@ -27,7 +27,7 @@ export function useSearch(params) {
   const [state, setState] = useState(
     /** @type {SearchState} */ ({
       rows: [],
-      found: 0,
+      matched: 0,
       undecoded: 0,
       unavailable: [],
       read: 0,
@@ -48,7 +48,7 @@ export function useSearch(params) {
           ...now,
           rows,
           last,
-          found: state.found + last.records.length,
+          matched: state.matched + last.records.length,
           undecoded: state.undecoded + last.undecoded,
           unavailable: [...new Set([...state.unavailable, ...last.unavailable])],
           read: state.read + last.read,

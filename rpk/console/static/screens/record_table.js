@@ -1,14 +1,26 @@
-// Records as rows that can be selected, exported and resent.
-import { useEffect, useMemo, useState } from "preact/hooks";
+// Records as rows that can be sorted, selected, exported and resent.
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { asProblem, canceller, stream } from "../lib/api.js";
-import { count, download, localTime, size } from "../lib/format.js";
+import { count, dateTime, download, size } from "../lib/format.js";
 import { html } from "../lib/html.js";
-import { withQuery } from "../lib/route.js";
+import { setQuery, withQuery } from "../lib/route.js";
 import { table } from "../lib/table.js";
-import { Badge, control, Failure } from "../lib/ui.js";
+import { Badge, Check, control, Failure } from "../lib/ui.js";
 import { Resend } from "./produce.js";
 
-const placeOf = (/** @type {Row} */ row) => `${row.partition}:${row.offset}`;
+/** The key column is as wide as the longest key, up to this length, and the value takes the rest. */
+const KEY_CHARS_MAX = 18;
+
+/** @param {Row} row */
+export function positionOf(row) {
+  return `${row.partition}:${row.offset}`;
+}
+
+/** @param {{ aborted?: boolean, open?: boolean }} record */
+export function transactionBadge({ aborted, open }) {
+  if (aborted) return html`<${Badge} tone="bad">aborted<//>`;
+  return open && html`<${Badge} tone="warn">uncommitted<//>`;
+}
 
 /** @param {Preview | null} field */
 function preview(field) {
@@ -18,30 +30,99 @@ function preview(field) {
     ${field.kind === "binary" && html`<${Badge}>hex<//>`}<code>${field.text}</code>`;
 }
 
-/** @param {{ params: Params, rows: Row[], status: Children, onSelect?: () => void }} props */
-export function RecordTable({ params, rows, status, onSelect }) {
-  const [selection, setSelection] = useState(/** @type {Set<string>} */ (new Set()));
-  const [exporting, setExporting] = useState("");
+/**
+ * @param {RecordListing} listing
+ * @returns {Column<Row>[]}
+ */
+function dataColumns({ isUtc, current }) {
+  /** @param {Row} row */
+  function link(row) {
+    const position = positionOf(row);
+    return html`<a class="cover" href=${withQuery({ record: position })} data-position=${position}
+      aria-current=${position === current || undefined}>${row.offset}</a>`;
+  }
+  return [
+    {
+      title: "Time",
+      cell: (row) => dateTime(row.timestamp, isUtc),
+      sort: (row) => BigInt(row.timestamp),
+      kind: "time",
+    },
+    { title: "Partition", cell: (row) => row.partition, sort: (row) => row.partition, kind: "number partition" },
+    { title: "Offset", cell: link, sort: (row) => BigInt(row.offset), kind: "number offset" },
+    {
+      title: "Key",
+      cell: (row) => html`<div>${preview(row.key)}</div>`,
+      sort: (row) => row.key?.text ?? null,
+      kind: "data key",
+    },
+    {
+      title: "Value",
+      cell: (row) => html`<div>${transactionBadge(row)}${preview(row.value)}</div>`,
+      sort: (row) => row.value?.text ?? null,
+      kind: "data value",
+    },
+    { title: "Size", cell: (row) => size(row.size), sort: (row) => row.size, kind: "number size" },
+  ];
+}
+
+/** @param {RecordSource} source */
+function useExport(source) {
+  const [running, setRunning] = useState("");
   const [error, setError] = useState(/** @type {Problem | null} */ (null));
   const { signal, stop } = useMemo(canceller, []);
   useEffect(() => stop, []);
-  const selected = rows.filter((row) => selection.has(placeOf(row)));
-  const places = (selected.length ? selected : rows).map((row) => [row.partition, row.offset]);
-
-  /** @param {string} format */
-  async function save(format) {
-    setExporting(format);
+  /**
+   * @param {string} format
+   * @param {(string | number)[][]} places
+   */
+  async function save(format, places) {
+    setRunning(format);
     setError(null);
     try {
       const parts = [];
-      const request = { topic: params.topic, decode: params.decode, places, format };
-      for await (const { text } of stream("records.export", request, signal)) parts.push(text);
-      download(`${params.topic}.${format}`, parts);
+      for await (const { text } of stream("records.export", { ...source, places, format }, signal)) parts.push(text);
+      download(`${source.topic}.${format}`, parts);
     } catch (failure) {
       setError(asProblem(failure));
     }
-    setExporting("");
+    setRunning("");
   }
+  return { running, error, save };
+}
+
+/** @param {{ listing: RecordListing, rows: Row[], selected: Row[], exporter: ReturnType<typeof useExport> }} props */
+function Actions({ listing, rows, selected, exporter: { running, save } }) {
+  const places = (selected.length ? selected : rows).map((row) => [row.partition, row.offset]);
+  /**
+   * @param {string} format
+   * @param {string} name
+   */
+  const exportButton = (format, name) => html`<button type="button" class="small" disabled=${Boolean(running)}
+    onClick=${() => save(format, places)}>${running === format ? "Exporting…" : `Export ${name}`}</button>`;
+  return html`<div class="actions end record-actions">
+    ${selected.length > 0 && html`<span class="muted">${count(selected.length)} selected</span>`}
+    <${Check} label="UTC" checked=${listing.isUtc}
+      onChange=${() => setQuery({ utc: !listing.isUtc }, { replace: true })} />
+    <${Resend} topic=${listing.source.topic} places=${places} disabled=${!selected.length} />
+    ${exportButton("jsonl", "JSON lines")} ${exportButton("csv", "CSV")}
+  </div>`;
+}
+
+/** @param {{ listing: RecordListing, rows: Row[], status: Children, onSelect?: () => void }} props */
+export function RecordTable({ listing, rows, status, onSelect }) {
+  const [selection, setSelection] = useState(/** @type {Set<string>} */ (new Set()));
+  const exporter = useExport(listing.source);
+  const container = useRef(/** @type {HTMLElement | null} */ (null));
+  // The table keeps its sort order to itself, so the order is read from its rows.
+  useLayoutEffect(() => {
+    if (!listing.current) return;
+    const links = [...(container.current?.querySelectorAll("a") ?? [])];
+    listing.onOrder(links.map((link) => link.dataset.position ?? ""));
+    links.find((link) => link.ariaCurrent)?.scrollIntoView({ block: "nearest" });
+  }, [rows, listing.current]);
+  /** @param {Row} row */
+  const isSelected = (row) => selection.has(positionOf(row));
   /**
    * @param {string} label
    * @param {Row[]} covered
@@ -50,48 +131,29 @@ export function RecordTable({ params, rows, status, onSelect }) {
     /** @param {Event} event */
     function onChange(event) {
       const next = new Set(selection);
-      for (const row of covered) next[control(event).checked ? "add" : "delete"](placeOf(row));
+      for (const row of covered) next[control(event).checked ? "add" : "delete"](positionOf(row));
       setSelection(next);
       onSelect?.();
     }
-    return html`<input type="checkbox" aria-label=${label} checked=${covered.every((row) => selection.has(placeOf(row)))} onChange=${onChange} />`;
+    return html`<input type="checkbox" aria-label=${label} checked=${covered.every(isSelected)}
+      onChange=${onChange} />`;
   }
-  const digits = Math.max(5, ...rows.map((row) => row.offset.length));
-  const details = (/** @type {Row} */ row) => withQuery({ record: placeOf(row) });
-  /** @type {Column<Row>[]} */
-  const columns = [
-    {
-      title: "Selection",
-      head: checkbox("Select all", rows),
-      cell: (row) => checkbox(`Select ${placeOf(row)}`, [row]),
-      kind: "pick",
-    },
-    { title: "Time", cell: (row) => localTime(row.timestamp), kind: "time" },
-    { title: "Partition", cell: (row) => row.partition, kind: "number partition" },
-    {
-      title: "Offset",
-      cell: (row) => html`<a class="cover" href=${details(row)}>${row.offset}</a>`,
-      kind: "number offset",
-    },
-    { title: "Key", cell: (row) => preview(row.key), kind: "data key" },
-    { title: "Value", cell: (row) => preview(row.value), kind: "data" },
-    { title: "Size", cell: (row) => size((row.key?.size ?? 0) + (row.value?.size ?? 0)), kind: "number size" },
-  ];
-  const exportButton = (/** @type {string} */ format, /** @type {string} */ name) =>
-    html`<button type="button" class="small" disabled=${Boolean(exporting)} onClick=${() => save(format)}>
-      ${exporting === format ? "Exporting…" : `Export ${name}`}
-    </button>`;
-  return html`<div class="toolbar">
-      ${status}
-      ${
-        rows.length > 0 &&
-        html`<div class="actions end">
-        ${selected.length > 0 && html`<span class="muted">${count(selected.length)} selected</span>`}
-        <${Resend} topic=${params.topic} places=${places} disabled=${!selected.length} />
-        ${exportButton("jsonl", "JSON lines")} ${exportButton("csv", "CSV")}
-      </div>`
-      }
-    </div>
-    ${error && html`<${Failure} error=${error} />`}
-    ${rows.length > 0 && html`<div class="records" style="--offset-digits: ${digits}">${table("Records", columns, rows, placeOf)}</div>`}`;
+  /** @type {Column<Row>} */
+  const pick = {
+    title: "Selection",
+    head: checkbox("Select all", rows),
+    cell: (row) => checkbox(`Select ${positionOf(row)}`, [row]),
+    kind: "pick",
+  };
+  const digits = Math.max(6, ...rows.map((row) => row.offset.length));
+  const keyChars = Math.max(...rows.map(({ key }) => (key?.error ? Infinity : (key?.text.length ?? 0))));
+  const widths = `--offset-digits: ${digits}; --key-chars: ${Math.min(keyChars, KEY_CHARS_MAX)}`;
+  const actions = html`<${Actions} listing=${listing} rows=${rows} selected=${rows.filter(isSelected)}
+    exporter=${exporter} />`;
+  const records = html`<div class="records" ref=${container} style=${widths}>
+    ${table("Records", [pick, ...dataColumns(listing)], rows, positionOf)}
+  </div>`;
+  return html`<div class="toolbar">${status}${rows.length > 0 && actions}</div>
+    ${exporter.error && html`<${Failure} error=${exporter.error} />`}
+    ${rows.length > 0 && records}`;
 }

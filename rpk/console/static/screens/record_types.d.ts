@@ -1,24 +1,21 @@
-// Names for the parts of record responses.
+// Names for the parts of record requests and responses.
 
-interface Preview {
-  kind: "text" | "binary" | "schema";
-  size: number;
-  text: string | null;
-  error: string | null;
-}
+type Row = Streams["records.search"]["records"][number];
+type Preview = NonNullable<Row["key"]>;
+type Whole = NonNullable<Queries["record"]["key"]>;
 
-interface Whole extends Preview {
-  indented: string | null;
-  base64: string;
-  schema: string | null;
-  message?: string | null;
-  cut: boolean;
-}
+/** The query of the URL, which holds the search. */
+type RecordsView = Record<string, string | undefined>;
 
-interface Row<Field = Preview> {
-  partition: number;
-  offset: string;
-  timestamp: string;
-  key: Field | null;
-  value: Field | null;
+/** The topic and its decoders, which every record request carries. */
+type RecordSource = { topic: string; decode: boolean; key_decoder: string; value_decoder: string };
+
+/** How the table is shown. */
+interface RecordListing {
+  source: RecordSource;
+  isUtc: boolean;
+  /** The `PARTITION:OFFSET` of the record that is open in the panel. */
+  current?: string;
+  /** Receives the `PARTITION:OFFSET` of every row, in the order shown. */
+  onOrder: (positions: string[]) => void;
 }

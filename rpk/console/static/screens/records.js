@@ -1,32 +1,43 @@
-// The records of a topic: the search form, and its results or the live tail.
-import { useRef, useState } from "preact/hooks";
-import { count, counted, localTime } from "../lib/format.js";
+// The records of a topic: the results of a search or the live tail, and the open record.
+import { useEffect, useRef, useState } from "preact/hooks";
+import { count, counted } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { route, setQuery } from "../lib/route.js";
 import { features, revision } from "../lib/store.js";
-import { Badge, Check, control, Empty, Failure, Field, Loading, submitted, Warnings } from "../lib/ui.js";
+import { Badge, Empty, Failure, Loading, Warnings } from "../lib/ui.js";
 import { RecordDetails } from "./record_details.js";
 import { useSearch, useTail } from "./record_feeds.js";
-import { RecordTable } from "./record_table.js";
+import { SearchForm } from "./record_form.js";
+import { positionOf, RecordTable } from "./record_table.js";
 
-const STARTS = [
-  ["", "Newest"],
-  ["oldest", "Oldest"],
-  ["offset", "Offset"],
-  ["time", "Time"],
-  ["live", "Live tail"],
-];
-const SCOPES = [
-  ["", "Anywhere"],
-  ["key", "Key"],
-  ["value", "Value"],
-  ["header", "Header"],
-];
+/** @param {RecordsView} view */
+function filterParams(view) {
+  return {
+    partition: view.partition ? Number(view.partition) : null,
+    text: view.q ?? "",
+    scope: view.in || "any",
+    regex: Boolean(view.regex),
+    committed: Boolean(view.committed),
+    where: view.where ?? "",
+    tombstones: Boolean(view.tombstones),
+  };
+}
+
+/** @param {RecordsView} view */
+function rangeParams(view) {
+  return {
+    oldest: view.from === "oldest",
+    offset: view.from === "offset" ? view.at || "0" : null,
+    time: view.from === "time" ? view.at || "-1h" : null,
+    until: view.until || null,
+  };
+}
 
 /** @param {{ topic: string, partitions: number }} props */
 export function Records({ topic, partitions }) {
   const { record, ...view } = route.use().query;
   const [runs, setRuns] = useState(0);
+  const [order, setOrder] = useState(/** @type {string[]} */ ([]));
   const changes = revision.use();
   const available = features.use();
   // The view whose table is the previous history entry while one of its records is open.
@@ -40,132 +51,109 @@ export function Records({ topic, partitions }) {
   }
   if (!available) return html`<${Loading} />`;
   const decode = available.registry && !view.raw;
-  const filter = {
-    topic,
-    decode,
-    partition: view.partition ? Number(view.partition) : null,
-    text: view.q ?? "",
-    scope: view.in || "any",
-    regex: Boolean(view.regex),
-    committed: Boolean(view.committed),
-  };
-  const start = {
-    oldest: view.from === "oldest",
-    offset: view.from === "offset" ? view.at || "0" : null,
-    time: view.from === "time" ? view.at || "-1h" : null,
-  };
-  const key = JSON.stringify([view, decode, runs]);
-  return html`<${SearchForm} view=${view} partitions=${partitions} canDecode=${available.registry} onSearch=${() => setRuns(runs + 1)} />
-    ${
-      view.from === "live"
-        ? html`<${Tail} key=${key} params=${filter} isInspecting=${Boolean(record)} />`
-        : html`<${Results} key=${key + changes} params=${{ ...filter, ...start }} />`
-    }
-    ${record && html`<${RecordDetails} topic=${topic} place=${record} decode=${decode} close=${close} />`}`;
+  const source = { topic, decode, key_decoder: view.key || "auto", value_decoder: view.value || "auto" };
+  /** @type {RecordListing} */
+  const listing = { source, isUtc: Boolean(view.utc), current: record, onOrder: setOrder };
+  const isLive = view.from === "live";
+  const params = { ...source, ...filterParams(view), ...(isLive ? {} : rangeParams(view)) };
+  const key = JSON.stringify([params, runs, isLive || changes]);
+  return html`<${SearchForm} view=${view} partitions=${partitions} canDecode=${available.registry}
+      onSearch=${() => setRuns(runs + 1)} />
+    <${isLive ? Tail : Results} key=${key} params=${params} listing=${listing} />
+    ${record && html`<${RecordDetails} listing=${listing} position=${record} order=${order} close=${close} />`}`;
 }
 
-/** @param {{ view: Record<string, string | undefined>, partitions: number, canDecode: boolean, onSearch: () => void }} props */
-function SearchForm({ view, partitions, canDecode, onSearch }) {
-  const onSubmit = submitted(({ from, at, partition, q, in: scope, regex, committed, decode }) => {
-    const isSameStart = from === (view.from ?? "");
-    // A time is shared as milliseconds, which mean the same in every time zone.
-    const ms = isSameStart && at ? Math.max(0, Date.parse(at)) : Date.now() - 3_600_000;
-    const position = from === "time" ? ms : isSameStart && at;
-    const flags = { regex: Boolean(regex), committed: Boolean(committed), raw: canDecode && !decode };
-    setQuery({ from, at: position, partition, q, in: scope, ...flags, record: null });
-    onSearch();
-  });
-  const onChange = (/** @type {Event} */ event) => control(event).form?.requestSubmit();
-  const numbers = Array.from({ length: partitions }, (_, index) => String(index));
-  const time = /^\d+$/.test(view.at ?? "")
-    ? localTime(view.at ?? "")
-        .slice(0, 19)
-        .replace(" ", "T")
-    : "";
-  return html`<form class="search" role="search" onSubmit=${onSubmit}>
-    <${Field} label="Start from" name="from" options=${STARTS} value=${view.from ?? ""} onChange=${onChange} />
-    ${
-      view.from === "offset" &&
-      html`<${Field} key="offset ${view.at}" label="Offset" name="at" inputmode="numeric" pattern="[0-9]{1,18}" size="12" initial=${view.at ?? "0"} />`
-    }
-    ${view.from === "time" && html`<${Field} key="time ${view.at}" label="Time" name="at" type="datetime-local" step="1" initial=${time} />`}
-    <${Field} label="Partition" name="partition" options=${[["", "All"], ...numbers]} value=${view.partition ?? ""} onChange=${onChange} />
-    <${SearchText} text=${view.q ?? ""} isPattern=${Boolean(view.regex)} />
-    <${Field} label="Search in" name="in" options=${SCOPES} value=${view.in ?? ""} onChange=${onChange} />
-    <button>Search</button>
-    <div class="options">
-      <${Check} label="Regular expression" name="regex" checked=${Boolean(view.regex)} onChange=${onChange} />
-      <${Check} label="Committed only" name="committed" checked=${Boolean(view.committed)} onChange=${onChange} />
-      ${canDecode && html`<${Check} label="Decode with schemas" name="decode" checked=${!view.raw} onChange=${onChange} />`}
-    </div>
-  </form>`;
-}
-
-/** @param {{ text: string, isPattern: boolean }} props What is being typed stays until the URL's text changes. */
-function SearchText({ text, isPattern }) {
-  const [draft, setDraft] = useState({ base: text, text });
-  if (draft.base !== text) setDraft({ base: text, text });
-  return html`<div class="grow">
-    <${Field} label=${isPattern ? "Matches" : "Contains"} name="q" type="search" maxlength="1000" value=${draft.text}
-      onInput=${(/** @type {Event} */ event) => setDraft({ base: text, text: control(event).value })} />
-  </div>`;
-}
-
-/** @param {{ params: Params }} props */
-function Results({ params }) {
-  const { rows, found, undecoded, unavailable, read, offsets, last, status, error, hasMore, more, cancel } =
-    useSearch(params);
-  const isRunning = status === "running";
-  const percent = offsets && last ? Number(((offsets - BigInt(last.offsets_left)) * 100n) / offsets) : 0;
-  const isCut = status === "canceled" || last?.timed_out;
-  const progress = params.text ? ` in ${counted(read, "record")} read (${hasMore ? percent : 100}% of the range)` : "";
-  const shown = found > rows.length ? `, showing the last ${count(rows.length)} loaded` : "";
-  const summary = `${counted(found, params.text ? "result" : "record")}${progress}${shown}`;
-  const state = html`<span class="muted" role="status">${status === "canceled" && "Canceled: "}${last ? summary : isRunning && "Reading…"}</span>
-    ${isRunning && html`<progress aria-label="Search progress" max="100" value=${percent}></progress>`}
-    ${isRunning && html`<button type="button" class="small" onClick=${cancel}>Cancel</button>`}
-    ${!isRunning && !error && isCut && html`<button type="button" class="small" onClick=${more}>Continue</button>`}`;
-  const raw = undecoded
-    ? [`${counted(undecoded, "field")} could not be decoded, and the raw bytes were searched.`]
-    : [];
-  const isEmpty = !rows.length && !hasMore && !error;
-  return html`${error && html`<${Failure} error=${error} retry=${more} />`}
-    <${Warnings} texts=${[...unavailable.map((text) => `not read: ${text}`), ...raw]} />
-    ${isEmpty ? nothing(params, read, offsets) : html`<${RecordTable} params=${params} rows=${rows} status=${state} />`}
-    ${rows.length > 0 && hasMore && html`<div class="pager"><button type="button" disabled=${isRunning} onClick=${more}>Load more</button></div>`}`;
+/** @param {ReturnType<typeof useSearch>} search */
+function percentRead({ offsets, last, hasMore }) {
+  if (!hasMore) return 100;
+  return offsets && last ? Number(((offsets - BigInt(last.offsets_left)) * 100n) / offsets) : 0;
 }
 
 /**
- * @param {Params} params
- * @param {number} read
- * @param {bigint} offsets
+ * @param {ReturnType<typeof useSearch>} search
+ * @param {boolean} isFiltered
  */
-function nothing(params, read, offsets) {
+function summary(search, isFiltered) {
+  const { rows, matched, read, last, status } = search;
+  if (!last) return status === "running" ? "Reading…" : "";
+  const shown = matched > rows.length ? `, showing the last ${count(rows.length)} loaded` : "";
+  if (!isFiltered) return `${counted(matched, "record")}${shown}`;
+  const progress = `${counted(read, "record")} read (${percentRead(search)}% of the range)`;
+  return `${counted(matched, "result")} in ${progress}${shown}`;
+}
+
+/** @param {{ search: ReturnType<typeof useSearch>, isFiltered: boolean }} props */
+function SearchStatus({ search, isFiltered }) {
+  const { status, last, error, more, cancel } = search;
+  const text = html`<span class="muted" role="status">
+    ${status === "canceled" && "Canceled: "}${summary(search, isFiltered)}
+  </span>`;
+  if (status === "running") {
+    return html`${text}<progress aria-label="Search progress" max="100" value=${percentRead(search)}></progress>
+      <button type="button" class="small" onClick=${cancel}>Cancel</button>`;
+  }
+  const canContinue = !error && (status === "canceled" || last?.timed_out);
+  return html`${text}${canContinue && html`<button type="button" class="small" onClick=${more}>Continue</button>`}`;
+}
+
+/** @param {{ params: Params, listing: RecordListing }} props */
+function Results({ params, listing }) {
+  const search = useSearch(params);
+  const { rows, undecoded, unavailable, read, offsets, error, hasMore, more } = search;
+  const isRunning = search.status === "running";
+  // Opening the last record loads the next page, so that the panel can step into it.
+  useEffect(() => {
+    const last = rows.at(-1);
+    if (last && positionOf(last) === listing.current && hasMore && !isRunning) more();
+  }, [listing.current]);
+  const isFiltered = Boolean(params.text || params.where || params.tombstones);
+  const status = html`<${SearchStatus} search=${search} isFiltered=${isFiltered} />`;
+  const warnings = unavailable.map((text) => `not read: ${text}`);
+  if (undecoded) warnings.push(`${counted(undecoded, "field")} could not be decoded, and the raw bytes were searched.`);
+  const content =
+    rows.length || hasMore || error
+      ? html`<${RecordTable} listing=${listing} rows=${rows} status=${status} />`
+      : html`<${NoRecords} params=${params} read=${read} offsets=${offsets} />`;
+  const pager = html`<div class="pager">
+    <button type="button" disabled=${isRunning} onClick=${more}>Load more</button>
+  </div>`;
+  return html`${error && html`<${Failure} error=${error} retry=${more} />`}
+    <${Warnings} texts=${warnings} />
+    ${content}
+    ${rows.length > 0 && hasMore && pager}`;
+}
+
+/** @param {{ params: Params, read: number, offsets: bigint }} props */
+function NoRecords({ params, read, offsets }) {
   if (read) return html`<${Empty} title="No records match">Searched all ${counted(read, "record")} in the range.<//>`;
   if (offsets) {
     return html`<${Empty} title="No records are left in this range">
       Its ${counted(offsets, "offset")} hold only transaction markers, aborted records or gaps left by compaction.
     <//>`;
   }
+  if (params.until) return html`<${Empty} title="No records in this range">Change or clear Until in Options.<//>`;
   if (params.offset || params.time) return html`<${Empty} title="No records from this position on" />`;
   return html`<${Empty} title="No records">Select Live tail to see records as they arrive.<//>`;
 }
 
-/** @param {{ params: Params, isInspecting: boolean }} props */
-function Tail({ params, isInspecting }) {
+/** @param {{ isStopped: boolean, isConnected: boolean, error?: Problem }} props */
+function TailBadge({ isStopped, isConnected, error }) {
+  if (isStopped) return html`<${Badge}>Paused<//>`;
+  if (isConnected) return html`<${Badge} tone="good">Live<//>`;
+  return html`<${Badge} tone="warn">${error ? "Retrying" : "Connecting"}<//>`;
+}
+
+/** @param {{ params: Params, listing: RecordListing }} props */
+function Tail({ params, listing }) {
   const [isPaused, setPaused] = useState(false);
-  const { rows, matched, isConnected, unavailable, error } = useTail(params, isPaused || isInspecting);
-  const [tone, label] =
-    isPaused || isInspecting
-      ? ["", "Paused"]
-      : isConnected
-        ? ["good", "Live"]
-        : ["warn", error ? "Retrying" : "Connecting"];
-  const state = html`<${Badge} tone=${tone}>${label}<//>
+  const isStopped = isPaused || Boolean(listing.current);
+  const { rows, matched, isConnected, unavailable, error } = useTail(params, isStopped);
+  const shown = matched > rows.length && `, showing the last ${count(rows.length)}`;
+  const status = html`<${TailBadge} isStopped=${isStopped} isConnected=${isConnected} error=${error} />
     <button type="button" class="small" onClick=${() => setPaused(!isPaused)}>${isPaused ? "Resume" : "Pause"}</button>
-    <span class="muted">${counted(matched, "new record")}${matched > rows.length && `, showing the last ${count(rows.length)}`}</span>`;
+    <span class="muted">${counted(matched, "new record")}${shown}</span>`;
   return html`${error && html`<${Failure} error=${error} />`}
     <${Warnings} texts=${unavailable.map((text) => `not followed: ${text}`)} />
-    <${RecordTable} params=${params} rows=${rows} status=${state} onSelect=${() => setPaused(true)} />
+    <${RecordTable} listing=${listing} rows=${rows} status=${status} onSelect=${() => setPaused(true)} />
     ${!rows.length && isConnected && html`<${Empty} title="Waiting for new records" />`}`;
 }
