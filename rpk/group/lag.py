@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.leaders import first_unavailable
-from rpk.client.kafka.model import EARLIEST, LATEST, SHARE
+from rpk.client.kafka.model import SHARE
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
-    from rpk.client.kafka.groups import GroupDescription, Member
+    from rpk.client.kafka.groups import GroupDescription, GroupOffsets, Member
     from rpk.client.kafka.model import TopicPartition
 
 
@@ -55,18 +55,71 @@ def lags(client: KafkaClient, group: GroupDescription) -> list[PartitionLag]:
     the whole log. Deleted records do not count. The brokers' metrics use the same rules
     (`engine/admin/services/group_lag.py`).
     """
-    committed = client.groups.offsets(group.name)
+    return _measure(client, [(group, client.groups.offsets(group.name))])[group.name]
+
+
+def lags_of(
+    client: KafkaClient, groups: Sequence[GroupDescription], topic: str | None = None
+) -> dict[str, list[PartitionLag] | RpkError]:
+    """Return the `lags` or the error of each group. The number of round trips does not grow with the groups.
+
+    topic: include only the partitions of this topic.
+    """
+    offsets = client.groups.offsets_of([group for group in groups if group.error is None])
+    errors: dict[str, RpkError] = {}
+    fetched = []
+    for group in groups:
+        committed = group.error or offsets[group.name]
+        if isinstance(committed, RpkError):
+            errors[group.name] = committed
+        else:
+            fetched.append((group, committed))
+    return {**errors, **_measure(client, fetched, topic)}
+
+
+def _measure(
+    client: KafkaClient, groups: Sequence[tuple[GroupDescription, GroupOffsets]], topic: str | None = None
+) -> dict[str, list[PartitionLag]]:
+    """Compute the groups' lags, listing the offsets of each partition once."""
+    keys = {
+        group.name: {
+            key
+            for key in (*committed, *(key for member in group.members for key in member.assigned))
+            if topic in (None, key[0])
+        }
+        for group, committed in groups
+    }
+    topics = sorted({name for each in keys.values() for name, _ in each})
+    if not topics:
+        return {name: [] for name in keys}
+    metadata = client.metadata(topics)
+    partitions = {
+        each.name: [(each.name, item.index) for item in each.partitions] for each in metadata.topics
+    }
+    for group, _ in groups:
+        if not group.members:
+            for name in {name for name, _ in keys[group.name]}:
+                keys[group.name].update(partitions.get(name, ()))
+    bounds = client.offsets.bounds(sorted({key for each in keys.values() for key in each}), metadata)
+    return {
+        group.name: _partition_lags(group, committed, keys[group.name], bounds) for group, committed in groups
+    }
+
+
+def _partition_lags(
+    group: GroupDescription,
+    committed: GroupOffsets,
+    keys: Iterable[TopicPartition],
+    bounds: Mapping[TopicPartition, tuple[int, int] | RpkError],
+) -> list[PartitionLag]:
     is_shared = group.protocol_type == SHARE
     owners = {key: None if is_shared else member for member in group.members for key in member.assigned}
-    keys = sorted({*committed, *owners, *(_partitions(client, committed) if not group.members else ())})
-    first = client.offsets.list(dict.fromkeys(keys, EARLIEST), partial=True) if keys else {}
-    last = client.offsets.list(dict.fromkeys(keys, LATEST), partial=True) if keys else {}
     partition_lags = []
-    for key in keys:
-        errors = [
-            item for item in (committed.get(key), first.get(key), last.get(key)) if isinstance(item, RpkError)
-        ]
-        start, end, offset = _offset(first.get(key)), _offset(last.get(key)), _offset(committed.get(key))
+    for key in sorted(keys):
+        commit, listed = committed.get(key), bounds.get(key)
+        errors = [item for item in (commit, listed) if isinstance(item, RpkError)]
+        start, end = listed if isinstance(listed, tuple) and min(listed) >= 0 else (None, None)
+        offset = _offset(commit)
         partition_lags.append(
             PartitionLag(
                 topic=key[0],
@@ -74,25 +127,13 @@ def lags(client: KafkaClient, group: GroupDescription) -> list[PartitionLag]:
                 current_offset=offset,
                 log_start_offset=start,
                 log_end_offset=end,
-                lag=_share_lag(committed.get(key))
-                if is_shared and offset is not None
-                else _lag(offset, start, end),
+                lag=_share_lag(commit) if is_shared and offset is not None else _lag(offset, start, end),
                 member=owners.get(key),
                 error=errors[0].name if errors else None,
-                unavailable=first_unavailable({key: first.get(key)}, {key: last.get(key)}),
+                unavailable=first_unavailable({key: listed}),
             )
         )
     return partition_lags
-
-
-def _partitions(client: KafkaClient, committed: Iterable[TopicPartition]) -> list[TopicPartition]:
-    """Return all partitions of the topics in `committed`, skipping deleted topics."""
-    names = sorted({topic for topic, _ in committed})
-    return [
-        (topic.name, partition.index)
-        for topic in (client.metadata(names).topics if names else ())
-        for partition in topic.partitions
-    ]
 
 
 def _lag(offset: int | None, start: int | None, end: int | None) -> int | None:

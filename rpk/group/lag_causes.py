@@ -230,7 +230,7 @@ def _fatal(samples: GroupSamples) -> Iterator[Cause]:
         if samples.self_assigned:
             more = "speed up the consumers or raise their parallelism: they assign their own partitions"
         elif members < partitions:
-            more = f"start more consumers: {members} share {_count(partitions, 'partition')}"
+            more = f"start more consumers: the group has {_count(members, 'consumer')} for {_count(partitions, 'partition')}"
         else:
             more = "speed up the consumers or add partitions: each partition already has its own consumer"
         yield Cause(

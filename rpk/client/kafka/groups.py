@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import (
     GROUP_ID_NOT_FOUND,
     UNKNOWN_TOPIC_OR_PARTITION,
-    UNSUPPORTED_VERSION,
-    RequiredAcls,
     broker_error,
     is_retriable,
 )
+from rpk.client.kafka.group_batches import call_group_coordinators
+from rpk.client.kafka.group_descriptions import GroupDescription as GroupDescription
+from rpk.client.kafka.group_descriptions import Member as Member
+from rpk.client.kafka.group_descriptions import describe_on, failed_description
 from rpk.client.kafka.leaders import call_coordinators, find_coordinator
 from rpk.client.kafka.model import SHARE, TopicPartition, by_topic
-from rpk.client.kafka.protocol import Message, assigned_partitions, subscribed_topics
+from rpk.client.kafka.protocol import Message
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
@@ -35,29 +38,6 @@ class GroupListing(NamedTuple):
     type: str
 
 
-class Member(NamedTuple):
-    """A group member with its subscription and assignment."""
-
-    member_id: str
-    instance_id: str | None
-    client_id: str
-    host: str
-    topics: tuple[str, ...]
-    assigned: tuple[TopicPartition, ...]
-
-
-class GroupDescription(NamedTuple):
-    """A described group. If `error` is set, other fields may be empty. `protocol` is the assignor's name."""
-
-    name: str
-    coordinator: int
-    state: str
-    protocol_type: str
-    protocol: str
-    members: tuple[Member, ...]
-    error: RpkError | None = None
-
-
 class Committed(NamedTuple):
     """A committed offset, or a share group's start offset."""
 
@@ -69,6 +49,7 @@ class Committed(NamedTuple):
 
 
 Descriptions = list[GroupDescription]
+GroupOffsets = dict[TopicPartition, Committed | RpkError]
 
 
 class Groups:
@@ -129,133 +110,18 @@ class Groups:
         Raises RpkError if the cluster is unreachable.
         """
         self._client.brokers()
-        outcomes: list[GroupDescription] = []
-        for name in names:
-            node = -1
-
-            def attempt(name: str = name) -> GroupDescription:
-                nonlocal node
-                node = self.coordinator(name)
-                response = self._client.silent_brokers.call(
-                    node,
-                    lambda at: self._client.node(at).call(
-                        "DescribeGroups", 6, groups=[name], include_authorized_operations=False
-                    ),
-                )
-                required_acls = self._client.required_acls(group=("describe", name))
-                described = _classic_description(node, response.groups[0], name, required_acls)
-                if _is_absent(described):
-                    # Consumer (KIP-848), share and streams groups each have their own describe API.
-                    described = (
-                        self._describe_consumer_group(node, name, required_acls)
-                        or self._describe_share_group(node, name, required_acls)
-                        or self._describe_streams_group(node, name, required_acls)
-                        or described
-                    )
-                if described.error is not None and described.error.retryable:
-                    raise described.error
-                return described
-
-            try:
-                outcomes.append(self._client.retry(attempt, f"describing group {name}"))
-            except RpkError as error:
-                outcomes.append(_failed_description(name, node, error))
-        return outcomes
-
-    def _describe_with(
-        self,
-        node: int,
-        name: str,
-        required_acls: RequiredAcls,
-        api: str,
-        version: int,
-        absent: tuple[int, ...] = (GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION),
-    ) -> Message | GroupDescription | None:
-        """Describe a group through a protocol-specific API, and return the response's entry.
-
-        Returns None if the group is of another type or the broker lacks the API, and a description with an
-        error on failure.
-        """
-        connection = self._client.node(node)
-        if not connection.supports(api):
-            return None
-        response = connection.call(api, version, group_ids=[name], include_authorized_operations=False)
-        item = response.groups[0]
-        if item.error_code in absent:
-            return None
-        if item.error_code:
-            error = broker_error(
-                item.error_code,
-                f"cannot describe group {name}",
-                item.error_message,
-                required_acls=required_acls,
-            )
-            return _failed_description(name, node, error)
-        return item
-
-    def _describe_consumer_group(
-        self, node: int, name: str, required_acls: RequiredAcls
-    ) -> GroupDescription | None:
-        """Describe a KIP-848 group; return None if there is no such group."""
-        item = self._describe_with(
-            node,
-            name,
-            required_acls,
-            "ConsumerGroupDescribe",
-            1,
-            absent=(GROUP_ID_NOT_FOUND,),
+        coordinators: dict[str, int] = {}
+        results = call_group_coordinators(
+            self._client, names, partial(describe_on, self._client), "describing", coordinators
         )
-        if item is None or isinstance(item, GroupDescription):
-            return item
-        return GroupDescription(
-            name=item.group_id,
-            coordinator=node,
-            state=item.group_state,
-            protocol_type="consumer",
-            protocol=item.assignor_name,
-            members=tuple(map(_consumer_member, item.members)),
-        )
-
-    def _describe_share_group(
-        self, node: int, name: str, required_acls: RequiredAcls
-    ) -> GroupDescription | None:
-        """Describe a share group (KIP-932); return None if there is no such group."""
-        item = self._describe_with(node, name, required_acls, "ShareGroupDescribe", 1)
-        if item is None or isinstance(item, GroupDescription):
-            return item
-        self._share_groups.add(name)
-        return GroupDescription(
-            name=item.group_id,
-            coordinator=node,
-            state=item.group_state,
-            protocol_type=SHARE,
-            protocol=item.assignor_name,
-            members=tuple(map(_consumer_member, item.members)),
-        )
-
-    def _describe_streams_group(
-        self, node: int, name: str, required_acls: RequiredAcls
-    ) -> GroupDescription | None:
-        """Describe a streams group (KIP-1071); return None if there is no such group."""
-        item = self._describe_with(node, name, required_acls, "StreamsGroupDescribe", 0)
-        if item is None or isinstance(item, GroupDescription):
-            return item
-        parts = item.topology.subtopologies or () if item.topology is not None else ()
-        reads = {
-            part.subtopology_id: (
-                *part.source_topics,
-                *(topic.name for topic in part.repartition_source_topics),
-            )
-            for part in parts
-        }
-        return GroupDescription(
-            name=item.group_id,
-            coordinator=node,
-            state=item.group_state,
-            protocol_type="streams",
-            protocol="streams",
-            members=tuple(_streams_member(member, reads) for member in item.members),
-        )
+        described = [
+            failed_description(name, coordinators.get(name, -1), result)
+            if isinstance(result := results[name], RpkError)
+            else result
+            for name in names
+        ]
+        self._share_groups.update(each.name for each in described if each.protocol_type == SHARE)
+        return described
 
     def offsets(
         self, group: str, *, require_stable: bool = False
@@ -278,8 +144,46 @@ class Groups:
             topics=None,
             require_stable=require_stable,
         )
+        return self._committed(group, response.topics)
+
+    def offsets_of(self, groups: Sequence[GroupDescription]) -> dict[str, GroupOffsets | RpkError]:
+        """Return the committed offsets or the error of each described group, in batched requests."""
+        coordinators = {group.name: group.coordinator for group in groups}
+        return call_group_coordinators(
+            self._client, list(coordinators), self._offsets_on, "fetching the offsets of", coordinators
+        )
+
+    def _offsets_on(self, node: int, names: Sequence[str]) -> dict[str, GroupOffsets | RpkError]:
+        connection = self._client.node(node)
+        shared = [{"group_id": name, "topics": None} for name in names if name in self._share_groups]
+        others = [{"group_id": name, "topics": None} for name in names if name not in self._share_groups]
+        entries: dict[str, Message] = {}
+        if shared:
+            response = connection.call("DescribeShareGroupOffsets", 1, groups=shared)
+            entries.update({each.group_id: each for each in response.groups})
+        if len(others) > 1 and connection.supports("OffsetFetch", 8):  # KIP-709
+            response = connection.call("OffsetFetch", 8, lowest=8, groups=others)
+            entries.update({each.group_id: each for each in response.groups})
+        else:
+            for group in others:
+                entries[str(group["group_id"])] = connection.call("OffsetFetch", 7, lowest=2, **group)
+        results: dict[str, GroupOffsets | RpkError] = {}
+        for name, entry in entries.items():
+            if entry.error_code:
+                results[name] = broker_error(
+                    entry.error_code,
+                    f"cannot fetch the offsets of group {name}",
+                    required_acls=self._client.required_acls(group=("describe", name)),
+                )
+            elif name in self._share_groups:
+                results[name] = _start_offsets(entry.topics)
+            else:
+                results[name] = self._committed(name, entry.topics)
+        return results
+
+    def _committed(self, group: str, topics: Iterable[Message]) -> GroupOffsets:
         outcomes: dict[TopicPartition, Committed | RpkError] = {}
-        for topic in response.topics:
+        for topic in topics:
             for item in topic.partitions:
                 key = (topic.name, item.partition_index)
                 if item.error_code:
@@ -306,17 +210,7 @@ class Groups:
             "describe",
             groups=[{"group_id": group, "topics": None}],
         )
-        return {
-            (topic.topic_name, item.partition_index): Committed(
-                offset=item.start_offset,
-                leader_epoch=item.leader_epoch,
-                metadata="",
-                lag=item.lag if item.lag >= 0 else None,
-            )
-            for topic in response.groups[0].topics
-            for item in topic.partitions
-            if item.start_offset >= 0 and not item.error_code
-        }
+        return _start_offsets(response.groups[0].topics)
 
     def _set_share_offsets(
         self, group: str, offsets: Mapping[TopicPartition, int]
@@ -508,84 +402,16 @@ def _first_retriable(codes: Iterable[int]) -> int:
     return next((code for code in codes if is_retriable(code) and code != UNKNOWN_TOPIC_OR_PARTITION), 0)
 
 
-def _is_absent(group: GroupDescription) -> bool:
-    if group.error is None:
-        return group.state == "Dead"
-    return group.error.code == GROUP_ID_NOT_FOUND
-
-
-def _streams_member(member: Message, reads: Mapping[str, Sequence[str]]) -> Member:
-    """Convert a streams group member. `reads` maps each subtopology to its source topics."""
-    return Member(
-        member_id=member.member_id,
-        instance_id=member.instance_id,
-        client_id=member.client_id,
-        host=member.client_host,
-        topics=tuple(sorted({topic for topics in reads.values() for topic in topics})),
-        assigned=tuple(
-            sorted(
-                (topic, index)
-                for tasks in member.assignment.active_tasks
-                for topic in reads.get(tasks.subtopology_id, ())
-                for index in tasks.partitions
-            )
-        ),
-    )
-
-
-def _consumer_member(member: Message) -> Member:
-    assigned = [
-        (topic.topic_name, index)
-        for topic in member.assignment.topic_partitions
-        for index in topic.partitions
-    ]
-    return Member(
-        member_id=member.member_id,
-        instance_id=getattr(member, "instance_id", None),
-        client_id=member.client_id,
-        host=member.client_host,
-        # Topics matched by a regex subscription are visible only through the assignment.
-        topics=tuple(sorted({*member.subscribed_topic_names, *(topic for topic, _ in assigned)})),
-        assigned=tuple(sorted(assigned)),
-    )
-
-
-def _failed_description(name: str, node: int, error: RpkError) -> GroupDescription:
-    return GroupDescription(
-        name=name, coordinator=node, state="", protocol_type="", protocol="", members=(), error=error
-    )
-
-
-def _classic_description(
-    node: int, item: Message, name: str, required_acls: RequiredAcls
-) -> GroupDescription:
-    error = None
-    if item.error_code:
-        error = broker_error(
-            item.error_code,
-            f"cannot describe group {name}",
-            item.error_message,
-            required_acls=required_acls,
+def _start_offsets(topics: Iterable[Message]) -> GroupOffsets:
+    """Convert a share group's entry of a DescribeShareGroupOffsets response."""
+    return {
+        (topic.topic_name, item.partition_index): Committed(
+            offset=item.start_offset,
+            leader_epoch=item.leader_epoch,
+            metadata="",
+            lag=item.lag if item.lag >= 0 else None,
         )
-    members = tuple(
-        Member(
-            member_id=member.member_id,
-            instance_id=member.group_instance_id,
-            client_id=member.client_id,
-            host=member.client_host,
-            topics=subscribed_topics(member.member_metadata) if item.protocol_type == "consumer" else (),
-            assigned=assigned_partitions(member.member_assignment)
-            if item.protocol_type == "consumer"
-            else (),
-        )
-        for member in item.members
-    )
-    return GroupDescription(
-        name=item.group_id,
-        coordinator=node,
-        state=item.group_state,
-        protocol_type=item.protocol_type,
-        protocol=item.protocol_data,
-        members=members,
-        error=error,
-    )
+        for topic in topics
+        for item in topic.partitions
+        if item.start_offset >= 0 and not item.error_code
+    }

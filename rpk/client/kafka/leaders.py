@@ -11,7 +11,7 @@ from rpk.client.kafka.errors import (
     UNKNOWN_TOPIC_OR_PARTITION,
     broker_error,
 )
-from rpk.client.kafka.model import TopicPartition
+from rpk.client.kafka.model import Metadata, TopicPartition
 from rpk.client.kafka.silent_brokers import BrokerSilent
 from rpk.out.errors import RpkError
 
@@ -38,10 +38,12 @@ class Leaders(NamedTuple):
     """Leaderless partitions whose replicas are all offline."""
 
 
-def find_leaders(client: KafkaClient, partitions: Iterable[TopicPartition]) -> Leaders:
-    """Look up the partitions' leaders in fresh metadata."""
+def find_leaders(
+    client: KafkaClient, partitions: Iterable[TopicPartition], metadata: Metadata | None = None
+) -> Leaders:
+    """Look up the partitions' leaders in `metadata`, by default in fresh metadata."""
     partitions = list(partitions)
-    metadata = client.metadata(sorted({topic for topic, _ in partitions}))
+    metadata = metadata or client.metadata(sorted({topic for topic, _ in partitions}))
     known = {(topic.name, each.index): each for topic in metadata.topics for each in topic.partitions}
     topic_errors = {topic.name: topic.error for topic in metadata.topics if topic.error is not None}
     grouped: dict[int, list[TopicPartition]] = {}
@@ -87,6 +89,7 @@ def call_leaders(
     action: str,
     *,
     partial: bool = False,
+    metadata: Metadata | None = None,
 ) -> dict[TopicPartition, V | RpkError]:
     """Call `send(leader, partitions)` for all leaders concurrently, and return each partition's result or error.
 
@@ -95,11 +98,14 @@ def call_leaders(
 
     partial: the caller can use an incomplete result, so unavailable partitions are retried only for as long as
     `SilentBrokers` allows, which leaves time for its other requests.
+    metadata: fresh metadata of the topics, which saves the first attempt a round trip.
     """
     unrecoverable: set[TopicPartition] = set()
 
     def attempt(keys: list[TopicPartition]) -> dict[TopicPartition, V | RpkError]:
-        grouped, errors, unreplicated, offline = find_leaders(client, keys)
+        nonlocal metadata
+        grouped, errors, unreplicated, offline = find_leaders(client, keys, metadata)
+        metadata = None
         results: dict[TopicPartition, V | RpkError] = dict(errors)
         unrecoverable.update(key for key, error in errors.items() if not error.retryable)
         if partial and errors:

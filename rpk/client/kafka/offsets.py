@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_leaders
-from rpk.client.kafka.model import MAX_TIMESTAMP, TopicPartition
+from rpk.client.kafka.model import EARLIEST, LATEST, MAX_TIMESTAMP, Metadata, TopicPartition
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
@@ -45,6 +45,31 @@ class Offsets:
             return self._list_on(leader, {key: timestamps[key] for key in partitions}, read_committed)
 
         return call_leaders(self._client, timestamps, send, "listing offsets", partial=partial)
+
+    def bounds(
+        self, partitions: Sequence[TopicPartition], metadata: Metadata | None = None
+    ) -> dict[TopicPartition, tuple[int, int] | RpkError]:
+        """Return each partition's start and end offset, or its error. See `call_leaders` for `metadata`;
+        unavailable partitions are given up on as with `partial`.
+        """
+
+        def send(
+            leader: int, keys: Sequence[TopicPartition]
+        ) -> dict[TopicPartition, tuple[int, int] | RpkError]:
+            starts = self._list_on(leader, dict.fromkeys(keys, EARLIEST), read_committed=False)
+            ends = self._list_on(leader, dict.fromkeys(keys, LATEST), read_committed=False)
+            results: dict[TopicPartition, tuple[int, int] | RpkError] = {}
+            for key in starts.keys() & ends.keys():
+                start, end = starts[key], ends[key]
+                if isinstance(start, RpkError):
+                    results[key] = start
+                else:
+                    results[key] = end if isinstance(end, RpkError) else (start.offset, end.offset)
+            return results
+
+        return call_leaders(
+            self._client, partitions, send, "listing offsets", partial=True, metadata=metadata
+        )
 
     def _list_on(
         self,

@@ -2,7 +2,6 @@
 
 from types import SimpleNamespace
 
-from rpk.client.kafka.model import EARLIEST
 from rpk.group.lag import lags
 
 ENDS = {("orders", 0): (0, 10), ("orders", 1): (5, 20), ("other", 0): (0, 99)}
@@ -11,10 +10,8 @@ ENDS = {("orders", 0): (0, 10), ("orders", 1): (5, 20), ("other", 0): (0, 99)}
 def cluster(committed):
     """A client of two topics; `orders` has two partitions."""
 
-    def offsets(wanted, **_options):
-        return {
-            key: SimpleNamespace(offset=ENDS[key][0 if at == EARLIEST else 1]) for key, at in wanted.items()
-        }
+    def bounds(keys, _metadata):
+        return {key: ENDS[key] for key in keys}
 
     def metadata(names):
         return SimpleNamespace(
@@ -29,7 +26,7 @@ def cluster(committed):
     commits = {key: SimpleNamespace(offset=offset) for key, offset in committed.items()}
     return SimpleNamespace(
         groups=SimpleNamespace(offsets=lambda _: commits),
-        offsets=SimpleNamespace(list=offsets),
+        offsets=SimpleNamespace(bounds=bounds),
         metadata=metadata,
     )
 
