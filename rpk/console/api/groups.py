@@ -2,32 +2,38 @@
 
 from __future__ import annotations
 
+import shlex
 import time
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 import msgspec
 
 from rpk.client.kafka import client as kafka
-from rpk.client.kafka.model import EARLIEST, TopicPartition
+from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND
+from rpk.client.kafka.groups import GroupDescription, GroupListing
+from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.console.call import (
     POLL_S,
     Call,
+    Int32,
     Json,
     Name,
+    Offset,
     Params,
     Plan,
     Step,
     as_json_string,
-    error_json,
     pluralize,
     result_or_raise,
 )
 from rpk.group import diagnosis
-from rpk.group.lag import PartitionLag, lags, position
-from rpk.group.seek import check_empty, offsets_by_time, timestamp_of
-from rpk.out.errors import NotFound, RpkError
+from rpk.group.lag import PartitionLag, lags, lags_of, position
+from rpk.group.offset_delete import predict_errors
+from rpk.group.seek import check_empty, offsets_at, offsets_by_time, timestamp_of
+from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
 SAMPLING_S = 6.0
+GroupId = Annotated[str, msgspec.Meta(max_length=4096)]
 
 
 class GroupParams(Params, frozen=True):
@@ -35,63 +41,203 @@ class GroupParams(Params, frozen=True):
 
 
 class GroupsParams(Params, frozen=True):
-    """The groups on one page of the list. An ID may be empty, because brokers accept commits with an empty group ID."""
+    """The groups on one page of the list, or None for all groups.
 
-    groups: Annotated[tuple[Annotated[str, msgspec.Meta(max_length=4096)], ...], msgspec.Meta(max_length=100)]
+    An ID may be empty, because brokers accept commits with an empty group ID.
+    """
+
+    groups: Annotated[tuple[GroupId, ...], msgspec.Meta(max_length=100)] | None = None
+
+
+class TopicParams(Params, frozen=True):
+    topic: Name
 
 
 class SeekParams(Params, frozen=True):
-    """An offset reset. `to` has the syntax of `rpk group seek --to`; without `topic`, all of the group's
-    topics are reset.
+    """An offset reset of all of a group's topics, of one `topic`, or of one `partition` of it.
+
+    The target is either `to`, in the syntax of `rpk group seek --to`, or the `offset` of one partition.
     """
 
     group: Name
-    to: Name
+    to: Name | None = None
     topic: str = ""
+    partition: Int32 | None = None
+    offset: Offset | None = None
 
 
-def names(call: Call, _params: Params) -> Json:
-    """List all groups; `details` adds the lag of the visible ones."""
+class DeleteOffsetsParams(Params, frozen=True):
+    group: Name
+    topic: Name
+
+
+class ListedGroup(TypedDict):
+    name: str
+    state: str
+    type: str
+
+
+class ListingProblem(TypedDict):
+    name: str
+    message: str
+    cause: str | None
+    hint: str | None
+
+
+class GroupList(TypedDict):
+    groups: list[ListedGroup]
+    problems: list[ListingProblem]
+    """Why groups may be missing."""
+
+
+class GroupSummary(TypedDict):
+    """A row of a group table. With an `error`, the members, topics and lag are unknown."""
+
+    name: str
+    state: str
+    members: int | None
+    topics: list[str]
+    lag: str | None
+    error: str | None
+
+
+class GroupSummaries(TypedDict):
+    time: float
+    groups: list[GroupSummary]
+
+
+class TopicGroups(TypedDict):
+    groups: list[GroupSummary]
+    problems: list[str]
+    """Why groups may be missing."""
+
+
+class MemberRow(TypedDict):
+    id: str
+    client_id: str
+    host: str
+    assigned: list[str]
+
+
+class PartitionRow(TypedDict):
+    topic: str
+    partition: int
+    committed: str | None
+    start: str | None
+    end: str | None
+    lag: str | None
+    client_id: str | None
+    error: str | None
+
+
+class GroupDetails(TypedDict):
+    time: float
+    state: str
+    assignor: str
+    coordinator: int
+    lag: str | None
+    members: list[MemberRow]
+    partitions: list[PartitionRow]
+
+
+class LagCause(TypedDict):
+    cause: str
+    severity: str
+    finding: str
+    evidence: str
+    fix: str
+
+
+class Diagnosis(TypedDict):
+    findings: list[LagCause]
+    summary: str
+
+
+def names(call: Call, _params: Params) -> GroupList:
+    """List all groups; `details` adds their lag."""
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
-        listings, errors = client.groups.list()
-    if errors and not listings:
-        raise next(iter(errors.values()))
+        listings, errors = _list(client)
     return {
         "groups": [{"name": each.name, "state": each.state, "type": each.type} for each in listings],
-        "problems": [error_json(error) for error in errors.values()],
+        "problems": [
+            {"name": each.name, "message": each.message, "cause": each.cause, "hint": each.hint}
+            for each in errors
+        ],
     }
 
 
-def details(call: Call, params: GroupsParams) -> Json:
-    """Return the members, topics and total lag of each group that can be described in time."""
-    rows: list[Json] = []
+def _list(client: kafka.KafkaClient) -> tuple[list[GroupListing], list[RpkError]]:
+    """Return the groups and the errors of brokers that failed. Raises RpkError if failures hide all groups."""
+    listings, errors = client.groups.list()
+    if errors and not listings:
+        raise next(iter(errors.values()))
+    # While a coordinator moves, two brokers may list a group.
+    return list({each.name: each for each in listings}.values()), list(errors.values())
+
+
+def details(call: Call, params: GroupsParams) -> GroupSummaries:
+    """Return the members, topics and total lag of each group."""
     with kafka.connect(call.run) as client:
-        for name in params.groups:
-            if client.deadline.is_expired:
-                break
-            try:
-                group = diagnosis.describe(client, name)
-                partition_lags = lags(client, group)
-            except RpkError as error:
-                rows.append({"name": name, "error": error.message})
-                continue
-            topics = sorted({each.topic for each in partition_lags})
-            rows.append(
-                {"name": name, "members": len(group.members), "topics": topics, "lag": _total(partition_lags)}
-            )
-    return {"time": time.time(), "groups": rows}
+        requested = params.groups
+        if requested is None:
+            requested = tuple(each.name for each in _list(client)[0])
+            client.renew(call.run.timeout_s())  # listing may have waited for a dead broker
+        described = client.groups.describe(requested)
+        results = lags_of(client, described)
+    return {"time": time.time(), "groups": [_summary(group, results[group.name]) for group in described]}
+
+
+def of_topic(call: Call, params: TopicParams) -> TopicGroups:
+    """Return the groups that subscribe to a topic or have committed offsets for it, with their lag in it."""
+    with kafka.connect(call.run) as client:
+        listings, listing_errors = _list(client)
+        problems = [each.message for each in listing_errors]
+        if problems:
+            client.renew(call.run.timeout_s())  # listing has waited for a dead broker
+        described = client.groups.describe([each.name for each in listings])
+        results = lags_of(client, described, params.topic)
+    rows, errors = [], []
+    for group in described:
+        result = results[group.name]
+        if any(params.topic in member.topics for member in group.members):
+            rows.append(_summary(group, result))
+        elif isinstance(result, RpkError):
+            if result.code != GROUP_ID_NOT_FOUND:  # deleted since it was listed
+                errors.append(result)
+        elif result:
+            rows.append(_summary(group, result))
+    if errors:
+        problems.append(f"{pluralize(len(errors), 'group')} could not be checked: {errors[0].message}")
+    return {"groups": rows, "problems": problems}
 
 
 def reading(call: Call, topic: str) -> list[str]:
-    """Return the sorted names of the visible groups that subscribe to a topic or have committed offsets for it."""
-    with kafka.connect(call.run) as client:
-        listings, _ = client.groups.list()
-        return [
-            group.name
-            for group in client.groups.describe([each.name for each in listings])
-            if any(topic in member.topics for member in group.members)
-            or any(name == topic for name, _ in client.groups.offsets(group.name))
-        ]
+    """Return the sorted names of the groups of `of_topic`. Raises RpkError if the list may be incomplete."""
+    result = of_topic(call, TopicParams(topic))
+    names = [each["name"] for each in result["groups"]]
+    if result["problems"]:
+        known = f"; it is read at least by {', '.join(names[:10])}" if names else ""
+        raise OperationFailed(
+            f"not all groups could be checked for {topic}{known}", cause=result["problems"][0]
+        )
+    return names
+
+
+def _summary(group: GroupDescription, result: list[PartitionLag] | RpkError) -> GroupSummary:
+    if group.state == "Dead":
+        result = NotFound(f"group {group.name} does not exist")
+    if isinstance(result, RpkError):
+        return GroupSummary(
+            name=group.name, state=group.state, members=None, topics=[], lag=None, error=result.message
+        )
+    return GroupSummary(
+        name=group.name,
+        state=group.state,
+        members=len(group.members),
+        topics=sorted({each.topic for each in result}),
+        lag=_total(result),
+        error=None,
+    )
 
 
 def _total(partitions: list[PartitionLag]) -> str | None:
@@ -100,7 +246,7 @@ def _total(partitions: list[PartitionLag]) -> str | None:
     return None if any(each.error for each in known) else str(sum(each.lag or 0 for each in known))
 
 
-def describe(call: Call, params: GroupParams) -> Json:
+def describe(call: Call, params: GroupParams) -> GroupDetails:
     """Return a group with its members and the lag of each partition."""
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
         group = diagnosis.describe(client, params.group)
@@ -125,6 +271,7 @@ def describe(call: Call, params: GroupParams) -> Json:
                 "topic": each.topic,
                 "partition": each.partition,
                 "committed": as_json_string(each.current_offset),
+                "start": as_json_string(each.log_start_offset),
                 "end": as_json_string(each.log_end_offset),
                 "lag": as_json_string(each.lag),
                 "client_id": each.member.client_id if each.member else None,
@@ -135,25 +282,42 @@ def describe(call: Call, params: GroupParams) -> Json:
     }
 
 
-def why(call: Call, params: GroupParams) -> Json:
+def why(call: Call, params: GroupParams) -> Diagnosis:
     """Return the diagnosis of `rpk group why`."""
     with kafka.connect(call.run, timeout_s=call.run.timeout_s() + SAMPLING_S) as client:
         seen, causes = diagnosis.diagnose(call.run, client, params.group, SAMPLING_S)
     return {
-        "findings": [each._asdict() for each in causes],
+        "findings": [
+            LagCause(
+                cause=each.cause,
+                severity=each.severity,
+                finding=each.finding,
+                evidence=each.evidence,
+                fix=each.fix,
+            )
+            for each in causes
+        ],
         "summary": "" if causes else diagnosis.healthy_summary(seen),
     }
 
 
 def seek(call: Call, params: SeekParams) -> Plan:
     """Plan an offset reset. The previewed offsets are the ones committed, even if the topics have grown since."""
-    name, timestamp = params.group, timestamp_of(params.to)
-    topics = [params.topic] if params.topic else []
+    name, topics = params.group, [params.topic] if params.topic else []
+    _check_selection(params)
+    timestamp = LATEST if params.to is None else timestamp_of(params.to)
     with kafka.connect(call.run) as client:
         check_empty(client, name)
         committed = {key: result_or_raise(each) for key, each in client.groups.offsets(name).items()}
-        targets = offsets_by_time(client, name, committed, timestamp, topics, allow_new=False)
-        starts = offsets_by_time(client, name, committed, EARLIEST, topics, allow_new=False)
+        if params.topic and all(topic != params.topic for topic, _ in committed):
+            raise _no_offsets(name, params.topic)
+        if params.partition is None:
+            targets = offsets_by_time(client, name, committed, timestamp, topics, allow_new=False)
+            starts = offsets_by_time(client, name, committed, EARLIEST, topics, allow_new=False)
+        else:
+            key = (params.topic, params.partition)
+            starts = offsets_at(client, [key], EARLIEST)
+            targets = {key: _partition_target(client, key, timestamp, params.offset, starts[key])}
     if not targets:
         raise NotFound(f"group {name} has no committed offsets to reset")
 
@@ -169,7 +333,9 @@ def seek(call: Call, params: SeekParams) -> Plan:
     before: dict[TopicPartition, int] = {key: each.offset for key, each in committed.items()}
     # Records that retention has deleted are not skipped by the reset.
     moves = [
-        offset - max(before[key], starts.get(key, 0)) for key, offset in targets.items() if key in before
+        offset - max(before.get(key, 0), starts.get(key, 0))
+        for key, offset in targets.items()
+        if key in before or params.partition is not None
     ]
     skipped, repeated = sum(max(0, each) for each in moves), sum(max(0, -each) for each in moves)
     return Plan(
@@ -181,9 +347,85 @@ def seek(call: Call, params: SeekParams) -> Plan:
             *([f"The group will skip up to {pluralize(skipped, 'record')}."] if skipped else []),
             *([f"The group will consume up to {pluralize(repeated, 'record')} again."] if repeated else []),
         ],
-        command=call.command(
-            "group seek", [name], "--to", params.to, *(["--topics", params.topic] if topics else [])
-        ),
+        command=_seek_command(call, params, targets),
+        apply=apply,
+    )
+
+
+def _check_selection(params: SeekParams) -> None:
+    if (params.to is None) == (params.offset is None):
+        raise UsageError("an offset reset needs exactly one of to and offset")
+    if params.offset is not None and params.partition is None:
+        raise UsageError("an offset applies to one partition", hint="specify the topic and the partition")
+    if params.partition is not None and not params.topic:
+        raise UsageError(f"partition {params.partition} has no topic", hint="specify the topic")
+
+
+def _partition_target(
+    client: kafka.KafkaClient, key: TopicPartition, timestamp: int, offset: str | None, start: int
+) -> int:
+    """Return `offset` if it is within the partition; without one, the offset at `timestamp`."""
+    end = offsets_at(client, [key], LATEST)[key]
+    if offset is None:
+        at_time = offsets_at(client, [key], timestamp)[key]
+        return end if at_time < 0 else at_time
+    if not start <= int(offset) <= end:
+        raise UsageError(
+            f"offset {offset} is outside {position(key)}",
+            cause="consumers would ignore it and start according to auto.offset.reset",
+            hint=f"use an offset from {start} to {end}",
+            name="OFFSET_OUT_OF_RANGE",
+        )
+    return int(offset)
+
+
+def _seek_command(call: Call, params: SeekParams, targets: dict[TopicPartition, int]) -> str:
+    if params.partition is None and params.to is not None:
+        topics = ["--topics", params.topic] if params.topic else []
+        return call.command("group seek", [params.group], "--to", params.to, *topics)
+    row = f"{params.topic} {params.partition} {next(iter(targets.values()))}"
+    return (
+        f"echo {shlex.quote(row)} | {call.command('group seek', [params.group], '--to-file', '/dev/stdin')}"
+    )
+
+
+def _no_offsets(group: str, topic: str) -> NotFound:
+    return NotFound(f"group {group} has no committed offsets for topic {topic}")
+
+
+def delete_offsets(call: Call, params: DeleteOffsetsParams) -> Plan:
+    """Plan the deletion of a group's offsets for one topic, to which none of its members may subscribe."""
+    name, topic = params.group, params.topic
+    with kafka.connect(call.run) as client:
+        group = diagnosis.describe(client, name)
+        if group.protocol_type not in ("consumer", "streams"):
+            check_empty(client, name)  # brokers know the subscriptions only of these types
+        committed = client.groups.offsets(name)
+        offsets = {key: result_or_raise(each).offset for key, each in committed.items() if key[0] == topic}
+        if not offsets:
+            raise _no_offsets(name, topic)
+        for error in predict_errors(client, name, list(offsets)).values():
+            result_or_raise(error)
+
+    def apply(call: Call) -> Json:
+        with kafka.connect(call.run) as client:
+            diagnosis.describe(client, name)  # so that the client recognizes a share group
+            errors = [error for error in client.groups.delete_offsets(name, offsets).values() if error]
+        if errors:
+            errors[
+                0
+            ].message = f"{len(errors)} of {len(offsets)} offsets were not deleted: {errors[0].message}"
+            raise errors[0]
+        return {"message": f"Deleted {pluralize(len(offsets), 'offset')} of {name}."}
+
+    warnings = [f"If the group reads {topic} again, it will start according to auto.offset.reset."]
+    if len(offsets) == len(committed) and not group.members:
+        warnings.append("These are the group's last offsets, so the broker may remove the group.")
+    return Plan(
+        summary=f"Delete the offsets of {name} for {topic}",
+        steps=[Step(position(key), str(offsets[key]), None) for key in sorted(offsets)],
+        warnings=warnings,
+        command=call.command("group offset-delete", [name], "--topic", topic),
         apply=apply,
     )
 

@@ -1,25 +1,72 @@
+// Generated from rpk/console/api/groups.py by tools/console_types.py. Do not edit.
+
 interface Queries {
-  groups: { groups: { name: string; state: string; type: string }[]; problems: Problem[] };
-  "groups.details": {
-    time: number;
-    groups: { name: string; members?: number; topics?: string[]; lag?: string | null; error?: string }[];
+  "topic.groups": {
+    groups: Array<{
+      error: string | null;
+      lag: string | null;
+      members: number | null;
+      name: string;
+      state: string;
+      topics: Array<string>;
+    }>;
+    problems: Array<string>;
   };
-  group: {
+  "groups": {
+    groups: Array<{
+      name: string;
+      state: string;
+      type: string;
+    }>;
+    problems: Array<{
+      cause: string | null;
+      hint: string | null;
+      message: string;
+      name: string;
+    }>;
+  };
+  "groups.details": {
+    groups: Array<{
+      error: string | null;
+      lag: string | null;
+      members: number | null;
+      name: string;
+      state: string;
+      topics: Array<string>;
+    }>;
     time: number;
-    state: string;
+  };
+  "group": {
     assignor: string;
     coordinator: number;
     lag: string | null;
-    members: { id: string; client_id: string; host: string; assigned: string[] }[];
-    partitions: {
-      topic: string;
-      partition: number;
+    members: Array<{
+      assigned: Array<string>;
+      client_id: string;
+      host: string;
+      id: string;
+    }>;
+    partitions: Array<{
+      client_id: string | null;
       committed: string | null;
       end: string | null;
-      lag: string | null;
-      client_id: string | null;
       error: string | null;
-    }[];
+      lag: string | null;
+      partition: number;
+      start: string | null;
+      topic: string;
+    }>;
+    state: string;
+    time: number;
   };
-  "group.why": { findings: Finding[]; summary: string };
+  "group.why": {
+    findings: Array<{
+      cause: string;
+      evidence: string;
+      finding: string;
+      fix: string;
+      severity: string;
+    }>;
+    summary: string;
+  };
 }
