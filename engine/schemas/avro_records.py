@@ -14,8 +14,16 @@ from typing import Any
 
 from avro.schema import Schema
 
+from engine.schemas.avro_display import display_bytes, display_decimal, display_float, display_number
 from engine.schemas.avro_encoder import RECORDS, UNIONS, Encoder
-from engine.schemas.avro_scalars import INT, LOGICAL_TYPE, LONG, SchemaMismatch, binary_as_json
+from engine.schemas.avro_scalars import (
+    INT,
+    LOGICAL_TYPE,
+    LONG,
+    SchemaMismatch,
+    binary_as_json,
+    is_big_decimal,
+)
 from engine.schemas.avro_schemas import load, read
 from engine.schemas.json_text import read_record, write_record
 from engine.schemas.source import Reference, Source
@@ -41,20 +49,31 @@ class AvroRecords:
 
     def decode(self, data: bytes) -> bytes:
         """Decode a record to JSON. Raises ValueError, which names the invalid field."""
-        return write_record(self._read(data, Encoder())).encode()
+        return write_record(self._read(_Decoder(data, Encoder()))).encode()
+
+    def display(self, data: bytes, *, bare: bool = False) -> bytes:
+        """Decode a record to JSON for reading, with logical types applied and unions unwrapped. Raises ValueError."""
+        return write_record(self._read(_DisplayDecoder(data, None))).encode()
+
+    def is_lossless(self, data: bytes) -> bool:
+        """Return whether the JSON from `decode` encodes to the same record."""
+        try:
+            self.encode(self.decode(data))
+        except ValueError:
+            return False
+        return True
 
     def read(self, data: bytes) -> object:
         """Decode a record to Python values, with unions unwrapped. Raises ValueError."""
-        return self._read(data, None)
+        return self._read(_Decoder(data, None))
 
-    def _read(self, data: bytes, encoder: Encoder | None) -> object:
-        decoder = _Decoder(data, encoder)
+    def _read(self, decoder: _Decoder) -> object:
         try:
             decoded = decoder.value(self._schema, "")
         except RecursionError:
             raise SchemaMismatch("it is nested too deeply") from None
-        if decoder.at < len(data):
-            raise SchemaMismatch(f"{len(data) - decoder.at} bytes remain after the last field")
+        if left := decoder.bytes_left():
+            raise SchemaMismatch(f"{left} bytes remain after the last field")
         return decoded
 
 
@@ -67,6 +86,9 @@ class _Decoder:
         self._encoder = encoder
         self._items_left = len(data) + EMPTY_ITEMS_MAX
         self.at = 0
+
+    def bytes_left(self) -> int:
+        return len(self._data) - self.at
 
     def value(self, schema: Schema, path: str) -> Any:  # noqa: ANN401 - any JSON
         """Decode the next value. Raises `SchemaMismatch`."""
@@ -155,6 +177,24 @@ class _Decoder:
             shift += 7
             if shift > 63:
                 raise SchemaMismatch.at(path, "a number has more than ten bytes")
+
+
+class _DisplayDecoder(_Decoder):
+    """A decoding cursor that converts scalars to their display form."""
+
+    def value(self, schema: Schema, path: str) -> Any:  # noqa: ANN401 - any JSON
+        value = super().value(schema, path)
+        if schema.type in ("int", "long"):
+            return display_number(schema, value)
+        if schema.type in ("float", "double"):
+            return display_float(schema, value)
+        if schema.type not in ("bytes", "fixed"):
+            return value
+        data = value.encode("latin-1")
+        if schema.get_prop(LOGICAL_TYPE) == "big-decimal" and is_big_decimal(data):
+            parts = _Decoder(data, None)
+            return display_decimal(parts._bytes(parts._varint(path), path), parts._varint(path))
+        return display_bytes(schema, data)
 
 
 def _without_logical_types(text: str) -> str:

@@ -89,7 +89,7 @@ def encode_scalar(schema: Schema, value: object, path: str, *, is_default: bool)
             return Encoded(varint(value))
     elif kind in ("float", "double") and (is_number or (isinstance(value, str) and value in _NOT_FINITE)):
         return _floating(kind, value, path, is_default=is_default)
-    elif kind in ("bytes", "fixed") and (isinstance(value, str) or (is_number and _decimal_type(schema))):
+    elif kind in ("bytes", "fixed") and (isinstance(value, str) or (is_number and decimal_type(schema))):
         if isinstance(value, str):
             data = _binary(schema, value, path, is_default=is_default)
         else:
@@ -101,7 +101,7 @@ def encode_scalar(schema: Schema, value: object, path: str, *, is_default: bool)
 def binary_as_json(schema: Schema, data: bytes) -> str | int | Decimal:
     """Convert bytes to a Latin-1 string, or to a number if a decimal's bytes would look like numeric text."""
     text = data.decode("latin-1")
-    decimal = _decimal_type(schema)
+    decimal = decimal_type(schema)
     if decimal is None or not _NUMERIC_TEXT.fullmatch(text):
         return text
     unscaled = int.from_bytes(data, "big", signed=True)
@@ -137,7 +137,7 @@ class _DecimalType(NamedTuple):
         return f"decimal({self.precision},{self.scale})"
 
 
-def _decimal_type(schema: Schema) -> _DecimalType | None:
+def decimal_type(schema: Schema) -> _DecimalType | None:
     """Return the schema's decimal type, or None. The specification treats an invalid decimal as plain bytes."""
     if schema.get_prop(LOGICAL_TYPE) != "decimal":
         return None
@@ -149,7 +149,7 @@ def _decimal_type(schema: Schema) -> _DecimalType | None:
 
 
 def _binary(schema: Schema, text: str, path: str, *, is_default: bool) -> bytes:
-    decimal = None if is_default else _decimal_type(schema)
+    decimal = None if is_default else decimal_type(schema)
     if decimal is not None and _NUMERIC_TEXT.fullmatch(text):
         reason = (
             f"is text, which would be taken for the bytes of a {decimal}; write a JSON number, without quotes"
@@ -169,14 +169,14 @@ def _binary(schema: Schema, text: str, path: str, *, is_default: bool) -> bytes:
             raise SchemaMismatch.of(
                 path, text, f"is not the bytes of a {decimal}; write a JSON number, without quotes"
             )
-    elif schema.get_prop(LOGICAL_TYPE) == "big-decimal" and not is_default and not _is_big_decimal(data):
+    elif schema.get_prop(LOGICAL_TYPE) == "big-decimal" and not is_default and not is_big_decimal(data):
         raise SchemaMismatch.of(
             path, text, "is not the bytes of a big-decimal: its unscaled value, then its scale"
         )
     return data
 
 
-def _is_big_decimal(data: bytes) -> bool:
+def is_big_decimal(data: bytes) -> bool:
     """Return whether the data is Avro bytes followed by an int."""
     size_end = next((at + 1 for at, byte in enumerate(data[:5]) if byte < 0x80), 0)
     size = sum((byte & 0x7F) << 7 * at for at, byte in enumerate(data[:size_end])) >> 1
@@ -186,7 +186,7 @@ def _is_big_decimal(data: bytes) -> bool:
 
 def _decimal_bytes(schema: Schema, value: Any, path: str) -> bytes:  # noqa: ANN401 - a number
     """Return the unscaled value in two's complement. Avoids `Decimal` arithmetic, which rounds to 28 digits."""
-    decimal = _decimal_type(schema)
+    decimal = decimal_type(schema)
     number = Decimal(repr(value) if isinstance(value, float) else value)
     sign, digits, exponent = number.as_tuple()
     if decimal is None or not isinstance(exponent, int):

@@ -32,6 +32,18 @@ class JsonRecords:
             raise ValueError("it is nested too deeply") from None
         return data
 
+    def display(self, data: bytes, *, bare: bool = False) -> bytes:
+        """Validate a record and return it unchanged. Raises ValueError."""
+        return self.decode(data)
+
+    def is_lossless(self, data: bytes) -> bool:
+        """Return whether `encode` accepts a record that `decode` accepts; it is stricter about JSON."""
+        try:
+            self.encode(data)
+        except ValueError:
+            return False
+        return True
+
     def read(self, data: bytes) -> bytes:
         """Validate a record for the broker. Errors may be logged, so they quote the schema and never the record."""
         try:

@@ -50,9 +50,29 @@ class ProtobufRecords:
 
     def decode(self, data: bytes) -> bytes:
         """Decode message indexes and a message to JSON. Raises ValueError."""
+        return self._json(self.read(data))
+
+    def display(self, data: bytes, *, bare: bool = False) -> bytes:
+        """Decode a message to JSON for reading, including the fields that have their default value.
+
+        With `bare`, the data has no message indexes. Raises ValueError.
+        """
+        message = self.read_bare(data) if bare else self.read(data)
+        return self._json(message, always_print_fields_with_no_presence=True, ensure_ascii=False)
+
+    def is_lossless(self, data: bytes) -> bool:
+        """Return whether the JSON from `decode` encodes to the same message; unknown fields are not in it."""
         message = self.read(data)
         try:
-            text = json_format.MessageToJson(message, indent=None, descriptor_pool=self._pool)
+            copy = json_format.Parse(self._json(message), type(message)(), descriptor_pool=self._pool)
+        except (json_format.ParseError, ValueError):
+            return False
+        original, copied = (each.SerializePartialToString(deterministic=True) for each in (message, copy))
+        return bool(original == copied)
+
+    def _json(self, message: Any, **options: Any) -> bytes:  # noqa: ANN401 - a class made from the schema
+        try:
+            text = json_format.MessageToJson(message, indent=None, descriptor_pool=self._pool, **options)
         except (json_format.Error, DecodeError, TypeError) as error:  # TypeError: an Any of an unknown type
             raise ValueError(f"the message has no JSON form: {error}") from None
         return str(text).encode()

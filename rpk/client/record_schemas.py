@@ -22,13 +22,19 @@ BY_TOPIC = "topic"
 
 
 class Records(Protocol):
-    """A codec for one schema. Both methods raise ValueError for invalid input."""
+    """A codec for one schema. Its methods raise ValueError for invalid input."""
 
     def encode(self, text: bytes) -> bytes:
         """Encode JSON text in the schema's binary format."""
 
     def decode(self, data: bytes) -> bytes:
         """Decode a payload to JSON text."""
+
+    def display(self, data: bytes, *, bare: bool = False) -> bytes:
+        """Decode a payload to JSON text for reading. A `bare` payload has no Protobuf message indexes."""
+
+    def is_lossless(self, data: bytes) -> bool:
+        """Return whether the JSON text from `decode` encodes to the same record."""
 
 
 class SchemaRecords:
@@ -38,6 +44,7 @@ class SchemaRecords:
         self._run = run
         self._known: dict[tuple[int | UUID, str | None], Records | RpkError] = {}
         self._latest: dict[str, int] = {}
+        self._key_schemas: dict[int, bool] = {}
 
     def encode(self, schema: str, subject: str, message: str | None, text: bytes) -> bytes:
         """Encode JSON text as a record with a schema prefix.
@@ -49,7 +56,7 @@ class SchemaRecords:
         if schema != BY_TOPIC and not schema.isdecimal():
             guid = UUID(schema)
             return b"\1" + guid.bytes + self._records(guid, message).encode(text)
-        schema_id = self._latest_id(subject) if schema == BY_TOPIC else int(schema)
+        schema_id = self.latest_id(subject) if schema == BY_TOPIC else int(schema)
         return b"\0" + schema_id.to_bytes(4, "big") + self._records(schema_id, message).encode(text)
 
     def decode(self, data: bytes, headers: Headers | None = None, side: str = "value") -> bytes:
@@ -70,7 +77,29 @@ class SchemaRecords:
         locate = tagged and getattr(self._records(tagged[0], None), "locate", None)
         return str(locate(tagged[1])[0]) if tagged and locate else None
 
-    def _latest_id(self, subject: str) -> int:
+    def codec(self, schema: int | UUID) -> Records:
+        """Return the codec of a schema. Raises RpkError."""
+        return self._records(schema, None)
+
+    def is_json(self, schema: int | UUID) -> bool:
+        """Return whether a schema is a JSON Schema. Raises RpkError."""
+        from engine.schemas.json_records import JsonRecords
+
+        return isinstance(self.codec(schema), JsonRecords)
+
+    def may_encode_keys(self, schema: int) -> bool:
+        """Return False if the registry reports that a schema is registered only for values."""
+        if schema not in self._key_schemas:
+            try:
+                with connect(self._run) as registry:
+                    subjects = [each["subject"] for each in registry.versions_of_id(schema)]
+            except RpkError:
+                subjects = []
+            self._key_schemas[schema] = not subjects or not all(each.endswith("-value") for each in subjects)
+        return self._key_schemas[schema]
+
+    def latest_id(self, subject: str) -> int:
+        """Return the ID of a subject's latest schema. Raises RpkError."""
         if subject not in self._latest:
             try:
                 definition = connect(self._run).version(subject, "latest")

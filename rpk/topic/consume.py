@@ -285,6 +285,13 @@ def command(
         ),
     ] = None,
     commit: Annotated[bool, Option("--commit", hidden=True)] = False,
+    display: Annotated[
+        bool,
+        Option(
+            "--display",
+            help="Decode records for reading, as the console does: with decimals, dates, defaults and unescaped text.",
+        ),
+    ] = False,
 ) -> None:
     r"""Read records and print them.
 
@@ -337,11 +344,12 @@ def command(
     requested = _partitions(partitions or ())
     terminal = is_terminal(run.out.stdout) and not raw and exec_ is None
     decoder = None
-    if use_schema_registry is not None:
+    if use_schema_registry is not None or display:
         from rpk.client.record_schemas import SchemaRecords
-        from rpk.topic.schemas import Decoder, decoded_sides
+        from rpk.topic.schemas import Decoder, DisplayDecoder, decoded_sides
 
-        decoder = Decoder(SchemaRecords(run), decoded_sides(use_schema_registry), run.out.warning)
+        sides = decoded_sides(use_schema_registry or ())
+        decoder = (DisplayDecoder if display else Decoder)(SchemaRecords(run), sides, run.out.warning)
     render, layout = writer_for(
         format,
         pretty=pretty_print,

@@ -6,6 +6,7 @@ from codecs import BOM_UTF8
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from engine.model.schema_tag import HEADERS, tag_header
+from rpk.client.record_display import Display
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
 from rpk.client.records.header_names import text_header_names
 from rpk.config.lists import comma_separated
@@ -245,6 +246,22 @@ class Decoder:
             return self._records.decode(data, headers, side), None
         except (ValueError, RpkError) as fault:
             return data, str(fault)
+
+
+class DisplayDecoder(Decoder):
+    """A `Decoder` to the display form. Data without a schema ID is not an error."""
+
+    def __init__(self, records: SchemaRecords, sides: frozenset[str], warn: Callable[[str], None]) -> None:
+        super().__init__(records, sides, warn)
+        self._display = Display(records, limit_lookups=False)
+
+    def _part(
+        self, data: bytes | None, headers: Headers | None, side: str
+    ) -> tuple[bytes | None, str | None]:
+        if data is None or side not in self._sides:
+            return data, None
+        field = self._display.detected(data, headers, side)
+        return field.shown, field.error
 
 
 class DecodingSource:

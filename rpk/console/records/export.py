@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import base64
+import json
 
-from rpk.console.records.fields import Decoder, as_text, exact_headers
+from rpk.client.record_display import Field, as_text
+from rpk.console.records.fields import Decoder, exact_headers
 from rpk.console.records.reader import Record
 from rpk.out import csv_rows
 from rpk.out.records.envelope import json_formatter
 from rpk.topic.schemas import DecodedRecord
 
+_SIDES = ("key", "value")
 CSV_HEADER = csv_rows.text(
     [
         [
@@ -22,28 +25,54 @@ CSV_HEADER = csv_rows.text(
             "value",
             "value_encoding",
             "headers",
+            "decoded",
         ]
     ]
 )
 
 
 def json_line(record: Record, decoder: Decoder) -> str:
-    """Return a line that `rpk topic produce -f json` reads."""
+    """Return a line that `rpk topic produce -f json` reads. `decoded` lists the fields that are not the stored data.
+
+    A field with a schema is in the form that encodes to the same data again, if it has one.
+    """
     headers = exact_headers(record)
-    key, value = (field and field.shown for field in decoder.fields(record, headers))
-    return json_formatter(pretty=False)([DecodedRecord(record, key, value, None, list(headers))]).decode()
+    fields = dict(zip(_SIDES, decoder.fields(record, headers), strict=True))
+
+    def exported(side: str) -> bytes | None:
+        field = fields[side]
+        editable = None if field is None or field.schema is None else decoder.editable(field, headers, side)
+        return _data(field) if editable is None else editable.encode()
+
+    decoded = DecodedRecord(record, exported("key"), exported("value"), None, list(headers))
+    line = json_formatter(pretty=False)([decoded]).decode()
+    sides = _decoded_sides(*fields.values())
+    return f'{line.rstrip()[:-1]},"decoded":{json.dumps(sides)}}}\n' if sides else line
 
 
 def csv_line(record: Record, decoder: Decoder) -> str:
     """Return a row under `CSV_HEADER`. An encoding is empty for text, or else `base64` or `null`."""
     headers = exact_headers(record)
-    key, value = (_cells(field and field.shown) for field in decoder.fields(record, headers))
+    fields = decoder.fields(record, headers)
+    key, value = (_cells(_data(field)) for field in fields)
     listed = [
         dict(zip(("key", "value", "value_encoding"), (name, *_cells(data)), strict=True))
         for name, data in headers
     ]
     position = record.topic(), record.partition(), record.offset(), record.timestamp()[1]
-    return csv_rows.text([[*position, *key, *value, listed or None]])
+    return csv_rows.text([[*position, *key, *value, listed or None, _decoded_sides(*fields)]])
+
+
+def _data(field: Field | None) -> bytes | None:
+    """Return the display form of a decoded field, and the exact bytes of any other."""
+    if field is None:
+        return None
+    return field.raw if field.decoder is None else field.shown
+
+
+def _decoded_sides(*fields: Field | None) -> str:
+    """Return `key`, `value`, `key,value` or an empty string."""
+    return ",".join(side for side, field in zip(_SIDES, fields, strict=True) if field and field.decoder)
 
 
 def _cells(data: bytes | None) -> tuple[str, str]:

@@ -1,35 +1,45 @@
 """Keys, values and headers as the page shows them: always as text, so that the browser parses and rounds nothing."""
 
 import base64
-import json
 import re
-from collections.abc import Sequence
-from typing import Literal, NamedTuple, NotRequired, TypedDict
-from uuid import UUID
+from typing import Literal, NotRequired, TypedDict
 
 import msgspec
 
 from engine.model.schema_tag import Headers, split_tag
+from rpk.client.json_escapes import unescaped
+from rpk.client.record_display import AUTO, Display, Field, as_text, plain_field
 from rpk.client.record_schemas import SchemaRecords
 from rpk.client.records.header_names import check_header_name, text_header_names
 from rpk.config.run import Run
-from rpk.console.call import Json
 from rpk.console.records.filters import RecordsParams
 from rpk.console.records.reader import Record
-from rpk.out.errors import NotFound, OperationFailed, RpkError
+from rpk.out.errors import OperationFailed
+
+__all__ = [
+    "Decoder",
+    "Details",
+    "Row",
+    "as_text",
+    "details",
+    "exact_headers",
+    "indented",
+    "readable_headers",
+    "row",
+]
 
 PREVIEW_CHARS = 300
 DETAIL_BYTES_MAX = 2 << 20
 INDENTED_DEPTH_MAX = 200
-UNKNOWN_SCHEMAS_MAX = 20
-_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f]")
 _LINE_START = re.compile(rb"\n {%d}" % (2 * INDENTED_DEPTH_MAX))
+
+Kind = Literal["binary", "text", "schema"]
 
 
 class Preview(TypedDict):
     """The start of a key or value in its display form; binary data is in hex. `size` is the stored size."""
 
-    kind: Literal["binary", "text", "schema"]
+    kind: Kind
     size: int
     error: str | None
     text: str
@@ -37,10 +47,11 @@ class Preview(TypedDict):
 
 class FullField(TypedDict):
     """A key, value or header value. `text` and `indented` are the display form, and `editable` is the text that
-    encodes to the same data again, if there is one. `message` is the Protobuf message name.
+    encodes to the same data again, if there is one. `message` is the Protobuf message name, and `error` says what was
+    not decoded.
     """
 
-    kind: Literal["binary", "text", "schema"]
+    kind: Kind
     size: int
     error: str | None
     text: str | None
@@ -84,59 +95,28 @@ class Details(Summary):
     headers_error: str | None
 
 
-class Field(NamedTuple):
-    """A record's key or value. If `schema` is set, `shown` is the decoded JSON; `error` is why decoding with
-    its schema failed.
-    """
-
-    raw: bytes
-    shown: bytes
-    schema: int | UUID | None = None
-    error: str | None = None
-
-
 class Decoder:
-    """Decodes the fields that name a schema, if `enabled`.
+    """Converts the keys and values of one request to their display form."""
 
-    Binary data may resemble a schema id by chance, so the registry is not asked about new ids after repeated failures.
-    """
-
-    def __init__(self, run: Run, *, enabled: bool) -> None:
+    def __init__(self, run: Run, *, enabled: bool, key: str = AUTO, value: str = AUTO) -> None:
+        """enabled: whether `auto` decodes fields that have a schema ID. Raises RpkError for an unusable decoder."""
         self.enabled = enabled
+        self.chosen = {side: name for side, name in (("key", key), ("value", value)) if name != AUTO}
+        """The decoders other than `auto`, by side."""
         self._schemas = SchemaRecords(run)
-        self._known: set[int | UUID] = set()
-        self._failed: dict[int | UUID, str] = {}
-        self._lookup_error = ""
+        self._display = Display(self._schemas, limit_lookups=True)
+        for name in self.chosen.values():
+            self._display.check(name)
 
     @classmethod
     def for_request(cls, run: Run, params: RecordsParams) -> "Decoder":
-        return cls(run, enabled=params.decode)
+        return cls(run, enabled=params.decode, key=params.key_decoder, value=params.value_decoder)
 
     def field(self, data: bytes, headers: Headers | None, side: str) -> Field:
         """Decode a key or a value, as `side` says."""
-        tagged = split_tag(data, headers, side) if self.enabled else None
-        if tagged is None or tagged[0] == 0:
-            return Field(data, data)
-        schema = tagged[0]
-        if schema in self._failed or (self._lookup_error and schema not in self._known):
-            return Field(data, data, error=self._failed.get(schema, self._lookup_error))
-        try:
-            decoded = self._schemas.decode(data, headers, side)
-        except ValueError as error:
-            self._known.add(schema)
-            return Field(data, data, error=f"it does not match schema {schema}: {error}")
-        except RpkError as error:
-            self._failed[schema] = f"schema {schema}: {error.message}"
-            if not isinstance(error, NotFound | OperationFailed):
-                self._lookup_error = error.message
-            elif len(self._failed) >= UNKNOWN_SCHEMAS_MAX:
-                self._lookup_error = "too many records name schemas that do not exist"
-            return Field(data, data, error=self._failed[schema])
-        self._known.add(schema)
-        # Protobuf's printer escapes all but ASCII. It uses `json` too, so nothing else changes.
-        if b"\\u" in decoded and self._schemas.message_name(data, headers, side):
-            decoded = json.dumps(json.loads(decoded), ensure_ascii=False).encode()
-        return Field(data, decoded, schema)
+        if side in self.chosen:
+            return self._display.chosen(data, self.chosen[side])
+        return self._display.detected(data, headers, side) if self.enabled else plain_field(data)
 
     def fields(self, record: Record, headers: Headers | None) -> tuple[Field | None, Field | None]:
         """Return a record's key and value; None is null."""
@@ -148,7 +128,22 @@ class Decoder:
 
     def message_name(self, field: Field, headers: Headers | None, side: str) -> str | None:
         """Return the Protobuf message of a decoded field, which an edited copy must use too."""
-        return None if field.schema is None else self._schemas.message_name(field.raw, headers, side)
+        return self._schemas.message_name(field.raw, headers, side) if _is_tagged(field) else None
+
+    def editable(self, field: Field, headers: Headers | None, side: str) -> str | None:
+        """Return the text that encodes to the field's data again, with its schema if it has one, or else None."""
+        if field.decoder is None:
+            return as_text(field.raw)
+        tagged = split_tag(field.raw, headers, side) if _is_tagged(field) else None
+        if tagged is None:
+            return None
+        codec, payload = self._schemas.codec(tagged[0]), tagged[1]
+        return as_text(unescaped(codec.decode(payload))) if codec.is_lossless(payload) else None
+
+
+def _is_tagged(field: Field) -> bool:
+    """Return whether the field was decoded with the schema that it names."""
+    return field.decoder == AUTO and field.schema is not None
 
 
 def exact_headers(record: Record) -> Headers:
@@ -168,15 +163,6 @@ def readable_headers(record: Record) -> Headers:
         return ()
 
 
-def as_text(data: bytes) -> str | None:
-    """Return the text, or None for binary data."""
-    try:
-        text = data.decode()
-    except UnicodeDecodeError:
-        return None
-    return None if _CONTROL.search(text) else text
-
-
 def indented(text: str) -> str | None:
     """Indent a JSON object or array without reinterpreting its numbers or strings; None for any other text."""
     # Indentation grows with the square of the depth.
@@ -191,60 +177,73 @@ def indented(text: str) -> str | None:
 
 def row(record: Record, decoder: Decoder) -> Row:
     """Return a record as a row of the table, with the start of its key and value."""
-    key, value = decoder.fields(record, readable_headers(record))
-    return {**_position(record), "key": _preview(key), "value": _preview(value)}
+    headers = readable_headers(record)
+    key, value = decoder.fields(record, headers)
+    return {**_summary(record, headers), "key": _preview(key), "value": _preview(value)}
 
 
 def details(record: Record, decoder: Decoder) -> Details:
     """Return a whole record, up to `DETAIL_BYTES_MAX` for each field."""
-    headers: Sequence[tuple[str, bytes | None]] = ()
+    headers: Headers = ()
     headers_error = None
     try:
         headers = exact_headers(record)
     except OperationFailed as error:
         headers_error = error.message
-    result = _position(record)
-    for side, field in zip(("key", "value"), decoder.fields(record, headers), strict=True):
-        result[side] = field and {**_full_value(field), "message": decoder.message_name(field, headers, side)}
+    key, value = decoder.fields(record, headers)
     return {
-        **result,
+        **_summary(record, headers),
+        "key": None if key is None else _full_field(key, decoder, headers, "key"),
+        "value": None if value is None else _full_field(value, decoder, headers, "value"),
         "headers": [
-            {"name": name, "value": None if value is None else _full_value(Field(value, value))}
-            for name, value in headers
+            {"name": name, "value": None if data is None else _full_field(plain_field(data), decoder, (), "")}
+            for name, data in headers
         ],
         "headers_error": headers_error,
     }
 
 
-def _position(record: Record) -> Json:
+def _summary(record: Record, headers: Headers) -> Summary:
+    header_bytes = sum(len(name.encode(errors="replace")) + len(data or b"") for name, data in headers)
     return {
         "partition": record.partition(),
         "offset": str(record.offset()),
         "timestamp": str(record.timestamp()[1]),
+        "size": len(record.key() or b"") + len(record.value() or b"") + header_bytes,
     }
 
 
-def _describe_field(field: Field, text: str | None) -> Json:
-    kind = "binary" if text is None else "text" if field.schema is None else "schema"
-    return {"kind": kind, "size": len(field.raw), "error": field.error}
+def _kind(field: Field, text: str | None) -> Kind:
+    if text is None:
+        return "binary"
+    return "text" if field.schema is None else "schema"
 
 
-def _preview(field: Field | None) -> Json | None:
+def _preview(field: Field | None) -> Preview | None:
     if field is None:
         return None
     text = as_text(field.shown)
     start = field.raw[: PREVIEW_CHARS // 3].hex(" ") if text is None else text[:PREVIEW_CHARS]
-    return {**_describe_field(field, text), "text": start}
+    return {"kind": _kind(field, text), "size": len(field.raw), "error": field.error, "text": start}
 
 
-def _full_value(field: Field) -> Json:
+def _full_field(field: Field, decoder: Decoder, headers: Headers, side: str) -> FullField:
     text = as_text(field.shown)
     is_cut = max(len(field.raw), len(field.shown)) > DETAIL_BYTES_MAX
+    editable = None if is_cut else decoder.editable(field, headers, side)
+    message = decoder.message_name(field, headers, side)
+    error = field.error
+    if message is not None and editable is None and not is_cut:
+        error = f"fields that schema {field.schema} does not describe"
     return {
-        **_describe_field(field, text),
+        "kind": _kind(field, text),
+        "size": len(field.raw),
+        "error": error,
         "text": text and text[:DETAIL_BYTES_MAX],
         "indented": None if text is None or is_cut else indented(text),
+        "editable": editable,
         "base64": base64.b64encode(field.raw[:DETAIL_BYTES_MAX]).decode(),
         "schema": None if field.schema is None else str(field.schema),
+        "message": message,
         "cut": is_cut,
     }

@@ -26,6 +26,7 @@ ENVELOPE = frozenset(
         "value_encoding",
         "value_size",
         "value_error",
+        "decoded",
         "headers",
         "timestamp",
         "partition",

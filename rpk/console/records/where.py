@@ -1,0 +1,167 @@
+"""The field filter of a record search, such as `value.amount > 100 and header.source != web`."""
+
+from __future__ import annotations
+
+import json
+import operator
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from functools import cached_property
+from typing import NamedTuple
+
+from rpk.client.record_display import Field, as_text, plain_field
+from rpk.out.errors import UsageError
+
+CLAUSES_MAX = 20
+_STRING = r'"(?:[^"\\]|\\.)*"'
+_STEP = re.compile(rf'\.(?P<name>[^\s.\[\]"=!<>~]+)|\[(?P<index>[0-9]{{1,9}})\]|\[(?P<quoted>{_STRING})\]')
+_SOURCE = re.compile(r"\s*(key|value|header)\b")
+_OPERATOR = re.compile(r"\s*(==|!=|!~|<=|>=|[=<>~])")
+_OPERAND = re.compile(rf"""\s*({_STRING}|'[^']*'|[^\s"'=!<>~]\S*)""")
+_AND = re.compile(r"\s+and\b", re.IGNORECASE)
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]{1,9})?")
+_COMPARISONS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+# Numbers stay text, so that they are exact and compare like Protobuf's quoted 64-bit integers.
+_JSON = json.JSONDecoder(parse_int=str, parse_float=str, parse_constant=str)
+
+
+class Document:
+    """The display form of a key or value, parsed at most once."""
+
+    def __init__(self, field: Field | None) -> None:
+        text = field and as_text(field.shown)
+        self._text = field.shown.hex(" ") if field and text is None else text
+
+    def at(self, path: Sequence[str | int]) -> object:
+        """Return the part at `path`, or None if it is null or missing."""
+        node = self._parsed
+        if not path:
+            return node if isinstance(node, str) else self._text
+        for step in path:
+            if isinstance(node, dict):
+                node = node.get(str(step))
+            elif isinstance(node, list) and isinstance(step, int) and step < len(node):
+                node = node[step]
+            else:
+                return None
+        return node
+
+    @cached_property
+    def _parsed(self) -> object:
+        try:
+            return self._text and _JSON.decode(self._text)
+        except (ValueError, RecursionError):
+            return None
+
+
+class Clause(NamedTuple):
+    """One comparison. `operand` is None for null, and `number` is set if it is an unquoted number."""
+
+    source: str
+    path: tuple[str | int, ...]
+    operator: str
+    is_negated: bool
+    operand: str | None
+    number: Decimal | None
+
+    def holds(self, sides: Mapping[str, Document], headers: Sequence[tuple[str, bytes | None]]) -> bool:
+        """Return whether a record satisfies the clause. Of several headers with one name, any may match."""
+        if self.source == "header":
+            values = [data for name, data in headers if name == self.path[0]] or [None]
+            nodes = [Document(None if data is None else plain_field(data)).at(()) for data in values]
+        else:
+            nodes = [sides[self.source].at(self.path)]
+        return any(map(self._matches, nodes)) != self.is_negated
+
+    def _matches(self, node: object) -> bool:
+        if node is None or self.operand is None:
+            return node is None and self.operand is None
+        if self.operator == "~":
+            return any(self.operand.casefold() in text.casefold() for text in _scalars(node))
+        if isinstance(node, dict | list):
+            return False
+        (text,) = _scalars(node)
+        compare = _COMPARISONS[self.operator]
+        if self.number is None:
+            return bool(compare(text, self.operand))
+        return bool(_NUMBER.fullmatch(text) and compare(Decimal(text), self.number))
+
+
+def _scalars(node: object) -> Iterator[str]:
+    """Yield the strings, numbers and booleans within a JSON value, as text."""
+    pending = [node]
+    while pending:
+        match pending.pop():
+            case dict(members):
+                pending += members.values()
+            case list(items):
+                pending += items
+            case bool(flag):
+                yield json.dumps(flag)
+            case str(text):
+                yield text
+
+
+def parse_where(text: str) -> list[Clause]:
+    """Parse clauses joined by `and`; blank text has none. Raises UsageError."""
+    parser = _Parser(text.rstrip())
+    clauses: list[Clause] = []
+    while parser.at < len(parser.text):
+        if clauses:
+            parser.take(_AND, "'and' (quote text that contains spaces)")
+        if len(clauses) == CLAUSES_MAX:
+            raise UsageError(f"the field filter has more than {CLAUSES_MAX} clauses", hint="remove some")
+        clauses.append(parser.clause())
+    return clauses
+
+
+class _Parser:
+    """A cursor over the text of a filter."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+        self.at = 0
+
+    def clause(self) -> Clause:
+        source = self.take(_SOURCE, "key, value or header.NAME")[1]
+        path = tuple(self._steps())
+        if source == "header":
+            if not path:
+                raise self._error("a header name, as in header.source")
+            path = (".".join(map(str, path)),)
+        symbol = self.take(_OPERATOR, "one of = != < <= > >= ~ !~")[1]
+        comparison = "=" if symbol == "==" else symbol.removeprefix("!")
+        word = self.take(_OPERAND, "a number, a word or a quoted text")[1]
+        if word == "null" and comparison != "=":
+            raise self._error("= or != with null", word)
+        operand = None if word == "null" else self._unquoted(word)
+        number = Decimal(word) if _NUMBER.fullmatch(word) else None
+        return Clause(source, path, comparison, symbol.startswith("!"), operand, number)
+
+    def take(self, pattern: re.Pattern[str], expected: str) -> re.Match[str]:
+        """Consume `pattern`. Raises UsageError, which names what was `expected`."""
+        match = pattern.match(self.text, self.at)
+        if match is None:
+            raise self._error(expected)
+        self.at = match.end()
+        return match
+
+    def _steps(self) -> Iterator[str | int]:
+        while step := _STEP.match(self.text, self.at):
+            self.at = step.end()
+            yield int(step["index"]) if step["index"] else step["name"] or self._unquoted(step["quoted"])
+
+    def _unquoted(self, word: str) -> str:
+        try:
+            return str(json.loads(word)) if word[0] == '"' else word[1:-1] if word[0] == "'" else word
+        except ValueError:
+            raise self._error("a text with JSON escapes", word) from None
+
+    def _error(self, expected: str, actual: str = "") -> UsageError:
+        actual = actual or self.text[self.at :].strip()
+        return UsageError(
+            "the field filter is invalid",
+            cause=f"expected {expected}, but {f'got {actual[:40]!r}' if actual else 'the filter ends'}",
+            hint='write it like value.amount > 100 and key = "a" and header.source != web',
+        )
