@@ -8,16 +8,20 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import compress
+from typing import NotRequired, TypedDict
 
 from prometheus_client.parser import text_string_to_metric_families
 
 from rpk.client import admin, registry
 from rpk.client.kafka import client as kafka
+from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.model import LATEST
 from rpk.client.members import members
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
-from rpk.console.call import POLL_S, Call, Json, Params, result_or_raise
+from rpk.console.api.topics import ConfigList, describe_configs, is_internal
+from rpk.console.call import POLL_S, Call, Int32, Params, result_or_raise
+from rpk.console.findings import FindingRow, finding_row
 from rpk.doctor.checks import Clients, diagnose
 from rpk.doctor.finding import split_not_checked
 from rpk.doctor.local_cluster import find_local_cluster
@@ -36,6 +40,81 @@ class TrafficParams(Params, frozen=True):
     metrics: bool
 
 
+class BrokerParams(Params, frozen=True):
+    broker: Int32
+
+
+class Features(TypedDict):
+    admin: bool
+    registry: bool
+    absent: list[str]
+
+
+class BrokerRow(TypedDict):
+    id: int
+    address: str | None
+    rack: str | None
+    up: bool
+    leaders: int
+    replicas: int
+    disk_bytes: int | None
+    free_bytes: int
+
+
+class ClusterState(TypedDict):
+    cluster_id: str | None
+    brokers: list[BrokerRow]
+    topics: int
+    partitions: int
+    leaderless: int
+    under_replicated: int
+
+
+class Counters(TypedDict):
+    """The bytes that a broker has received and sent, and its produce requests by latency bucket."""
+
+    produce: float
+    consume: float
+    latency: dict[str, float]
+
+
+class Traffic(TypedDict):
+    """A sample: `brokers` and `missing` if it comes from metrics, otherwise `offsets` and `partitions`."""
+
+    time: float
+    brokers: NotRequired[dict[int, Counters]]
+    missing: NotRequired[list[int]]
+    offsets: NotRequired[str]
+    partitions: NotRequired[int]
+
+
+class SkippedCheck(TypedDict):
+    check: str
+    reason: str
+
+
+class Health(TypedDict):
+    findings: list[FindingRow]
+    not_checked: list[SkippedCheck]
+
+
+Move = TypedDict(
+    "Move",
+    {
+        "topic": str,
+        "partition": int,
+        "from": list[int],
+        "to": list[int],
+        "size_bytes": int,
+        "moved_bytes": int,
+    },
+)
+
+
+class Moves(TypedDict):
+    moves: list[Move]
+
+
 def probe_admin(run: Run) -> object:
     """Make a request that the Admin API refuses if it requires authentication."""
     with admin.connect(run) as client:
@@ -48,7 +127,7 @@ def probe_registry(run: Run) -> object:
         return client.get("/config")
 
 
-def features(call: Call, _params: Params) -> Json:
+def features(call: Call, _params: Params) -> Features:
     """Report which optional APIs exist, and why the others are hidden."""
     call.run.options.timeout = call.run.options.timeout or f"{PROBE_S}s"
 
@@ -72,7 +151,7 @@ def features(call: Call, _params: Params) -> Json:
     }
 
 
-def brokers(call: Call, _params: Params) -> Json:
+def brokers(call: Call, _params: Params) -> ClusterState:
     """List the brokers with their partitions and disks. One that holds replicas but is not in the metadata is down."""
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
         metadata = client.metadata()
@@ -81,7 +160,7 @@ def brokers(call: Call, _params: Params) -> Json:
     leaders = Counter(partition.leader for partition in partitions)
     replicas = Counter(node for partition in partitions for node in partition.replicas)
     listed = {broker.node_id: broker for broker in metadata.brokers}
-    rows = []
+    rows: list[BrokerRow] = []
     for node in sorted({*listed, *replicas}):
         own = [disk for disk in disks if disk.broker == node]
         sized = [disk for disk in own if disk.total_bytes > 0 and not disk.directory.startswith("remote://")]
@@ -101,20 +180,24 @@ def brokers(call: Call, _params: Params) -> Json:
     return {
         "cluster_id": metadata.cluster_id,
         "brokers": rows,
-        "topics": sum(not topic.internal for topic in metadata.topics),
+        "topics": sum(not is_internal(topic) for topic in metadata.topics),
         "partitions": len(partitions),
         "leaderless": leaders[-1],
         "under_replicated": sum(len(each.in_sync) < len(each.replicas) for each in partitions),
     }
 
 
-def traffic(call: Call, params: TrafficParams) -> Json:
+def broker_configs(call: Call, params: BrokerParams) -> ConfigList:
+    """List a broker's configs with their sources."""
+    return describe_configs(call, BROKER, str(params.broker))
+
+
+def traffic(call: Call, params: TrafficParams) -> Traffic:
     """Sample the counters from which the page computes rates and percentiles."""
-    sample = _from_metrics(call.run) if params.metrics else _from_offsets(call.run)
-    return {"time": time.time(), **sample}
+    return _from_metrics(call.run) if params.metrics else _from_offsets(call.run)
 
 
-def _from_metrics(run: Run) -> Json:
+def _from_metrics(run: Run) -> Traffic:
     """Collect the counters of every broker that responds, and list the others as missing."""
     run.check_addresses(run, ADMIN)
     with admin.connect_to(run, _responding_addresses(run), run.timeout_s(POLL_S)) as client:
@@ -124,7 +207,8 @@ def _from_metrics(run: Run) -> Json:
             for each in listed
             if each.address
         }
-    return {"brokers": counters, "missing": [each.node_id for each in listed if not each.address]}
+    missing = [each.node_id for each in listed if not each.address]
+    return {"time": time.time(), "brokers": counters, "missing": missing}
 
 
 def _responding_addresses(run: Run) -> Sequence[str]:
@@ -142,7 +226,7 @@ def _responding_addresses(run: Run) -> Sequence[str]:
         return list(compress(addresses, pool.map(responds, addresses))) or addresses
 
 
-def _counters(metrics: str) -> Json:
+def _counters(metrics: str) -> Counters:
     """Sum one broker's bytes by direction, and its produce latency buckets by their upper bound."""
     totals = {"produce": 0.0, "consume": 0.0}
     buckets = []
@@ -158,39 +242,42 @@ def _counters(metrics: str) -> Json:
     for family in text_string_to_metric_families("\n".join(buckets)):
         for sample in family.samples:
             latency[sample.labels["le"]] = latency.get(sample.labels["le"], 0) + sample.value
-    return {**totals, "latency": latency}
+    return {"produce": totals["produce"], "consume": totals["consume"], "latency": latency}
 
 
-def _from_offsets(run: Run) -> Json:
+def _from_offsets(run: Run) -> Traffic:
     """Sum the end offsets, whose growth gives the produce rate when no metrics are available."""
     with kafka.connect(run, timeout_s=POLL_S) as client:
-        topics = [topic for topic in client.metadata().topics if not topic.internal]
+        topics = [topic for topic in client.metadata().topics if not is_internal(topic)]
         keys = [(topic.name, each.index) for topic in topics for each in topic.partitions if each.leader >= 0]
         ends = client.offsets.list(dict.fromkeys(keys, LATEST))
     return {
+        "time": time.time(),
         "offsets": str(sum(result_or_raise(end).offset for end in ends.values())),
         "partitions": len(keys),
     }
 
 
-def findings(call: Call, _params: Params) -> Json:
-    """Return the findings of `rpk doctor`, without those about the console's own host."""
+def findings(call: Call, _params: Params) -> Health:
+    """Return the findings of `rpk doctor`, without the checks of hosts, which only the command runs."""
     run = call.run
     clients = Clients(run.settings, check_admin=lambda: run.check_addresses(run, ADMIN))
     problems, not_checked = split_not_checked(
         diagnose(clients, local=find_local_cluster(run.environment, run.settings))
     )
     return {
-        "findings": [each.as_data() for each in problems],
-        "not_checked": [each.as_data() for each in not_checked],
+        "findings": [finding_row(each) for each in problems],
+        "not_checked": [
+            {"check": each.finding, "reason": each.evidence} for each in not_checked if each.area != "host"
+        ],
     }
 
 
-def moves(call: Call, _params: Params) -> Json:
+def moves(call: Call, _params: Params) -> Moves:
     """List the partition moves in progress."""
     with admin.connect(call.run, timeout_s=POLL_S) as client:
         active = client.partitions.moves()
-    rows = [
+    rows: list[Move] = [
         {
             "topic": each["topic"],
             "partition": each["partition"],

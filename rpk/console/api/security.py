@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from typing import Annotated, Literal
+from typing import Annotated, Literal, TypedDict
 
 import msgspec
 
@@ -71,7 +71,44 @@ class ExplainParams(Params, frozen=True):
     host: str = ""
 
 
-def users(call: Call, _params: Params) -> Json:
+class UserList(TypedDict):
+    users: list[str]
+
+
+class AclRow(TypedDict):
+    resource_type: str
+    resource_name: str | None
+    pattern: str
+    principal: str
+    host: str
+    operation: str
+    permission: str
+
+
+class AclList(TypedDict):
+    acls: list[AclRow]
+    warnings: list[str]
+
+
+class NearMiss(TypedDict):
+    """An ACL that does not apply to a request, with the difference in `why`."""
+
+    principal: str
+    operation: str
+    resource_type: str
+    resource_name: str
+    why: str
+
+
+class Explanation(TypedDict):
+    allowed: bool
+    reason: str
+    commands: list[str]
+    unread: list[str]
+    near_misses: list[NearMiss]
+
+
+def users(call: Call, _params: Params) -> UserList:
     """List the SCRAM users."""
     return {"users": sorted(_users(call).names())}
 
@@ -131,16 +168,18 @@ def delete_user(call: Call, params: UserParams) -> Plan:
     )
 
 
-def acls(call: Call, _params: Params) -> Json:
+def acls(call: Call, _params: Params) -> AclList:
     """List the ACLs of the Kafka API and the Schema Registry."""
     with Subsystems(call.run) as subsystems:
         existing = subsystems.describe([EVERY_ACL])
-    return {"acls": [acl._asdict() for acl in existing], "warnings": subsystems.warnings}
+    rows = msgspec.convert([acl._asdict() for acl in existing], list[AclRow])
+    return {"acls": rows, "warnings": subsystems.warnings}
 
 
-def explain(call: Call, params: ExplainParams) -> Json:
+def explain(call: Call, params: ExplainParams) -> Explanation:
     """Return the result of `rpk security acl explain`."""
-    return explanation(call.run, params.principal, params.operation, params.resource, params.host or None)
+    result = explanation(call.run, params.principal, params.operation, params.resource, params.host or None)
+    return msgspec.convert(result, Explanation)
 
 
 def create_acls(call: Call, params: NewAclsParams) -> Plan:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from typing import NamedTuple, TypedDict
 
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.configs import TOPIC
+from rpk.client.kafka.configs import TOPIC, Config
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic, TopicPartition
 from rpk.client.storage_problems import describe_problem
-from rpk.console.call import POLL_S, Call, Json, Name, Names, Params, as_json_string, result_or_raise
+from rpk.console.call import POLL_S, Call, Name, Names, Params, as_json_string, result_or_raise
+from rpk.console.findings import FindingRow, finding_row
+from rpk.doctor.finding import FATAL, WARNING, Finding
 from rpk.out.errors import RpkError
-from rpk.topic.describe_storage import OFFSETS, SIZES, tiered
+from rpk.topic.describe_storage import tiered
 
 
 class TopicParams(Params, frozen=True):
@@ -20,9 +23,93 @@ class TopicParams(Params, frozen=True):
 
 
 class TopicsParams(Params, frozen=True):
-    """The names of the topics that are visible on one page of the topic list."""
+    """The topics on one page of the topic list, or None for all, which sorting by a total needs."""
 
-    topics: Names
+    topics: Names | None
+
+
+class TopicRow(TypedDict):
+    name: str
+    internal: bool
+    partitions: int
+    replicas: int
+    leaderless: int
+    under_replicated: int
+
+
+class TopicList(TypedDict):
+    topics: list[TopicRow]
+
+
+class Totals(TypedDict):
+    """Sums over the partitions of a topic. Each is None unless every partition contributed to it."""
+
+    records_max: str | None
+    written: str | None
+    size_bytes: int | None
+
+
+class TopicTotals(Totals):
+    name: str
+    cleanup: str | None
+
+
+class TopicDetails(TypedDict):
+    time: float
+    topics: list[TopicTotals]
+
+
+class PartitionRow(TypedDict):
+    partition: int
+    leader: int
+    replicas: list[int]
+    in_sync: list[int]
+    start: str | None
+    end: str | None
+    size_bytes: int | None
+
+
+class TopicDescription(Totals):
+    time: float
+    internal: bool
+    replicas: int
+    partitions: list[PartitionRow]
+
+
+class ConfigRow(TypedDict):
+    name: str
+    value: str | None
+    source: str
+    read_only: bool
+    documentation: str | None
+
+
+class ConfigList(TypedDict):
+    configs: list[ConfigRow]
+
+
+class StorageRow(TypedDict):
+    partition: int
+    local_log_size_bytes: int | None
+    local_log_start_offset: str | None
+    local_log_last_offset: str | None
+    cloud_log_size_bytes: int | None
+    cloud_log_start_offset: str | None
+    cloud_log_last_offset: str | None
+
+
+class Storage(TypedDict):
+    mode: str | None
+    partitions: list[StorageRow]
+    findings: list[FindingRow]
+
+
+class _Extent(NamedTuple):
+    """The offsets and size of a partition's leader. None means unknown."""
+
+    start: int | None
+    end: int | None
+    size_bytes: int | None
 
 
 def is_internal(topic: Topic) -> bool:
@@ -30,11 +117,11 @@ def is_internal(topic: Topic) -> bool:
     return topic.internal or topic.name == "_schemas" or topic.name.startswith("_redpanda.")
 
 
-def names(call: Call, _params: Params) -> Json:
+def names(call: Call, _params: Params) -> TopicList:
     """List all topics from a single Metadata request. `details` adds the other columns for the visible ones."""
     with kafka.connect(call.run) as client:
         topics = client.metadata().topics
-    rows = [
+    rows: list[TopicRow] = [
         {
             "name": topic.name,
             "internal": is_internal(topic),
@@ -48,40 +135,49 @@ def names(call: Call, _params: Params) -> Json:
     return {"topics": rows}
 
 
-def details(call: Call, params: TopicsParams) -> Json:
-    """Return the totals of each topic. A total is null unless every partition contributed to it."""
-    if not params.topics:
+def details(call: Call, params: TopicsParams) -> TopicDetails:
+    """Return the totals and cleanup policy of each topic. Each request covers all of the topics."""
+    if params.topics == ():
         return {"time": time.time(), "topics": []}
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
         topics = [topic for topic in client.metadata(params.topics).topics if topic.error is None]
         policies = client.configs.describe(TOPIC, [each.name for each in topics], keys=["cleanup.policy"])
-        sampled_s, partitions = time.time(), _partitions(client, topics)
-    rows = []
+        sampled_s, extents = time.time(), _extents(client, topics)
+    rows: list[TopicTotals] = []
     for topic in topics:
         policy = policies.get(topic.name)
-        own = [partitions[topic.name, each.index] for each in topic.partitions]
+        own = [extents[topic.name, each.index] for each in topic.partitions]
         cleanup = policy[0].value if isinstance(policy, list) and policy else None
         rows.append({"name": topic.name, "cleanup": cleanup, **_totals(own)})
     return {"time": sampled_s, "topics": rows}
 
 
-def describe(call: Call, params: TopicParams) -> Json:
+def describe(call: Call, params: TopicParams) -> TopicDescription:
+    """Return a topic's totals, and the replicas, offsets and size of each partition."""
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
         (topic,) = client.named_topics([params.topic])
-        sampled_s, partitions = time.time(), list(_partitions(client, [topic]).values())
+        sampled_s, extents = time.time(), list(_extents(client, [topic]).values())
     return {
         "time": sampled_s,
         "internal": is_internal(topic),
         "replicas": topic.replication_factor,
-        **_totals(partitions),
+        **_totals(extents),
         "partitions": [
-            {**row, "start": as_json_string(row["start"]), "end": as_json_string(row["end"])}
-            for row in partitions
+            {
+                "partition": partition.index,
+                "leader": partition.leader,
+                "replicas": list(partition.replicas),
+                "in_sync": list(partition.in_sync),
+                "start": as_json_string(extent.start),
+                "end": as_json_string(extent.end),
+                "size_bytes": extent.size_bytes,
+            }
+            for partition, extent in zip(topic.partitions, extents, strict=True)
         ],
     }
 
 
-def _partitions(client: KafkaClient, topics: Sequence[Topic]) -> dict[TopicPartition, Json]:
+def _extents(client: KafkaClient, topics: Sequence[Topic]) -> dict[TopicPartition, _Extent]:
     partitions = {(topic.name, each.index): each for topic in topics for each in topic.partitions}
     led = [key for key, partition in partitions.items() if partition.leader >= 0]
     ends = client.offsets.list(dict.fromkeys(led, LATEST))
@@ -99,66 +195,72 @@ def _partitions(client: KafkaClient, topics: Sequence[Topic]) -> dict[TopicParti
         for replica in directory.replicas
     }
     return {
-        key: {
-            "partition": partition.index,
-            "leader": partition.leader,
-            "replicas": partition.replicas,
-            "in_sync": partition.in_sync,
-            "start": getattr(starts.get(key), "offset", None),
-            "end": getattr(ends.get(key), "offset", None),
-            "size_bytes": sizes.get((*key, partition.leader)),
-        }
+        key: _Extent(
+            start=getattr(starts.get(key), "offset", None),
+            end=getattr(ends.get(key), "offset", None),
+            size_bytes=sizes.get((*key, partition.leader)),
+        )
         for key, partition in partitions.items()
     }
 
 
-def _totals(partitions: Sequence[Json]) -> Json:
-    def total(field: str) -> int | None:
-        values = [each[field] for each in partitions]
-        return None if None in values else sum(values)
+def _totals(extents: Sequence[_Extent]) -> Totals:
+    def total(values: Sequence[int | None]) -> int | None:
+        return None if None in values else sum(filter(None, values))
 
-    start, end = total("start"), total("end")
+    start, end = total([each.start for each in extents]), total([each.end for each in extents])
     return {
         # Compaction and transaction markers make this an upper bound.
         "records_max": None if start is None or end is None else str(max(0, end - start)),
         "written": as_json_string(end),
-        "size_bytes": total("size_bytes"),
+        "size_bytes": total([each.size_bytes for each in extents]),
     }
 
 
-def configs(call: Call, params: TopicParams) -> Json:
+def configs(call: Call, params: TopicParams) -> ConfigList:
     """List a topic's configs with their sources."""
+    return describe_configs(call, TOPIC, params.topic)
+
+
+def describe_configs(call: Call, kind: int, name: str) -> ConfigList:
+    """List the configs of a topic or broker. Brokers return no value for a sensitive config."""
     with kafka.connect(call.run) as client:
-        entries = result_or_raise(
-            client.configs.describe(TOPIC, [params.topic], documentation=True)[params.topic]
-        )
-    fields = ("name", "value", "source", "read_only", "documentation")
-    return {"configs": [{field: getattr(each, field) for field in fields} for each in entries]}
+        entries = result_or_raise(client.configs.describe(kind, [name], documentation=True)[name])
+    return {"configs": [_config_row(each) for each in entries]}
 
 
-def storage(call: Call, params: TopicParams) -> Json:
+def _config_row(config: Config) -> ConfigRow:
+    return {
+        "name": config.name,
+        "value": config.value,
+        "source": config.source,
+        "read_only": config.read_only,
+        "documentation": config.documentation,
+    }
+
+
+def storage(call: Call, params: TopicParams) -> Storage:
     """Return the local and tiered part of each partition; no rows if the cluster does not report them."""
     with kafka.connect(call.run) as client:
         (topic,) = client.named_topics([params.topic])
     rows, problems = tiered(call.run, topic)
-    partitions = [
-        {
-            "partition": row["partition"],
-            **{key: row.get(key) for _, key in SIZES},
-            **{key: None if row.get(key) is None else str(row[key]) for _, key in OFFSETS},
-        }
-        for row in rows
+    findings = [
+        Finding("object storage", FATAL if each.is_fatal else WARNING, each.finding, each.evidence, each.fix)
+        for each in map(describe_problem, problems)
     ]
     return {
         "mode": rows[0].get("cloud_storage_mode") if rows else None,
-        "partitions": partitions,
-        "findings": [
+        "partitions": [
             {
-                "severity": "fatal" if each.is_fatal else "warning",
-                "finding": each.finding,
-                "evidence": each.evidence,
-                "fix": each.fix,
+                "partition": row["partition"],
+                "local_log_size_bytes": row.get("local_log_size_bytes"),
+                "local_log_start_offset": as_json_string(row.get("local_log_start_offset")),
+                "local_log_last_offset": as_json_string(row.get("local_log_last_offset")),
+                "cloud_log_size_bytes": row.get("cloud_log_size_bytes"),
+                "cloud_log_start_offset": as_json_string(row.get("cloud_log_start_offset")),
+                "cloud_log_last_offset": as_json_string(row.get("cloud_log_last_offset")),
             }
-            for each in map(describe_problem, problems)
+            for row in rows
         ],
+        "findings": [finding_row(each) for each in findings],
     }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Literal, TypedDict
 
 from rpk.client import admin
 from rpk.console.api.overview import probe_admin
@@ -22,11 +22,46 @@ class ChangeParams(TransformParams, frozen=True):
     action: Literal["pause", "resume", "delete"]
 
 
-def deployed(call: Call, _params: Params) -> Json:
+class ProcessorRow(TypedDict):
+    """The state of a transform on one partition of its input."""
+
+    partition: int
+    broker: int | None
+    status: str
+    lag: str
+    problem: str
+
+
+class TransformRow(TypedDict):
+    name: str
+    input: str
+    outputs: list[str]
+    dead_letters: str | None
+    language: str | None
+    paused: bool
+    lag: str
+    partitions: list[ProcessorRow]
+
+
+class TransformList(TypedDict):
+    transforms: list[TransformRow]
+
+
+class LogLine(TypedDict):
+    time: str
+    level: str
+    text: str
+
+
+class Log(TypedDict):
+    lines: list[LogLine]
+
+
+def deployed(call: Call, _params: Params) -> TransformList:
     """List the transforms, without their environment, which may hold secrets."""
     with admin.connect(call.run, timeout_s=POLL_S) as client:
         transforms = list_transforms(client)
-    rows = [
+    rows: list[TransformRow] = [
         {
             "name": each["name"],
             "input": each["input_topic"],
@@ -51,7 +86,7 @@ def deployed(call: Call, _params: Params) -> Json:
     return {"transforms": rows}
 
 
-def logs(call: Call, params: TransformParams) -> Json:
+def logs(call: Call, params: TransformParams) -> Log:
     """Return the last lines of a transform's log."""
     lines = log_lines.read(call.run, params.transform, tail=LOG_LINES)
     return {

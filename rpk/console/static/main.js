@@ -79,35 +79,57 @@ function Frame({ current, selected }) {
 
   function content() {
     if (!selected)
-      return html`<${Heading} title="Unknown cluster" /><${Empty} title="This console has no such cluster">Select one in the menu.<//>`;
+      return html`<${Heading} title="Unknown cluster" />
+        <${Empty} title="This console has no such cluster">Select one in the menu.<//>`;
     if (!screen) return html`<${Heading} title="Not found" /><${Empty} title="There is no such page" />`;
     if (offered.includes(screen)) return html`<${Boundary} key=${page}><${screen.view} /><//>`;
     if (probe.loading) return html`<${Loading} />`;
     return html`<${Heading} title=${screen.title} /><${Empty} title="Not available on this cluster" />
       <${Warnings} texts=${probe.data?.absent ?? []} />`;
   }
-  const switchTo = (/** @type {Event} */ event) => go(href([screen?.name ?? "overview"], {}, control(event).value));
-  const names = current.clusters.map(({ name }) => name);
   return html`<button type="button" class="skip" onClick=${() => main.current?.focus()}>Skip to content</button>
-    <aside class="sidebar">
-      <a class="brand" href=${href(["overview"])}><img src="static/icon.svg" alt="" width="24" height="24" />rpk console</a>
-      <${Field} label="Cluster" options=${selected ? names : ["", ...names]} initial=${selected?.name} onChange=${switchTo} />
-      <nav aria-label="Screens">
-        ${offered.map((each) => html`<a href=${href([each.name])} aria-current=${each === screen ? "page" : undefined}>${each.title}</a>`)}
-      </nav>
-      <div class="about">
-        ${current.read_only && html`<${Badge} tone="warn">Read-only<//>`}
-        ${
-          selected?.user &&
-          html`<button type="button" class="quiet" onClick=${() => post("logout").finally(() => adoptKey(""))}>Log out <bdi>${selected.user}</bdi></button>`
-        }
-        <button type="button" class="quiet" onClick=${toggleTheme}>${theme.use() === "dark" ? "Light" : "Dark"} theme</button>
-        <${Shortcuts} screens=${offered} />
-        <small>${current.version}</small>
-      </div>
-    </aside>
+    <${Sidebar} current=${current} selected=${selected} offered=${offered} screen=${screen} />
     <main ref=${main} tabindex="-1">${content()}</main>
     <${Notice} />`;
+}
+
+/**
+ * The navigation. On a narrow screen it is a bar, whose Menu button shows the less used controls.
+ * @param {{ current: Session, selected?: Session["clusters"][number], offered: typeof SCREENS,
+ *   screen?: (typeof SCREENS)[number] }} props
+ */
+function Sidebar({ current, selected, offered, screen }) {
+  const [isExpanded, setExpanded] = useState(false);
+  const nav = useRef(/** @type {HTMLElement | null} */ (null));
+  useEffect(() => {
+    nav.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [screen, offered.length]);
+  const switchTo = (/** @type {Event} */ event) => go(href([screen?.name ?? "overview"], {}, control(event).value));
+  const names = current.clusters.map(({ name }) => name);
+  const links = offered.map(
+    (each) => html`<a href=${href([each.name])} aria-current=${each === screen ? "page" : undefined}>${each.title}</a>`,
+  );
+  const logOut = () => post("logout").finally(() => adoptKey(""));
+  const user = selected?.user;
+  const otherTheme = theme.use() === "dark" ? "Light" : "Dark";
+  return html`<aside class="sidebar">
+    <a class="brand" href=${href(["overview"])}>
+      <img src="static/icon.svg" alt="" width="24" height="24" />rpk console
+    </a>
+    <${Field} label="Cluster" options=${selected ? names : ["", ...names]} initial=${selected?.name}
+      onChange=${switchTo} />
+    <nav ref=${nav} aria-label="Screens">${links}</nav>
+    <button type="button" class="quiet menu" aria-expanded=${isExpanded} onClick=${() => setExpanded(!isExpanded)}>
+      Menu
+    </button>
+    <div class="about">
+      ${current.read_only && html`<${Badge} tone="warn">Read-only<//>`}
+      ${user && html`<button type="button" class="quiet" onClick=${logOut}>Log out <bdi>${user}</bdi></button>`}
+      <button type="button" class="quiet" onClick=${toggleTheme}>${otherTheme} theme</button>
+      <${Shortcuts} screens=${offered} />
+      <small>${current.version}</small>
+    </div>
+  </aside>`;
 }
 
 /** @param {{ children: Children }} props Keeps the navigation usable if a screen fails. */

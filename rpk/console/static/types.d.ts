@@ -26,28 +26,6 @@ interface Finding {
   effects?: string[];
 }
 
-interface Totals {
-  records_max: string | null;
-  written: string | null;
-  size_bytes: number | null;
-}
-
-interface Acl {
-  resource_type: string;
-  resource_name: string | null;
-  pattern: string;
-  principal: string;
-  host: string;
-  operation: string;
-  permission: string;
-}
-
-interface Counters {
-  produce: number;
-  consume: number;
-  latency: Record<string, number>;
-}
-
 interface Query<Data> {
   data?: Data;
   error?: Problem;
@@ -62,6 +40,6 @@ interface Column<Item> {
   kind?: string;
   /** Replaces the title, which then remains for screen readers. */
   head?: Children;
-  /** Makes the column sortable. Offsets and other numbers that arrive as strings need `BigInt`. */
+  /** Makes the column sortable. Offsets and other numbers that arrive as strings need `exact`. */
   sort?: (item: Item) => string | number | bigint | null | undefined;
 }

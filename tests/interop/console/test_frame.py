@@ -129,3 +129,60 @@ def test_long_list_requests_details_of_visible_rows_only(screen, site):
     expect(screen.column("Topics", 4)).to_have_text(["0"] * 20)
     assert sorted(requested) == [f"many-{at}" for at in range(100, 120)]
     screen.audit()
+
+
+def test_topics_are_sorted_by_size_across_pages(screen, site):
+    site.rpk("topic", "create", *(f"sized-{at}" for at in range(52)))
+    produce(site.brokers, "sized-9", ["large" * 2000])  # the last name, on the second page
+    produce(site.brokers, "sized-20", ["small"])
+    screen.open("topics?q=sized")
+    screen.click("Size")
+    names = screen.column("Topics", 1)
+    expect(names.nth(0)).to_have_text("sized-9")
+    expect(names.nth(1)).to_have_text("sized-20")
+    screen.page.reload()
+    expect(screen.page.get_by_role("columnheader", name="Size")).to_have_attribute("aria-sort", "descending")
+    expect(names.first).to_have_text("sized-9")
+    screen.click("Name")
+    expect(names.nth(2)).to_have_text("sized-2")
+    screen.click("Name")
+    expect(names.first).to_have_text("sized-51")
+
+
+@on_both
+def test_a_topic_shows_its_groups_and_is_emptied(screen, site):
+    site.rpk("topic", "create", "app.drained", "-p", "2")
+    site.rpk("topic", "produce", "app.drained", "-p", "1", stdin="a\nb\n")
+    site.rpk("topic", "consume", "app.drained", "-g", "drainer", "-n", "1")
+    screen.open("topics/app.drained/groups")
+    expect(screen.page.get_by_role("link", name="drainer", exact=True)).to_be_visible()
+    screen.click("Partitions", "link")
+    screen.click("End offset")
+    expect(screen.column("Partitions", 1)).to_have_text(["1", "0"])
+    screen.click("Empty topic")
+    screen.fill(**{"Type_app.drained_to_confirm": "app.drained"})
+    screen.apply("rpk topic", review=False)
+    expect(screen.column("Partitions", 5)).to_have_text(["2", "0"])
+
+
+@on_both
+def test_broker_configs_are_shown(screen):
+    screen.open("overview")
+    screen.page.get_by_role("link", name="Configuration of broker").click()
+    screen.fill(Filter_configs="num.partitions")
+    expect(screen.column("Configs", 1).first).to_have_text("num.partitions")
+    screen.click("Close")
+    expect(screen.page).to_have_url(re.compile("overview$"))
+
+
+def test_navigation_is_compact_on_a_phone(screen):
+    page = screen.page
+    page.set_viewport_size({"width": 390, "height": 800})
+    screen.open("security")
+    expect(page.get_by_role("link", name="Users and ACLs")).to_be_in_viewport()
+    assert page.locator(".sidebar").bounding_box()["height"] < 100
+    assert page.evaluate("document.documentElement.scrollWidth") == 390
+    expect(page.get_by_role("button", name="Dark theme")).to_be_hidden()
+    screen.click("Menu")
+    expect(page.get_by_role("button", name="Dark theme")).to_be_visible()
+    screen.audit()

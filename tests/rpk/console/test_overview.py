@@ -1,4 +1,4 @@
-"""The overview and the ACL list when an address is silent, or leads to another cluster."""
+"""The overview, topic totals and the ACL list, also when an address is silent or leads to another cluster."""
 
 import socket
 from urllib.parse import urlsplit
@@ -8,10 +8,13 @@ import pytest
 from rpk.client.same_cluster import require_same_cluster
 from rpk.config.run import Options, Run
 from rpk.config.settings import Settings, Value
-from rpk.console.api import overview, security
+from rpk.console.api import overview, security, topics
 from rpk.console.call import Call, Params
+from rpk.console.findings import finding_row, without_flags
 from rpk.doctor import checks
 from rpk.doctor.finding import WARNING, Finding
+from rpk.out.errors import RpkError
+from tests.support.data.sample_records import create_topic, produce
 from tests.support.fakes.kafka import FakeBroker
 
 
@@ -65,3 +68,59 @@ def test_traffic_comes_from_the_brokers_that_respond(broker, silent):
     call = call_with({"brokers": (broker.bootstrap, "profile test"), "admin.hosts": (hosts, "profile test")})
     sample = overview.traffic(call, overview.TrafficParams(metrics=True))
     assert (len(sample["brokers"]), sample["missing"]) == (1, [])
+
+
+def test_the_topic_count_matches_the_topic_list(broker):
+    create_topic(broker.bootstrap, "_redpanda.service")
+    call = call_with({"brokers": (broker.bootstrap, "profile test")})
+    listed = topics.names(call, Params())["topics"]
+    visible = [each for each in listed if not each["internal"]]
+    assert overview.brokers(call, Params())["topics"] == len(visible) < len(listed)
+
+
+def test_details_cover_all_topics_if_none_are_named(broker):
+    filled, empty = (create_topic(broker.bootstrap, name) for name in ("totals-filled", "totals-empty"))
+    produce(broker.bootstrap, filled, ["a", "b"])
+    call = call_with({"brokers": (broker.bootstrap, "profile test")})
+    rows = {each["name"]: each for each in topics.details(call, topics.TopicsParams(topics=None))["topics"]}
+    assert (rows[filled]["records_max"], rows[empty]["records_max"]) == ("2", "0")
+    assert rows[filled]["size_bytes"] > rows[empty]["size_bytes"]
+    assert topics.details(call, topics.TopicsParams(topics=()))["topics"] == []
+
+
+def test_broker_configs_are_listed_and_an_unknown_broker_is_named(broker):
+    call = call_with({"brokers": (broker.bootstrap, "profile test")})
+    (listed,) = overview.brokers(call, Params())["brokers"]
+    configs = overview.broker_configs(call, overview.BrokerParams(broker=listed["id"]))["configs"]
+    assert "num.partitions" in [each["name"] for each in configs]
+    call.run.options.timeout = "1s"
+    with pytest.raises(RpkError, match="77"):
+        overview.broker_configs(call, overview.BrokerParams(broker=77))
+
+
+def test_findings_name_topics_instead_of_many_partitions():
+    names = ", ".join(f"kafka/app.orders/{index}" for index in range(5))
+    finding = Finding("broker", WARNING, "down", names, effects=(f"no leader ({names} and 93 more)",))
+    row = finding_row(finding)
+    assert row["evidence"] == "in topic app.orders"
+    assert row["effects"] == ["no leader (in topics such as app.orders)"]
+    assert (
+        finding_row(finding._replace(evidence="kafka/a/0, kafka/b/1"))["evidence"] == "kafka/a/0, kafka/b/1"
+    )
+
+
+@pytest.mark.parametrize(
+    ("advice", "expected"),
+    [
+        ("check its log, or set -X brokers=HOST:PORT", "check its log"),
+        ("start it, or set -X admin.hosts=HOST:9644; Apache Kafka has no Admin API", "start it"),
+        (
+            "set the CA with -X tls.ca=FILE; retry",
+            "set the CA with tls.ca=FILE in the console's profile; retry",
+        ),
+        ("start consumers; if they assign partitions, set --for above their interval", "start consumers"),
+        ("rpk container start", "rpk container start"),
+    ],
+)
+def test_advice_names_no_flags(advice, expected):
+    assert without_flags(advice) == expected

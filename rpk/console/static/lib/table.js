@@ -10,6 +10,11 @@ const COLLATOR = new Intl.Collator(undefined, { numeric: true });
 
 /** @typedef {{ title?: string, descending?: boolean }} Order The column by which a table is sorted, if any. */
 
+/** @param {string | null | undefined} digits An offset or count, converted to the value by which a column sorts. */
+export function exact(digits) {
+  return digits ? BigInt(digits) : null;
+}
+
 /**
  * Sorts by the column that the order names. Rows without a value come last in both directions.
  * @template Item

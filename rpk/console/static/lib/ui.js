@@ -13,7 +13,7 @@ export function Heading({ title, parent, badges, actions }) {
   return html`<header class="heading">
     <div>
       ${parent && html`<a class="parent" href=${href([parent[1]])}>${parent[0]}</a>`}
-      <div class="title"><h1><bdi>${title}</bdi></h1>${badges}</div>
+      <div class="title"><h1><bdi>${breakable(title)}</bdi></h1>${badges}</div>
     </div>
     <div class="actions">${actions}</div>
   </header>`;
@@ -31,14 +31,14 @@ export function Badge({ tone = "", children }) {
   return html`<span class="badge ${tone}">${children}</span>`;
 }
 
-/** @param {{ items: [string, Children, string?][] }} props Label, value and a note. */
-export function Stats({ items }) {
-  return html`<dl class="stats">
+/** @param {{ items: [string, Children, string?][], compact?: boolean }} props Each item is a label, value and note. */
+export function Stats({ items, compact }) {
+  return html`<dl class=${compact ? "stats compact" : "stats"}>
     ${items.map(([label, value, note]) => html`<div title=${note}><dt>${label}</dt><dd>${value}</dd></div>`)}
   </dl>`;
 }
 
-/** @param {{ title: string, authorized?: boolean, children?: Children }} props `authorized`: the list depends on ACLs. */
+/** @param {{ title: string, authorized?: boolean, children?: Children }} props `authorized`: ACLs filter the list. */
 export function Empty({ title, authorized, children }) {
   const note = authorized && session.get()?.login && html`<p>Or your ACLs do not allow you to describe any.</p>`;
   return html`<div class="empty"><p class="lead">${title}</p>${note}${children}</div>`;
@@ -101,18 +101,24 @@ export function Command({ text }) {
   return html`<div class="command"><pre tabindex="0">${text}</pre><${Copy} text=${text} /></div>`;
 }
 
-/** @param {{ findings: Finding[] }} props */
-export function Findings({ findings }) {
-  const item = (/** @type {Finding} */ { severity, finding, evidence, fix, effects = [] }) => html`<li>
-    <${Badge} tone=${severity === "fatal" ? "bad" : "warn"}>${severity === "fatal" ? "Critical" : "Warning"}<//>
+/** @param {{ cause: Finding }} props */
+function Cause({ cause: { severity, finding, evidence, fix, effects = [] } }) {
+  const [tone, label] = severity === "fatal" ? ["bad", "Critical"] : ["warn", "Warning"];
+  const items = effects.map((effect) => html`<li>${sentence(effect)}</li>`);
+  return html`<li>
+    <${Badge} tone=${tone}>${label}<//>
     <div>
       <p class="lead">${sentence(finding)}</p>
       ${evidence && html`<p class="muted">${sentence(evidence)}</p>`}
-      ${effects.map((effect) => html`<p><b>Effect:</b> ${effect}</p>`)}
       ${fix && html`<p><b>Fix:</b> ${fix}</p>`}
+      ${items.length > 0 && html`<p><b>Effects:</b></p><ul class="effects" aria-label="Effects">${items}</ul>`}
     </div>
   </li>`;
-  return html`<ul class="findings">${findings.map(item)}</ul>`;
+}
+
+/** @param {{ findings: Finding[] }} props */
+export function Findings({ findings }) {
+  return html`<ul class="findings">${findings.map((each) => html`<${Cause} cause=${each} />`)}</ul>`;
 }
 
 /** @param {{ title: string, kind?: string, onClose: () => void, children: Children }} props */
@@ -139,7 +145,8 @@ export function Dialog({ title, kind, onClose, children }) {
 
 /**
  * A labeled form control: a select if it has `options`, a text area if it has `rows`, or else an input.
- * @param {{ label: string, hint?: string, options?: (string | [string, string])[], initial?: string, rows?: number }} props
+ * @param {{ label: string, hint?: string, options?: (string | [string, string])[], initial?: string,
+ *   rows?: number }} props
  */
 export function Field({ label, hint, options, initial, ...rest }) {
   const id = useId();
@@ -149,9 +156,10 @@ export function Field({ label, hint, options, initial, ...rest }) {
     const [value, title] = typeof each === "string" ? [each, each] : each;
     return html`<option value=${value} defaultSelected=${value === initial}>${title}</option>`;
   };
+  const tag = rest.rows ? "textarea" : "input";
   return html`<div class="field">
     <label for=${id}>${label}</label>
-    ${options ? html`<select ...${shared}>${options.map(option)}</select>` : html`<${rest.rows ? "textarea" : "input"} ...${text} />`}
+    ${options ? html`<select ...${shared}>${options.map(option)}</select>` : html`<${tag} ...${text} />`}
     ${hint && html`<small id="${id}-hint">${hint}</small>`}
   </div>`;
 }
@@ -183,5 +191,10 @@ export function control(event) {
  * @param {string} name
  */
 export function link(screen, name) {
-  return html`<a class="name" href=${href([screen, name])}><bdi>${name}</bdi></a>`;
+  return html`<a class="name" href=${href([screen, name])}><bdi>${breakable(name)}</bdi></a>`;
+}
+
+/** @param {string} name Returned with line break opportunities after its dots and underscores. */
+export function breakable(name) {
+  return name.split(/(?<=[^._][._])/).map((part, at) => (at ? [html`<wbr />`, part] : part));
 }

@@ -17,7 +17,8 @@ export function Token() {
   return html`<main class="entrance">
     ${BRAND}
     <form class="card" onSubmit=${onSubmit}>
-      <p>This console needs the link that <code>rpk console</code> printed. The link changes when the console restarts.</p>
+      <p>This console needs the link that <code>rpk console</code> printed.${" "}
+        The link changes when the console restarts.</p>
       <${Field} label="Link or token" name="link" type="password" required autofocus />
       ${wasTried && html`<p class="muted" role="alert">That token was not accepted.</p>`}
       <button class="primary">Open</button>
@@ -52,7 +53,8 @@ export function Login({ current }) {
       <${Field} label="Cluster" options=${current.clusters.map(({ name }) => name)} value=${cluster.name}
         onChange=${(/** @type {Event} */ event) => select(control(event).value)} />
       ${!isToken && html`<${Field} label="User" name="user" autocomplete="username" required autofocus />`}
-      <${Field} label=${isToken ? "Token" : "Password"} name="password" type="password" autocomplete="current-password" required />
+      <${Field} label=${isToken ? "Token" : "Password"} name="password" type="password"
+        autocomplete="current-password" required />
       <${Field} label="Mechanism" options=${MECHANISMS} value=${mechanism}
         onChange=${(/** @type {Event} */ event) => choose(control(event).value)} />
       ${error && html`<${Failure} error=${error} />`}

@@ -2,13 +2,14 @@
 import { useMemo } from "preact/hooks";
 import { useQuery } from "../lib/api.js";
 import { Chart } from "../lib/chart.js";
-import { approximate, count, duration, size, UNKNOWN } from "../lib/format.js";
+import { configColumns, setFirst } from "../lib/configs.js";
+import { approximate, count, counted, duration, size, UNKNOWN } from "../lib/format.js";
 import { quantileOf, rate, remember } from "../lib/history.js";
 import { html } from "../lib/html.js";
-import { href } from "../lib/route.js";
+import { href, route, setQuery, withQuery } from "../lib/route.js";
 import { features } from "../lib/store.js";
-import { pagedTable, table } from "../lib/table.js";
-import { Badge, Failure, Findings, Heading, link, loaded, Stats } from "../lib/ui.js";
+import { pagedTable, table, useList } from "../lib/table.js";
+import { Badge, Dialog, Failure, Findings, Heading, link, loaded, Stats } from "../lib/ui.js";
 
 const EVERY_MS = 5000;
 
@@ -19,39 +20,65 @@ export function Overview() {
   // The diagnosis is costly, so it runs less often. A new interval also runs it at once.
   const isImpaired = Boolean(state.error || down || data?.leaderless || data?.under_replicated);
   const doctor = useQuery("findings", {}, isImpaired ? 10_000 : 30_000);
-  const hasAdmin = features.use()?.admin;
   const isExplained = state.error && !data && doctor.data?.findings.length;
-  const summary =
-    data &&
-    html`<${Stats} items=${[
-      [
-        "Brokers up",
-        html`<span class=${down ? "bad" : ""}>${data.brokers.length - (down ?? 0)} of ${data.brokers.length}</span>`,
-      ],
-      ["Topics", html`<a href=${href(["topics"])}>${count(data.topics)}</a>`],
-      ["Partitions", count(data.partitions), "Including those of internal topics"],
-      [
-        "Under-replicated",
-        html`<span class=${data.under_replicated ? "warn" : ""}>${count(data.under_replicated)}</span>`,
-      ],
-      ["Without leader", html`<span class=${data.leaderless ? "bad" : ""}>${count(data.leaderless)}</span>`],
-    ]} />`;
-  return html`<${Heading} title="Overview" actions=${data?.cluster_id && html`<small>Cluster ID ${data.cluster_id}</small>`} />
-    ${!isExplained && loaded(state, () => summary)}
+  const { broker } = route.use().query;
+  const clusterId = data?.cluster_id && html`<small>Cluster ID ${data.cluster_id}</small>`;
+  return html`<${Heading} title="Overview" actions=${clusterId} />
+    ${!isExplained && loaded(state, (loadedState) => html`<${Summary} state=${loadedState} />`)}
     <section class="card">
       <h2>Health</h2>
       ${loaded(doctor, ({ findings }) => health(findings, isImpaired), "Checking the cluster…")}
-      ${doctor.data?.not_checked.map(({ check, reason }) => html`<p class="muted">Not checked: ${check} (${reason}).</p>`)}
+      <${SkippedChecks} checks=${doctor.data?.not_checked ?? []} />
     </section>
-    ${
-      data &&
-      html`<div class="charts">
-        ${hasAdmin !== undefined && html`<${Traffic} metrics=${hasAdmin} />`}
-        <${Disks} state=${data} />
-      </div>
-      <h2>Brokers</h2>
-      ${table("Brokers", BROKER_COLUMNS, data.brokers)} ${hasAdmin && html`<${Moves} />`}`
-    }`;
+    ${data && html`<${Brokers} state=${data} />`}
+    ${broker && html`<${BrokerConfigs} broker=${broker} />`}`;
+}
+
+/** @param {{ state: Queries["brokers"] }} props */
+function Summary({ state }) {
+  const { brokers, topics, partitions, under_replicated: underReplicated, leaderless } = state;
+  const up = brokers.filter((broker) => broker.up).length;
+  const items = [
+    ["Brokers up", html`<span class=${up < brokers.length ? "bad" : ""}>${up} of ${brokers.length}</span>`],
+    ["Topics", html`<a href=${href(["topics"])}>${count(topics)}</a>`],
+    ["Partitions", count(partitions), "Including those of internal topics"],
+    ["Under-replicated", html`<span class=${underReplicated ? "warn" : ""}>${count(underReplicated)}</span>`],
+    ["Without leader", html`<span class=${leaderless ? "bad" : ""}>${count(leaderless)}</span>`],
+  ];
+  return html`<${Stats} items=${items} />`;
+}
+
+/** @param {{ checks: Queries["findings"]["not_checked"] }} props */
+function SkippedChecks({ checks }) {
+  if (!checks.length) return null;
+  return html`<details class="muted">
+    <summary>${counted(checks.length, "check")} could not run</summary>
+    ${checks.map(({ check, reason }) => html`<p>Not checked: ${check} (${reason}).</p>`)}
+  </details>`;
+}
+
+/** @param {{ state: Queries["brokers"] }} props */
+function Brokers({ state }) {
+  const hasAdmin = features.use()?.admin;
+  return html`<div class="charts">
+      ${hasAdmin !== undefined && html`<${Traffic} metrics=${hasAdmin} />`}
+      <${Disks} state=${state} />
+    </div>
+    <h2>Brokers</h2>
+    ${table("Brokers", BROKER_COLUMNS, state.brokers)} ${hasAdmin && html`<${Moves} />`}`;
+}
+
+/** @param {{ broker: string }} props */
+function BrokerConfigs({ broker }) {
+  const query = useQuery("broker.configs", { broker: Number(broker) });
+  const isSet = (/** @type {{ source: string }} */ { source }) => source !== "DEFAULT_CONFIG";
+  const configs = setFirst(query.data?.configs ?? [], isSet);
+  const list = useList("Configs", configs, (config) => config.name, configColumns(isSet));
+  const close = () => setQuery({ broker: null, q: null, sort: null, page: null });
+  return html`<${Dialog} title="Configuration of broker ${broker}" kind="panel" onClose=${close}>
+    <div class="toolbar">${list.filter}</div>
+    ${loaded(query, () => list.render())}
+  <//>`;
 }
 
 /**
@@ -67,16 +94,28 @@ function health(findings, isImpaired) {
 
 /** @type {Column<Queries["brokers"]["brokers"][number]>[]} */
 const BROKER_COLUMNS = [
-  { title: "ID", cell: (broker) => broker.id },
-  { title: "Status", cell: ({ up }) => html`<${Badge} tone=${up ? "good" : "bad"}>${up ? "Up" : "Down"}<//>` },
-  { title: "Address", cell: (broker) => broker.address ?? UNKNOWN },
-  { title: "Rack", cell: (broker) => broker.rack || UNKNOWN },
-  { title: "Leaders", cell: (broker) => count(broker.leaders), kind: "number" },
-  { title: "Replicas", cell: (broker) => count(broker.replicas), kind: "number" },
+  { title: "ID", cell: (broker) => broker.id, sort: (broker) => broker.id },
+  {
+    title: "Status",
+    cell: ({ up }) => (up ? html`<${Badge} tone="good">Up<//>` : html`<${Badge} tone="bad">Down<//>`),
+    sort: ({ up }) => Number(up),
+  },
+  { title: "Address", cell: (broker) => broker.address ?? UNKNOWN, sort: (broker) => broker.address },
+  { title: "Rack", cell: (broker) => broker.rack || UNKNOWN, sort: (broker) => broker.rack },
+  { title: "Leaders", cell: (broker) => count(broker.leaders), sort: (broker) => broker.leaders, kind: "number" },
+  { title: "Replicas", cell: (broker) => count(broker.replicas), sort: (broker) => broker.replicas, kind: "number" },
   {
     title: "Disk used",
     cell: ({ disk_bytes: total, free_bytes: free }) => (total ? `${size(total - free)} of ${size(total)}` : UNKNOWN),
+    sort: ({ disk_bytes: total, free_bytes: free }) => total && total - free,
     kind: "number",
+  },
+  {
+    title: "Configuration",
+    head: "",
+    cell: ({ id, up }) =>
+      up && html`<a href=${withQuery({ broker: id })} aria-label="Configuration of broker ${id}">Configuration</a>`,
+    kind: "buttons",
   },
 ];
 
@@ -92,18 +131,27 @@ function Traffic({ metrics }) {
     const totals = samples.map(({ time, offsets }) => ({ time, total: offsets }));
     const isComparable = (/** @type {number} */ at) => samples[at - 1]?.partitions === samples[at].partitions;
     const values = totals.map((total, at) => (isComparable(at) ? rate(totals[at - 1], total) : null));
-    return html`<${Chart} title="Records per second" times=${times} lines=${[{ label: "Produced", values }]} format=${approximate} />`;
+    const lines = [{ label: "Produced", values }];
+    return html`<${Chart} title="Records per second" times=${times} lines=${lines} format=${approximate} />`;
   }
   const steps = samples.map((sample, at) => at > 0 && growth(samples[at - 1], sample));
   const bytes = (/** @type {"produce" | "consume"} */ name) => steps.map((step) => (step ? step[name] : null));
   const latency = (/** @type {number} */ quantile) =>
     steps.map((step) => (step ? quantileOf(step.buckets, quantile) : null));
   const missing = data?.missing ?? [];
-  const scope = missing.length ? ` (without broker${missing.length > 1 ? "s" : ""} ${missing.join(", ")})` : "";
-  return html`<${Chart} title="Throughput${scope}" isBytes times=${times} format=${(/** @type {number} */ value) => `${size(value)}/s`}
-      lines=${[{ label: "Produced", values: bytes("produce") }, { label: "Consumed", values: bytes("consume") }]} />
-    <${Chart} title="Produce latency${scope}" times=${times} format=${duration}
-      lines=${[{ label: "p50", values: latency(0.5) }, { label: "p99", values: latency(0.99) }]} />`;
+  const noun = missing.length > 1 ? "brokers" : "broker";
+  const scope = missing.length ? ` (without ${noun} ${missing.join(", ")})` : "";
+  const perSecond = (/** @type {number} */ value) => `${size(value)}/s`;
+  const throughput = [
+    { label: "Produced", values: bytes("produce") },
+    { label: "Consumed", values: bytes("consume") },
+  ];
+  const quantiles = [
+    { label: "p50", values: latency(0.5) },
+    { label: "p99", values: latency(0.99) },
+  ];
+  return html`<${Chart} title="Throughput${scope}" isBytes times=${times} format=${perSecond} lines=${throughput} />
+    <${Chart} title="Produce latency${scope}" times=${times} format=${duration} lines=${quantiles} />`;
 }
 
 /**
@@ -149,11 +197,16 @@ function Disks({ state }) {
 function Moves() {
   /** @type {Column<Queries["moves"]["moves"][number]>[]} */
   const columns = [
-    { title: "Topic", cell: (move) => link("topics", move.topic) },
-    { title: "Partition", cell: (move) => move.partition, kind: "number" },
+    { title: "Topic", cell: (move) => link("topics", move.topic), sort: (move) => move.topic },
+    { title: "Partition", cell: (move) => move.partition, sort: (move) => move.partition, kind: "number" },
     { title: "From brokers", cell: (move) => move.from.join(", ") },
     { title: "To brokers", cell: (move) => move.to.join(", ") },
-    { title: "Copied", cell: (move) => `${size(move.moved_bytes)} of ${size(move.size_bytes)}`, kind: "number" },
+    {
+      title: "Copied",
+      cell: (move) => `${size(move.moved_bytes)} of ${size(move.size_bytes)}`,
+      sort: (move) => move.moved_bytes,
+      kind: "number",
+    },
   ];
   return html`<h2>Partition moves</h2>
     ${loaded(useQuery("moves", {}, EVERY_MS), ({ moves }) =>

@@ -26,11 +26,19 @@ const RESOURCES = [
   ["cluster", "Cluster"],
 ];
 
+const TABS = [
+  ["users", "Users"],
+  ["acls", "ACLs"],
+  ["explain", "Explain access"],
+];
+
+/** @typedef {Queries["acls"]["acls"][number]} Acl */
+
 export function Security() {
   const tab = route.use().parts[1] || "users";
   const action = { users: html`<${CreateUser} />`, acls: html`<${CreateAcls} />` }[tab];
   return html`<${Heading} title="Users and ACLs" actions=${action} />
-    <${Tabs} label="Security" base=${["security"]} current=${tab} tabs=${[["users", "Users"], ["acls", "ACLs"], ["explain", "Explain access"]]} />
+    <${Tabs} label="Security" base=${["security"]} current=${tab} tabs=${TABS} />
     <${{ acls: Acls, explain: Explain }[tab] ?? Users} />`;
 }
 
@@ -38,31 +46,37 @@ function Users() {
   const query = useQuery("users");
   const list = useList("Users", query.data?.users ?? [], (user) => user);
   const rows = list.render([
-    { title: "User", cell: (user) => html`<bdi>${user}</bdi>`, kind: "wrap" },
+    { title: "User", cell: (user) => html`<bdi>${user}</bdi>`, sort: (user) => user, kind: "wrap" },
     {
       title: "Access",
       cell: (user) =>
-        html`<a href=${href(["security", "acls"], { q: `User:${user}` })}>ACLs</a> · <a href=${href(["security", "explain"], { principal: `User:${user}` })}>Explain</a>`,
+        html`<a href=${href(["security", "acls"], { q: `User:${user}` })}>ACLs</a>${" · "}
+          <a href=${href(["security", "explain"], { principal: `User:${user}` })}>Explain</a>`,
     },
     {
       title: "Actions",
       head: "",
       kind: "buttons",
       cell: (user) =>
-        html`<${Change} label="Delete" title="Delete user ${user}" kind="small danger" operation="user.delete" params=${() => ({ user })} />`,
+        html`<${Change} label="Delete" title="Delete user ${user}" kind="small danger" operation="user.delete"
+          params=${() => ({ user })} />`,
     },
   ]);
   return loaded(query, ({ users }) =>
     users.length
       ? html`<div class="toolbar">${list.filter}</div>${rows}`
-      : html`<${Empty} title="No SCRAM users">Users of OIDC, Kerberos and client certificates are not listed here.<//>`,
+      : html`<${Empty} title="No SCRAM users">
+          Users of OIDC, Kerberos and client certificates are not listed here.
+        <//>`,
   );
 }
 
 function CreateUser() {
-  return html`<${Change} label="Create user" kind="primary" operation="user.create" params=${(/** @type {Params} */ values) => values}>
+  const params = (/** @type {Params} */ values) => values;
+  return html`<${Change} label="Create user" kind="primary" operation="user.create" params=${params}>
     <${Field} label="Name" name="user" required />
-    <${Field} label="Password" name="password" type="password" autocomplete="new-password" hint="Leave it empty to generate one." />
+    <${Field} label="Password" name="password" type="password" autocomplete="new-password"
+      hint="Leave it empty to generate one." />
     <${Field} label="Mechanism" name="mechanism" options=${["SCRAM-SHA-256", "SCRAM-SHA-512"]} />
   <//>`;
 }
@@ -84,25 +98,33 @@ function Acls() {
   const query = useQuery("acls");
   const list = useList("ACLs", query.data?.acls ?? [], (acl) => fieldsOf(acl).join("\n"));
   const rows = list.render([
-    { title: "Principal", cell: (acl) => html`<bdi>${acl.principal}</bdi>`, kind: "wrap" },
+    {
+      title: "Principal",
+      cell: (acl) => html`<bdi>${acl.principal}</bdi>`,
+      sort: (acl) => acl.principal,
+      kind: "wrap",
+    },
     {
       title: "Permission",
       cell: (acl) => html`<${Badge} tone=${acl.permission === "deny" ? "bad" : "good"}>${acl.permission}<//>`,
+      sort: (acl) => acl.permission,
     },
-    { title: "Operation", cell: (acl) => acl.operation },
-    { title: "Resource type", cell: (acl) => acl.resource_type },
+    { title: "Operation", cell: (acl) => acl.operation, sort: (acl) => acl.operation },
+    { title: "Resource type", cell: (acl) => acl.resource_type, sort: (acl) => acl.resource_type },
     {
       title: "Name",
       cell: (acl) => html`<bdi>${acl.resource_name}</bdi> ${acl.pattern === "prefixed" && html`<${Badge}>prefix<//>`}`,
+      sort: (acl) => acl.resource_name,
       kind: "wrap",
     },
-    { title: "Host", cell: (acl) => acl.host },
+    { title: "Host", cell: (acl) => acl.host, sort: (acl) => acl.host },
     {
       title: "Actions",
       head: "",
       kind: "buttons",
       cell: (acl) =>
-        html`<${Change} label="Delete" title="Delete ACL" kind="small danger" operation="acl.delete" params=${() => ({ acl: fieldsOf(acl) })} />`,
+        html`<${Change} label="Delete" title="Delete ACL" kind="small danger" operation="acl.delete"
+          params=${() => ({ acl: fieldsOf(acl) })} />`,
     },
   ]);
   const empty = html`<${Empty} title="No ACLs">Where authorization is enabled, only superusers have access.<//>`;
@@ -136,30 +158,47 @@ function CreateAcls() {
   <//>`;
 }
 
-function Explain() {
-  const { principal, operation, type, name = "", host = "" } = route.use().query;
-  const isAsked = Boolean(principal && operation && type);
-  const query = useQuery("acl.explain", isAsked ? { principal, operation, resource: `${type}:${name}`, host } : null);
-  /** @type {Column<Queries["acl.explain"]["near_misses"][number]>[]} */
-  const columns = [
-    { title: "Principal", cell: (acl) => acl.principal, kind: "wrap" },
-    { title: "Operation", cell: (acl) => acl.operation.toLowerCase() },
-    { title: "Resource", cell: (acl) => `${acl.resource_type.toLowerCase()} ${acl.resource_name}`, kind: "wrap" },
-    { title: "Difference", cell: (acl) => acl.why, kind: "wrap" },
-  ];
-  /** @param {Queries["acl.explain"]} answer */
-  const verdict = ({
-    allowed,
-    reason,
-    commands,
-    unread,
-    near_misses: misses,
-  }) => html`<section class="card" role="status">
-      <p><${Badge} tone=${unread.length ? "warn" : allowed ? "good" : "bad"}>${allowed ? "Allowed" : "Denied"}${unread.length > 0 && " (unconfirmed)"}<//> ${sentence(reason)}</p>
-      ${commands.length > 0 && html`<div class="field"><span>To grant it</span><${Command} text=${commands.join("\n")} /></div>`}
+/** @type {Column<Queries["acl.explain"]["near_misses"][number]>[]} */
+const NEAR_MISS_COLUMNS = [
+  { title: "Principal", cell: (acl) => acl.principal, sort: (acl) => acl.principal, kind: "wrap" },
+  { title: "Operation", cell: (acl) => acl.operation.toLowerCase(), sort: (acl) => acl.operation },
+  {
+    title: "Resource",
+    cell: (acl) => `${acl.resource_type.toLowerCase()} ${acl.resource_name}`,
+    sort: (acl) => `${acl.resource_type} ${acl.resource_name}`,
+    kind: "wrap",
+  },
+  { title: "Difference", cell: (acl) => acl.why, kind: "wrap" },
+];
+
+/** @param {Queries["acl.explain"]} explanation */
+function decision({ allowed, unread }) {
+  const [tone, label] = allowed ? ["good", "Allowed"] : ["bad", "Denied"];
+  if (unread.length) return html`<${Badge} tone="warn">${label} (unconfirmed)<//>`;
+  return html`<${Badge} tone=${tone}>${label}<//>`;
+}
+
+/** @param {Queries["acl.explain"]} explanation */
+function verdict(explanation) {
+  const { reason, commands, unread, near_misses: misses } = explanation;
+  const grant = html`<div class="field"><span>To grant it</span><${Command} text=${commands.join("\n")} /></div>`;
+  const title = "ACLs that nearly match";
+  return html`<section class="card" role="status">
+      <p>${decision(explanation)} ${sentence(reason)}</p>
+      ${commands.length > 0 && grant}
     </section>
     <${Warnings} texts=${unread.map((text) => `not read: ${text}`)} />
-    ${misses.length > 0 && html`<h2>ACLs that nearly match</h2>${table("ACLs that nearly match", columns, misses)}`}`;
+    ${misses.length > 0 && html`<h2>${title}</h2>${table(title, NEAR_MISS_COLUMNS, misses)}`}`;
+}
+
+function Explain() {
+  const { principal, operation, type, name = "", host = "" } = route.use().query;
+  const isComplete = Boolean(principal && operation && type);
+  const params = { principal, operation, resource: `${type}:${name}`, host };
+  const query = useQuery("acl.explain", isComplete ? params : null);
+  const empty = html`<${Empty} title="Check whether a principal may do something">
+    The result names the ACL that decides, and those that nearly match.
+  <//>`;
   const onSubmit = submitted((values) => {
     setQuery(values);
     query.retry();
@@ -172,5 +211,5 @@ function Explain() {
       <${Field} label="Client IP address" name="host" initial=${host} placeholder="Any" size="14" />
       <button class="primary">Explain</button>
     </form>
-    ${isAsked ? loaded(query, verdict) : html`<${Empty} title="Ask whether a principal may do something">The answer names the ACL that decides, and those that nearly match.<//>`}`;
+    ${isComplete ? loaded(query, verdict) : empty}`;
 }

@@ -1,47 +1,71 @@
-// The list of topics. Names come first; sizes and rates follow for the visible page only.
+// The list of topics. Names come first; sizes and rates follow for the visible page, or for all if they are sorted.
 import { useQuery } from "../lib/api.js";
 import { Change } from "../lib/change.js";
 import { approximate, count, counted, size, UNKNOWN } from "../lib/format.js";
 import { rate, remember } from "../lib/history.js";
 import { html } from "../lib/html.js";
 import { route, setQuery } from "../lib/route.js";
-import { useList } from "../lib/table.js";
+import { exact, useList, useOrder } from "../lib/table.js";
 import { Badge, Check, Command, control, Empty, Failure, Field, Heading, link, loaded } from "../lib/ui.js";
 import { lines, Topic } from "./topic.js";
+
+/** @typedef {Queries["topics"]["topics"][number]} Listed */
+
+/** The columns that are filled from `topics.details`. */
+const DETAIL_TITLES = ["Records (at most)", "Size", "Records/s", "Cleanup"];
 
 export function Topics() {
   const [, name] = route.use().parts;
   return name ? html`<${Topic} name=${name} />` : html`<${TopicList} />`;
 }
 
+/** @param {{ topic: Listed }} props */
+function Name({ topic }) {
+  return html`${link("topics", topic.name)} ${topic.internal && html`<${Badge}>Internal<//>`}
+    ${topic.leaderless > 0 && html`<${Badge} tone="bad">${topic.leaderless} without leader<//>`}
+    ${topic.under_replicated > 0 && html`<${Badge} tone="warn">${topic.under_replicated} under-replicated<//>`}`;
+}
+
+/** @type {Column<Listed>[]} */
+const LISTED_COLUMNS = [
+  { title: "Name", cell: (topic) => html`<${Name} topic=${topic} />`, sort: (topic) => topic.name, kind: "wrap" },
+  { title: "Partitions", cell: (topic) => count(topic.partitions), sort: (topic) => topic.partitions, kind: "number" },
+  { title: "Replicas", cell: (topic) => topic.replicas, sort: (topic) => topic.replicas, kind: "number" },
+];
+
+/**
+ * @param {Queries["topics.details"] | undefined} data
+ * @returns {Column<Listed>[]}
+ */
+function detailColumns(data) {
+  const totals = new Map(data?.topics.map((topic) => [topic.name, topic]));
+  const samples = remember("topic totals", data && { time: data.time, totals }, 2);
+  const records = (/** @type {Listed} */ { name }) => totals.get(name)?.records_max;
+  const bytes = (/** @type {Listed} */ { name }) => totals.get(name)?.size_bytes;
+  const cleanup = (/** @type {Listed} */ { name }) => totals.get(name)?.cleanup;
+  /** @param {Listed} topic */
+  function rateOf({ name }) {
+    const [before, after] = samples.map((sample) => ({ time: sample.time, total: sample.totals.get(name)?.written }));
+    return rate(before, after);
+  }
+  const [recordsTitle, sizeTitle, rateTitle, cleanupTitle] = DETAIL_TITLES;
+  return [
+    { title: recordsTitle, cell: (each) => count(records(each)), sort: (each) => exact(records(each)), kind: "number" },
+    { title: sizeTitle, cell: (each) => size(bytes(each)), sort: bytes, kind: "number" },
+    { title: rateTitle, cell: (each) => approximate(rateOf(each)), sort: rateOf, kind: "number" },
+    { title: cleanupTitle, cell: (each) => cleanup(each) ?? UNKNOWN, sort: cleanup },
+  ];
+}
+
 function TopicList() {
   const { internal } = route.use().query;
   const query = useQuery("topics", {}, 15_000);
   const topics = (query.data?.topics ?? []).filter((topic) => internal || !topic.internal);
-  const list = useList("Topics", topics, (topic) => topic.name);
-  const names = list.shown.map((topic) => topic.name);
-  const { data, error, retry } = useQuery("topics.details", names.length ? { topics: names } : null, 5000);
-  const details = new Map(data?.topics.map((topic) => [topic.name, topic]));
-  /** @param {string} name */
-  function rateOf(name) {
-    const samples = remember(`rate ${name}`, data && { time: data.time, total: details.get(name)?.written }, 2);
-    return rate(samples.at(-2), samples.at(-1));
-  }
-  const table = list.render([
-    {
-      title: "Name",
-      kind: "wrap",
-      cell: (topic) => html`${link("topics", topic.name)} ${topic.internal && html`<${Badge}>Internal<//>`}
-        ${topic.leaderless > 0 && html`<${Badge} tone="bad">${topic.leaderless} without leader<//>`}
-        ${topic.under_replicated > 0 && html`<${Badge} tone="warn">${topic.under_replicated} under-replicated<//>`}`,
-    },
-    { title: "Partitions", cell: (topic) => count(topic.partitions), kind: "number" },
-    { title: "Replicas", cell: (topic) => topic.replicas, kind: "number" },
-    { title: "Records (at most)", cell: ({ name }) => count(details.get(name)?.records_max), kind: "number" },
-    { title: "Size", cell: ({ name }) => size(details.get(name)?.size_bytes), kind: "number" },
-    { title: "Records/s", cell: ({ name }) => approximate(rateOf(name)), kind: "number" },
-    { title: "Cleanup", cell: ({ name }) => details.get(name)?.cleanup ?? UNKNOWN },
-  ]);
+  const list = useList("Topics", topics, (topic) => topic.name, LISTED_COLUMNS);
+  const needsAll = DETAIL_TITLES.includes(useOrder().title ?? "");
+  const params = { topics: needsAll ? null : list.shown.map((topic) => topic.name) };
+  const { data, error, retry } = useQuery("topics.details", list.shown.length ? params : null, 5000);
+  const table = list.render([...LISTED_COLUMNS, ...detailColumns(data)]);
   const empty = html`<${Empty} title="No topics yet" authorized>
     <p>Create one here, or from a terminal:</p>
     <${Command} text="rpk topic create hello && echo hello | rpk topic produce hello" />
@@ -69,9 +93,11 @@ function Create() {
   return html`<${Change} label="Create topic" kind="primary" operation="topic.create" params=${params}>
     <${Field} label="Name" name="topic" required />
     <div class="row">
-      <${Field} label="Partitions" name="partitions" type="number" min="1" max="1000000" placeholder="Cluster default" />
+      <${Field} label="Partitions" name="partitions" type="number" min="1" max="1000000"
+        placeholder="Cluster default" />
       <${Field} label="Replicas" name="replicas" type="number" min="1" max="1000" placeholder="Cluster default" />
     </div>
-    <${Field} label="Configs" name="configs" rows="3" hint="One key=value per line, such as retention.ms=7d or cleanup.policy=compact." />
+    <${Field} label="Configs" name="configs" rows="3"
+      hint="One key=value per line, such as retention.ms=7d or cleanup.policy=compact." />
   <//>`;
 }

@@ -1,38 +1,69 @@
+// Generated from rpk/console/api/overview.py by tools/console_types.py. Do not edit.
+
 interface Queries {
-  features: { admin: boolean; registry: boolean; absent: string[] };
-  brokers: {
-    cluster_id: string | null;
-    brokers: {
-      id: number;
+  "features": {
+    absent: Array<string>;
+    admin: boolean;
+    registry: boolean;
+  };
+  "brokers": {
+    brokers: Array<{
       address: string | null;
-      rack: string | null;
-      up: boolean;
-      leaders: number;
-      replicas: number;
       disk_bytes: number | null;
       free_bytes: number;
-    }[];
-    topics: number;
-    partitions: number;
+      id: number;
+      leaders: number;
+      rack: string | null;
+      replicas: number;
+      up: boolean;
+    }>;
+    cluster_id: string | null;
     leaderless: number;
+    partitions: number;
+    topics: number;
     under_replicated: number;
   };
-  traffic: {
-    time: number;
-    brokers?: Record<string, Counters>;
-    missing?: number[];
+  "broker.configs": {
+    configs: Array<{
+      documentation: string | null;
+      name: string;
+      read_only: boolean;
+      source: string;
+      value: string | null;
+    }>;
+  };
+  "traffic": {
+    brokers?: Record<string, {
+      consume: number;
+      latency: Record<string, number>;
+      produce: number;
+    }>;
+    missing?: Array<number>;
     offsets?: string;
     partitions?: number;
+    time: number;
   };
-  findings: { findings: Finding[]; not_checked: { check: string; reason: string }[] };
-  moves: {
-    moves: {
-      topic: string;
-      partition: number;
-      from: number[];
-      to: number[];
-      size_bytes: number;
+  "findings": {
+    findings: Array<{
+      effects: Array<string>;
+      evidence: string;
+      finding: string;
+      fix: string;
+      severity: string;
+    }>;
+    not_checked: Array<{
+      check: string;
+      reason: string;
+    }>;
+  };
+  "moves": {
+    moves: Array<{
+      from: Array<number>;
       moved_bytes: number;
-    }[];
+      partition: number;
+      size_bytes: number;
+      to: Array<number>;
+      topic: string;
+    }>;
   };
 }

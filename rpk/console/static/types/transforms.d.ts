@@ -1,15 +1,29 @@
+// Generated from rpk/console/api/transforms.py by tools/console_types.py. Do not edit.
+
 interface Queries {
-  transforms: {
-    transforms: {
-      name: string;
-      input: string;
-      outputs: string[];
+  "transforms": {
+    transforms: Array<{
       dead_letters: string | null;
-      language: string | null;
-      paused: boolean;
+      input: string;
       lag: string;
-      partitions: { partition: number; broker: number | null; status: string; lag: string; problem: string }[];
-    }[];
+      language: string | null;
+      name: string;
+      outputs: Array<string>;
+      partitions: Array<{
+        broker: number | null;
+        lag: string;
+        partition: number;
+        problem: string;
+        status: string;
+      }>;
+      paused: boolean;
+    }>;
   };
-  "transform.logs": { lines: { time: string; level: string; text: string }[] };
+  "transform.logs": {
+    lines: Array<{
+      level: string;
+      text: string;
+      time: string;
+    }>;
+  };
 }
