@@ -4,18 +4,20 @@ import subprocess
 from contextlib import closing, contextmanager
 
 import pytest
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, ShareConsumer
 
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.connection import Connection
+from rpk.client.kafka.topics import NewTopic
 from rpk.config.run import Run
 from rpk.console.api import groups
 from rpk.console.call import Call
+from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.brokers.console import Refused, user_environment
 from tests.support.brokers.delaying_relay import DelayingRelay
 from tests.support.data.sample_records import create_topic, produce
 from tests.support.external import apache_kafka
-from tests.support.waiting import WAIT_SECONDS_MAX
+from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
 ROUND_TRIPS_MAX = 10
 """At 150 ms each, these leave a quarter of the 2 s in which a page must have its lag."""
@@ -143,3 +145,50 @@ def test_offsets_are_deleted_only_for_a_topic_without_subscribers(console, broke
     assert committed(console, "moved") == {(used, 0): "0"}
     with pytest.raises(Refused, match="no committed offsets for topic retired"):
         console.plan("group.delete_offsets", group="moved", topic=retired)
+
+
+def test_a_share_group_is_measured_beside_others_and_changed_only_when_empty(console, broker, environment):
+    topic = create_topic(broker.bootstrap, "queue")
+    commit(environment, {"beside": {(topic, 0): 0}})
+    with closing(ShareConsumer({"bootstrap.servers": broker.bootstrap, "group.id": "workers"})) as consumer:
+        consumer.subscribe([topic])
+
+        def has_start_offset():
+            consumer.poll(0.2)
+            names = [each["name"] for each in console.query("topic.groups", topic=topic)["groups"]]
+            return "workers" in names and committed(console, "workers") == {(topic, 0): "0"}
+
+        wait_until(has_start_offset, "the share group starts to consume")
+        with pytest.raises(Refused, match="stop its consumers"):
+            console.plan("group.delete_offsets", group="workers", topic=topic)
+    wait_until(lambda: not console.query("group", group="workers")["members"], "the consumer leaves")
+    produce(broker.bootstrap, topic, "abc")
+    console.change("group.seek", group="workers", topic=topic, partition=0, offset="1")
+    rows = console.query("groups.details", groups=["workers", "beside"])["groups"]
+    assert [each["lag"] for each in rows] == ["2", "3"]
+    console.change("group.delete_offsets", group="workers", topic=topic)
+    assert committed(console, "workers") == {}
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(300)
+def test_a_dead_broker_hides_only_the_lag_of_its_unreplicated_partitions(tmp_path):
+    cluster = ClusterProcesses(tmp_path).start()
+    try:
+        cluster.wait_healthy()
+        environment = user_environment(tmp_path, cluster.brokers[0].bootstrap)
+        with kafka.connect(Run(environment=environment), timeout_s=WAIT_SECONDS_MAX) as client:
+            placed = [NewTopic(f"on-{at}", assignments={0: [cluster.node_id(at)]}) for at in range(3)]
+            assert [each.error for each in client.topics.create(placed)] == [None] * 3
+        offsets = {f"spread-{index}": {(f"on-{index % 3}", 0): 0} for index in range(30)}
+        commit(environment, offsets)
+        cluster.brokers[2].kill()
+        call = Call(Run(environment=environment), ())
+        rows = groups.details(call, groups.GroupsParams(tuple(offsets)))["groups"]
+        assert [(each["lag"], each["error"]) for each in rows] == [
+            ("0", None),
+            ("0", None),
+            (None, None),
+        ] * 10
+    finally:
+        cluster.stop()
