@@ -14,7 +14,7 @@ import msgspec
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from rpk.console.call import Json, error_json
+from rpk.console.call import error_json
 from rpk.out.errors import InternalError, RpkError, TransientError
 
 logger = logging.getLogger(__name__)
@@ -69,7 +69,7 @@ class Workers:
         self._admit(user)
         disconnected = asyncio.ensure_future(receive())  # the body was read, so nothing else can arrive
 
-        async def write(event: Json, *, more: bool) -> None:
+        async def write(event: Mapping[str, object], *, more: bool) -> None:
             async with asyncio.timeout(SEND_S):
                 body = msgspec.json.encode(event) + b"\n"
                 await send({"type": "http.response.body", "body": body, "more_body": more})

@@ -14,7 +14,8 @@ from rpk.config.run import Run
 from rpk.console.call import POLL_S
 from rpk.out.errors import RpkError
 
-FETCH_BYTES_MAX = 1 << 20
+FETCH_BYTES_MAX = 2 << 20
+"""Twice the fetch size of `rpk topic consume`, which makes up for the data fetched beyond the end of each window."""
 DECOMPRESSED_BYTES = 4 << 20
 """The target size of a decompressed fetch response. A broker always returns one whole batch, whatever its size."""
 _SAMPLE = ConsumerOptions(fetch_max_bytes=32 << 10, fetch_max_partition_bytes=8 << 10, fetch_max_wait_ms=1)

@@ -57,7 +57,7 @@ class Reader:
         self._options = ConsumerOptions(
             read_committed=read_committed,
             fetch_max_bytes=FETCH_BYTES_MAX,
-            fetch_max_partition_bytes=FETCH_BYTES_MAX,
+            fetch_max_partition_bytes=FETCH_BYTES_MAX // 2,
             fetch_max_wait_ms=wait_ms,
             prefetch_bytes=PREFETCH_BYTES,
             prefetch_records=PREFETCH_RECORDS,
