@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from engine.model.topic_name import INTERNAL_TOPICS
 from rpk.client.kafka.client import KafkaClient, connect
-from rpk.client.kafka.errors import broker_error
+from rpk.client.kafka.topic_permissions import require_permission
 from rpk.client.records.producer import OutgoingRecord, ProducerOptions, check_record, record_bytes
 from rpk.out.errors import AuthError, OperationFailed, RpkError
 from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
     from rpk.config.run import Run
     from rpk.out.records.incoming import InputRecord, Reader
 
-_TOPIC_AUTHORIZATION_FAILED = 29
-_WRITE_OPERATION = 4
 _BATCH_RECORDS_MAX = 10_000
 """librdkafka's batch.num.messages."""
 
@@ -131,7 +129,7 @@ class DryRun:
             if name in INTERNAL_TOPICS:
                 raise OperationFailed(f"cannot produce to topic {name}", cause="only brokers write to it")
             with connect(self._run) as client:
-                _require_write_permission(client, name)
+                require_permission(client, name, "write", f"cannot produce to topic {name}")
                 self._topics[name] = topic, self._limits(client, name)
         return self._topics[name]
 
@@ -144,23 +142,3 @@ class DryRun:
         if limits.validates_schemas:
             self._run.out.warning(f"topic {name} validates schema IDs, which a dry run does not check")
         return limits
-
-
-def _require_write_permission(client: KafkaClient, name: str) -> None:
-    if not client.bootstrap().supports("Metadata", 8):
-        return
-    response = client.bootstrap().call(
-        "Metadata",
-        9,
-        lowest=8,
-        topics=[{"name": name}],
-        allow_auto_topic_creation=False,
-        include_topic_authorized_operations=True,
-    )
-    (topic,) = response.topics
-    operations = topic.authorized_operations
-    if operations is not None and _WRITE_OPERATION not in operations:
-        required_acls = client.required_acls(topic=("write", name))
-        raise broker_error(
-            _TOPIC_AUTHORIZATION_FAILED, f"cannot produce to topic {name}", required_acls=required_acls
-        )

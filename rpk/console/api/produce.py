@@ -6,8 +6,8 @@ import base64
 import json
 import shlex
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Annotated, Literal
 
 import msgspec
@@ -15,116 +15,136 @@ import msgspec
 from engine.model.schema_tag import HEADERS
 from rpk.client.kafka import client as kafka
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
-from rpk.client.records.librdkafka import library_error
-from rpk.client.records.producer import RECORD_BYTES_MAX, OutgoingRecord, ProducerOptions, RecordProducer
+from rpk.client.records.producer import OutgoingRecord
 from rpk.console.api.records import Positions
-from rpk.console.api.topic_changes import user_topic
-from rpk.console.call import Call, Int32, Json, Name, Params, Plan, Step, pluralize
-from rpk.console.records.fields import as_text, exact_headers
-from rpk.console.records.reader import Reader, Record, offset_runs
+from rpk.console.api.topic_changes import require_same_topic, user_topic
+from rpk.console.call import Call, Int32, Json, Name, Offset, Params, Plan, Step, pluralize
+from rpk.console.records.fields import Decoder, as_text, details, exact_headers
+from rpk.console.records.reader import Reader, Record
+from rpk.console.writing.destination import Destination, send
+from rpk.console.writing.edit_diff import edit_diff
+from rpk.console.writing.origin import original_partition
+from rpk.console.writing.resend import Route, copy_of, read_selection, resend_commands
+from rpk.console.writing.subjects import SubjectCheck
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
-DELIVERY_MS = 20_000
-RESEND_BYTES_MAX = 16 << 20
 INLINE_CHARS_MAX = 4000
 """The longest record that is included in the equivalent rpk command."""
-COMMANDS_MAX = 20
-FRAME_BYTES = 200
-"""Upper bound on the overhead of a record in its batch."""
-_OPTIONS = ProducerOptions(delivery_timeout_ms=DELIVERY_MS)
+_SIDES = ("key", "value")
+_UNCOMMITTED = "an aborted or open transaction"
 
 
 class Data(Params, frozen=True):
-    """A key, value or header value. With `schema`, `text` is JSON for that schema ID or GUID, or for the topic's latest."""
+    """A key, value or header value. With the encoding `schema`, `text` is JSON for that schema ID or GUID, or
+    for the latest schema of `subject`, which defaults to TOPIC-key or TOPIC-value.
+    """
 
     encoding: Literal["null", "text", "hex", "base64", "schema"] = "null"
     text: str = ""
     schema: Annotated[str, msgspec.Meta(pattern="^(topic|[1-9][0-9]{0,8}|[0-9a-f-]{36})$")] = BY_TOPIC
     message: str | None = None
+    subject: Name | None = None
+
+
+class Original(Params, frozen=True):
+    """The position of the record that is being edited."""
+
+    topic: Name
+    partition: Int32
+    offset: Offset
 
 
 class ProduceParams(Params, frozen=True):
-    """A record to produce. Without `partition`, the key selects the partition."""
+    """A record to produce. Without `partition`, an edit that keeps its key keeps its original partition;
+    otherwise the key selects the partition.
+    """
 
     topic: Name
     key: Data = Data()
     value: Data = Data()
     headers: Annotated[tuple[tuple[str, Data], ...], msgspec.Meta(max_length=1000)] = ()
     partition: Int32 | None = None
+    original: Original | None = None
 
 
 class ResendParams(Params, frozen=True):
     """Records to resend from `topic`. `to` is the target topic or, with `by_header`, the header that names
-    each record's target.
+    each record's target. Records of aborted and open transactions are left out unless `uncommitted` is set.
     """
 
     topic: Name
     places: Positions
     to: Name
     by_header: bool = False
+    uncommitted: bool = False
 
 
 def produce(call: Call, params: ProduceParams) -> Plan:
-    """Plan to produce one record."""
-    name, schemas = params.topic, SchemaRecords(call.run)
+    """Plan to produce one record. One that would harm the topic's consumers needs a typed confirmation."""
+    name = params.topic
     with kafka.connect(call.run) as client:
-        partitions = len(user_topic(client, name).partitions)
-    if params.partition is not None and params.partition >= partitions:
+        destination = Destination.describe(client, user_topic(client, name))
+    if params.partition is not None and params.partition >= destination.partitions:
         raise NotFound(f"topic {name} has no partition {params.partition}")
-    key, value = (_encoded(getattr(params, side), side, name, schemas) for side in ("key", "value"))
-    # Consumers would prefer such a header to the schema id that encoding puts into the field.
-    outdated = [HEADERS[side] for side in HEADERS if getattr(params, side).encoding == "schema"]
-    headers = [
-        (header, _encoded(data, f"header {header}", name, schemas))
-        for header, data in params.headers
-        if header not in outdated
-    ]
-    record: OutgoingRecord = {"key": key, "value": value, "headers": headers}
-    if params.partition is not None:
-        record["partition"] = params.partition
+    record = _outgoing(call, params)
+    destination.check(record)
+    subjects = SubjectCheck(call.run)
+    hazards = subjects.problems(name, record)
+    warnings = [*destination.warnings, *subjects.warnings]
+    partition, diff = params.partition, []
+    if params.original is not None:
+        original, is_committed = _read_original(call, params.original)
+        decoder = Decoder(call.run, enabled=True)
+        _require_lossless(params, original, decoder)
+        diff = edit_diff(copy_of(original), record, decoder)
+        if partition is None and record["key"] == original.key():
+            partition = original_partition(original, destination)
+        if not is_committed:
+            hazards.append(f"The original belongs to {_UNCOMMITTED}, but the copy will be committed.")
+    if partition is not None:
+        record["partition"] = partition
+    if record["value"] is None:
+        warnings.append("A null value is a tombstone: in a compacted topic it deletes the key.")
 
     def apply(call: Call) -> Json:
-        (acked,) = _send(call, [(name, record)])
+        (acked,) = send(call.run, [(destination, record)])
         return {"message": f"Produced to {name}/{acked.partition()} at offset {acked.offset()}."}
 
-    line = json.dumps(
-        {
-            **_json_fields("key", key),
-            **_json_fields("value", value),
-            **(
-                {"headers": [{"key": each, **_json_fields("value", data)} for each, data in headers]}
-                if headers
-                else {}
-            ),
-        },
-    )
-    flags = ["-f", "json", *([] if params.partition is None else ["-p", str(params.partition)])]
-    command = call.command("topic produce", [name], *flags)
-    is_inline = len(line) <= INLINE_CHARS_MAX
     return Plan(
         summary=f"Produce a record to {name}",
         steps=[
-            Step("partition", None, "by key" if params.partition is None else str(params.partition)),
-            Step("key", None, _size(key)),
-            Step("value", None, _size(value)),
-            *(Step(f"header {header}", None, _size(data)) for header, data in headers),
+            Step("partition", None, "by key" if partition is None else str(partition)),
+            *(Step(side, None, _size(record[side])) for side in _SIDES),
+            *(Step(f"header {header}", None, _size(data)) for header, data in record["headers"]),
         ],
-        warnings=["A null value is a tombstone: in a compacted topic it deletes the key."]
-        if value is None
-        else [],
-        command=f"printf '%s\\n' {shlex.quote(line)} | {command}"
-        if is_inline
-        else f"{command} < record.json",
+        diff=diff,
+        warnings=[*hazards, *warnings],
+        confirmation=name if hazards else "",
+        command=_produce_command(call, name, record),
         apply=apply,
     )
+
+
+def _outgoing(call: Call, params: ProduceParams) -> OutgoingRecord:
+    schemas = SchemaRecords(call.run)
+    record: OutgoingRecord = {
+        side: _encoded(getattr(params, side), side, params.topic, schemas) for side in _SIDES
+    }
+    # Consumers would prefer such a header to the schema id that encoding puts into the field.
+    outdated = [HEADERS[side] for side in _SIDES if getattr(params, side).encoding == "schema"]
+    record["headers"] = [
+        (header, _encoded(data, f"header {header}", params.topic, schemas))
+        for header, data in params.headers
+        if header not in outdated
+    ]
+    return record
 
 
 def _encoded(data: Data, field_name: str, topic: str, schemas: SchemaRecords) -> bytes | None:
     try:
         if data.encoding == "schema":
-            return schemas.encode(
-                data.schema, f"{topic}-{field_name}", data.message or None, data.text.encode()
-            )
+            subject = data.subject or f"{topic}-{field_name}"
+            return schemas.encode(data.schema, subject, data.message or None, _compact(data.text.encode()))
         if data.encoding == "base64":
             return base64.b64decode("".join(data.text.split()), validate=True)
         if data.encoding == "hex":
@@ -135,6 +155,46 @@ def _encoded(data: Data, field_name: str, topic: str, schemas: SchemaRecords) ->
         )
         raise UsageError(f"the {field_name} {problem}", cause=str(error)) from error
     return None if data.encoding == "null" else data.text.encode()
+
+
+def _compact(text: bytes) -> bytes:
+    """Remove the editor's indentation, which a JSON Schema record would keep. The codec reports invalid JSON."""
+    with suppress(msgspec.DecodeError, RecursionError):
+        return msgspec.json.format(text, indent=-1)
+    return text
+
+
+def _read_original(call: Call, original: Original) -> tuple[Record, bool]:
+    """Return the record that is being edited, and whether it is committed."""
+    places = [(original.partition, int(original.offset))]
+    with Reader(call.run, original.topic) as reader:
+        (record,) = read_selection(reader, places)
+        return record, not reader.uncommitted(places)
+
+
+def _require_lossless(params: ProduceParams, original: Record, decoder: Decoder) -> None:
+    """Raise OperationFailed if a field is edited as JSON although JSON cannot represent all of the original."""
+    shown = details(original, decoder)
+    for side, data, field in (("key", params.key, shown["key"]), ("value", params.value, shown["value"])):
+        if data.encoding == "schema" and field and field["kind"] == "schema" and field["editable"] is None:
+            raise OperationFailed(
+                f"editing the {side} as JSON would lose data",
+                cause=f"it has content that schema {field['schema']} does not describe, such as unknown Protobuf fields",
+                hint="edit it as hex, or resend it unchanged",
+                name="LOSSY_EDIT",
+            )
+
+
+def _produce_command(call: Call, topic: str, record: OutgoingRecord) -> str:
+    fields: Json = {**_json_fields("key", record["key"]), **_json_fields("value", record["value"])}
+    if record["headers"]:
+        fields["headers"] = [{"key": name, **_json_fields("value", data)} for name, data in record["headers"]]
+    line = json.dumps(fields)
+    flags = ["-p", str(record["partition"])] if "partition" in record else []
+    command = call.command("topic produce", [topic], "-f", "json", *flags)
+    if len(line) > INLINE_CHARS_MAX:
+        return f"{command} < record.json"
+    return f"printf '%s\\n' {shlex.quote(line)} | {command}"
 
 
 def _json_fields(name: str, data: bytes | None) -> Mapping[str, str | None]:
@@ -151,108 +211,112 @@ def _size(data: bytes | None) -> str:
 
 def resend(call: Call, params: ResendParams) -> Plan:
     """Plan to produce copies of records, byte for byte but with new timestamps. The originals remain."""
-    targets: dict[str, list[tuple[int, int]]] = {}
-    tombstones = 0
-    for target, record in _selected(call, params):
-        targets.setdefault(target, []).append((record.partition(), record.offset()))
-        tombstones += record.value() is None
+    records, warnings = _records_to_resend(call, params)
+    targets = [_target(record, params) for record in records]
     with kafka.connect(call.run) as client:
-        source_id = client.named_topics([params.topic])[0].topic_id
-        for target in targets:
-            user_topic(client, target)
-    counts = Counter({target: len(positions) for target, positions in targets.items()})
+        (source,) = client.named_topics([params.topic])
+        destinations = {
+            name: Destination.describe(client, user_topic(client, name)) for name in dict.fromkeys(targets)
+        }
+    subjects = SubjectCheck(call.run)
+    hazards: Counter[str] = Counter()
+    routes: dict[tuple[int, int], Route] = {}
+    tombstones = repartitioned = 0
+    for record, target in zip(records, targets, strict=True):
+        destination, copy = destinations[target], copy_of(record)
+        try:
+            destination.check(copy)
+        except RpkError as error:
+            error.message = f"the record at {record.partition()}/{record.offset()}: {error.message}"
+            raise
+        hazards.update(subjects.problems(target, copy))
+        partition = original_partition(record, destination)
+        routes[_place(record)] = Route(target, partition)
+        tombstones += record.value() is None
+        repartitioned += partition is None and record.key() is not None and destination.partitions > 1
+    if tombstones:
+        warnings.append(
+            f"{pluralize(tombstones, 'record')} with a null value will delete keys in a compacted topic."
+        )
+    if repartitioned:
+        warnings.append(
+            f"{pluralize(repartitioned, 'record')} will be partitioned by key as in Java (murmur2). "
+            "Producers based on librdkafka put the same keys in other partitions by default."
+        )
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
-            if client.named_topics([params.topic])[0].topic_id != source_id:
-                raise OperationFailed(f"topic {params.topic} was recreated since this plan")
+            require_same_topic(client, source)
         # All are read first, so that a record that has expired meanwhile stops the change before anything is sent.
-        copies = [(target, _copy(record, target)) for target, record in _selected(call, params)]
-        return {"message": f"Resent {pluralize(len(_send(call, copies)), 'record')} to {', '.join(counts)}."}
+        with Reader(call.run, params.topic) as reader:
+            routed = [(each, routes[_place(each)]) for each in read_selection(reader, list(routes))]
+        copies = [(destinations[route.topic], copy_of(each, route.partition)) for each, route in routed]
+        written = send(call.run, copies)
+        return {"message": f"Resent {pluralize(len(written), 'record')} to {', '.join(destinations)}."}
 
-    lines = [
-        call.command("topic consume", [params.topic], "-p", str(partition), "-o", f"{run[0]}:{run[-1] + 1}")
-        + " | jq -c 'del(.timestamp)' | "
-        + call.command(
-            "topic produce",
-            [target],
-            "-f",
-            "json",
-            *(["-p", str(partition)] if target == params.topic else []),
-        )
-        for target, positions in targets.items()
-        for partition, run in offset_runs(positions, 1)
-    ]
-    more = [f"# and {len(lines) - COMMANDS_MAX} more ranges"] if len(lines) > COMMANDS_MAX else []
-    warning = f"{pluralize(tombstones, 'record')} with a null value will delete keys in a compacted topic."
     return Plan(
-        summary=f"Resend {pluralize(counts.total(), 'record')} of {params.topic}",
-        steps=[Step(target, None, pluralize(count, "record")) for target, count in counts.items()],
-        warnings=[warning] if tombstones else [],
-        command="\n".join([*lines[:COMMANDS_MAX], *more]),
+        summary=f"Resend {pluralize(len(routes), 'record')} of {params.topic}",
+        steps=_route_steps(list(routes.values())),
+        warnings=[
+            *(
+                f"{pluralize(count, 'record')}: {text[0].lower()}{text[1:]}"
+                for text, count in hazards.items()
+            ),
+            *warnings,
+            *(warning for each in destinations.values() for warning in each.warnings),
+            *subjects.warnings,
+        ],
+        confirmation=params.to if hazards else "",
+        command=resend_commands(call, params.topic, routes),
         apply=apply,
     )
 
 
-def _selected(call: Call, params: ResendParams) -> Iterator[tuple[str, Record]]:
-    """Yield each record with its destination."""
-    size = 0
+def _records_to_resend(call: Call, params: ResendParams) -> tuple[list[Record], list[str]]:
+    """Return the selected records that may be resent, and a warning about any uncommitted ones."""
+    places = [(partition, int(offset)) for partition, offset in params.places]
     with Reader(call.run, params.topic) as reader:
-        for record in reader.read_positions(
-            [(partition, int(offset)) for partition, offset in params.places]
-        ):
-            if record is None:
-                continue
-            headers = exact_headers(record)
-            size += _record_bytes(_copy(record, params.topic))
-            if size > RESEND_BYTES_MAX:
-                raise OperationFailed(
-                    f"the selected records exceed {RESEND_BYTES_MAX >> 20} MiB", hint="resend them in parts"
-                )
-            target = as_text(dict(headers).get(params.to) or b"") if params.by_header else params.to
-            if not target:
-                raise OperationFailed(
-                    f"the record at {record.partition()}/{record.offset()} has no topic name in the header {params.to}",
-                    hint=f"its headers are: {', '.join(dict(headers))}" if headers else "it has no headers",
-                )
-            yield target, record
+        records = list(read_selection(reader, places))
+        uncommitted = reader.uncommitted(places)
+    if not uncommitted:
+        return records, []
+    subject = f"{pluralize(len(uncommitted), 'record')} of {_UNCOMMITTED}"
+    if params.uncommitted:
+        return records, [f"{subject} will be resent, and so become committed."]
+    committed = [each for each in records if _place(each) not in uncommitted]
+    if not committed:
+        raise OperationFailed(
+            f"every selected record belongs to {_UNCOMMITTED}",
+            cause="a copy would be committed, and reach consumers that must not see the original",
+            hint="select Include uncommitted records to resend them anyway",
+            name="UNCOMMITTED_RECORDS",
+        )
+    return committed, [f"{subject} will not be resent."]
 
 
-def _copy(record: Record, target: str) -> OutgoingRecord:
-    copy: OutgoingRecord = {
-        "key": record.key(),
-        "value": record.value(),
-        "headers": list(exact_headers(record)),
-    }
-    # The original's producer may use another partitioner, and the records of a key must stay in one partition.
-    if target == record.topic():
-        copy["partition"] = record.partition()
-    return copy
+def _place(record: Record) -> tuple[int, int]:
+    return record.partition(), record.offset()
 
 
-def _record_bytes(record: OutgoingRecord) -> int:
-    headers = sum(len(name.encode()) + len(data or b"") + 10 for name, data in record["headers"])
-    return len(record["key"] or b"") + len(record["value"] or b"") + headers
-
-
-def _send(call: Call, records: Sequence[tuple[str, OutgoingRecord]]) -> list[Record]:
-    """Produce the records and return their acknowledgements. Raises RpkError that says how many were written."""
-    # A broker that creates topics automatically would bring back one that was deleted since the plan.
-    with kafka.connect(call.run) as client:
-        client.named_topics(sorted({topic for topic, _ in records}))
-    # The limit also sizes batches, so it is raised only for a record that needs it. The topic's own limit still applies.
-    largest = max(_record_bytes(record) for _, record in records)
-    producer = RecordProducer(
-        call.run, replace(_OPTIONS, max_message_bytes=max(RECORD_BYTES_MAX, largest + FRAME_BYTES))
+def _target(record: Record, params: ResendParams) -> str:
+    if not params.by_header:
+        return params.to
+    headers = dict(exact_headers(record))
+    if target := as_text(headers.get(params.to) or b""):
+        return target
+    raise OperationFailed(
+        f"the record at {record.partition()}/{record.offset()} has no topic name in the header {params.to}",
+        hint=f"its headers are: {', '.join(headers)}" if headers else "it has no headers",
     )
-    errors = [refused for topic, record in records if (refused := producer.send(topic, record)) is not None]
-    while producer.in_flight:  # bounded by the delivery timeout
-        producer.poll(0.1)
-    written = [each for each in producer.acked if each.error() is None]
-    errors += [each.error() for each in producer.acked if each.error() is not None]
-    if errors:
-        error: RpkError = library_error(producer.fatal or errors[0], "the record was not acknowledged")
-        if len(records) > 1:
-            error.message = f"only {len(written):,} of {len(records):,} records were acknowledged"
-        raise error
-    return written
+
+
+def _route_steps(routes: Sequence[Route]) -> list[Step]:
+    counts = Counter((route.topic, route.partition is not None) for route in routes)
+    return [
+        Step(
+            topic,
+            None,
+            f"{pluralize(count, 'record')}, {'in the original partition' if is_kept else 'by key'}",
+        )
+        for (topic, is_kept), count in counts.items()
+    ]

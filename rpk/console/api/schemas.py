@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import difflib
-from typing import Annotated, Literal
+import re
+from collections.abc import Sequence
+from typing import Annotated, Literal, TypedDict
 
 import msgspec
 
@@ -11,13 +13,49 @@ from rpk.client import registry
 from rpk.console.api.overview import probe_registry
 from rpk.console.call import Call, Int32, Json, Name, Params, Plan, Step, pluralize
 from rpk.console.records.fields import indented
-from rpk.out.errors import NotFound, OperationFailed
+from rpk.out.errors import AuthError, NotFound, OperationFailed
 from rpk.registry.schema_check import checked as compatibility
 from rpk.registry.schema_file import parse_references
 from rpk.registry.settings import LEVELS, one_of
 
 DIFF_LINES_MAX = 10_000
 _FILES = {"AVRO": "schema.avsc", "PROTOBUF": "schema.proto", "JSON": "schema.json"}
+_DESCRIPTION = re.compile(
+    r"""description: ?['"](.*?)['"](?:, ?path:'(.*)'|, ?additionalInfo:.*)?'?}$""", re.DOTALL
+)
+_OLD_VERSION = re.compile(r"{oldSchemaVersion: ?(\d+)}")
+_LEVEL = re.compile(r"{.*compatibility: ?'(\w+)'}")
+
+
+class Subjects(TypedDict):
+    subjects: list[str]
+
+
+class Subject(TypedDict):
+    """A subject's version numbers and compatibility level, and the `levels` that can be set."""
+
+    versions: list[int]
+    level: str
+    levels: list[str]
+
+
+class SchemaVersion(TypedDict):
+    id: int
+    type: str
+    schema: str
+    references: str
+
+
+class SchemaDiff(TypedDict):
+    lines: list[str]
+
+
+class Verdict(TypedDict):
+    """The result of a compatibility check. `messages` are the registry's own, and `reasons` their readable form."""
+
+    status: str
+    messages: list[str]
+    reasons: list[str]
 
 
 class SubjectParams(Params, frozen=True):
@@ -54,19 +92,19 @@ class SchemaParams(SubjectParams, frozen=True):
         }
 
 
-def subjects(call: Call, _params: Params) -> Json:
+def subjects(call: Call, _params: Params) -> Subjects:
     with registry.connect(call.run) as client:
         return {"subjects": sorted(client.subjects())}
 
 
-def subject(call: Call, params: SubjectParams) -> Json:
+def subject(call: Call, params: SubjectParams) -> Subject:
     """Return a subject's versions and compatibility level."""
     with registry.connect(call.run) as client:
         versions = sorted(client.versions(params.subject))
-        return {"versions": versions, "level": client.level(params.subject), "levels": LEVELS}
+        return {"versions": versions, "level": client.level(params.subject), "levels": list(LEVELS)}
 
 
-def version(call: Call, params: VersionParams) -> Json:
+def version(call: Call, params: VersionParams) -> SchemaVersion:
     """Return one version, indented if it is JSON."""
     with registry.connect(call.run) as client:
         schema_version = client.version(params.subject, params.version)
@@ -79,7 +117,7 @@ def version(call: Call, params: VersionParams) -> Json:
     }
 
 
-def diff(call: Call, params: DiffParams) -> Json:
+def diff(call: Call, params: DiffParams) -> SchemaDiff:
     """Return the lines of a unified diff between two versions, including their references."""
     sides = []
     for number in (params.base, params.version):
@@ -94,11 +132,43 @@ def diff(call: Call, params: DiffParams) -> Json:
     return {"lines": list(difflib.unified_diff(sides[0], sides[1], n=8, lineterm=""))[2:]}
 
 
-def check(call: Call, params: SchemaParams) -> Json:
+def check(call: Call, params: SchemaParams) -> Verdict:
     """Check whether the subject would accept a schema."""
     with registry.connect(call.run) as client:
         status, messages = compatibility(client, params.subject, params.body())
-    return {"status": status, "messages": messages}
+    return {"status": status, "messages": messages, "reasons": readable_reasons(messages)}
+
+
+def readable_reasons(messages: Sequence[str]) -> list[str]:
+    """Convert a registry's compatibility messages, such as `{errorType:…, description:…}`, to sentences."""
+    reasons = []
+    for message in messages:
+        if message.startswith("{oldSchema:"):
+            continue  # Confluent's registry appends the whole earlier schema
+        if match := _DESCRIPTION.search(message):
+            text, path = match.groups()
+            reasons.append(f"{text} (at {path})" if path and path not in text else text)
+        elif match := _OLD_VERSION.fullmatch(message):
+            reasons.append(f"it was compared with version {match[1]}")
+        elif match := _LEVEL.fullmatch(message):
+            reasons.append(f"the compatibility level is {match[1]}")
+        else:
+            reasons.append(message)
+    return reasons
+
+
+def _require_mode(client: registry.RegistryClient, name: str, *refusing: str) -> None:
+    """Raise OperationFailed if the subject's mode starts with one of the `refusing` ones."""
+    try:
+        mode = client.mode(name)
+    except (NotFound, AuthError):
+        return  # not every registry has modes, or shows them to every user
+    if mode.startswith(refusing):
+        raise OperationFailed(
+            f"subject {name} is in {mode} mode",
+            hint="change the mode with rpk registry mode set",
+            name="OPERATION_NOT_PERMITTED",
+        )
 
 
 def register(call: Call, params: SchemaParams) -> Plan:
@@ -106,9 +176,10 @@ def register(call: Call, params: SchemaParams) -> Plan:
     call.require_authentication("Schema Registry", probe_registry)
     name, body = params.subject, params.body()
     with registry.connect(call.run) as client:
+        _require_mode(client, name, "READONLY", "IMPORT")
         status, messages = compatibility(client, name, body)
         if status in ("incompatible", "invalid"):
-            raise OperationFailed(f"the schema is {status}", cause="; ".join(messages))
+            raise OperationFailed(f"the schema is {status}", cause="; ".join(readable_reasons(messages)))
         try:
             existing = client.lookup(name, body)["version"]
         except NotFound:
@@ -135,6 +206,7 @@ def set_level(call: Call, params: LevelParams) -> Plan:
     call.require_authentication("Schema Registry", probe_registry)
     name, level = params.subject, one_of("level", params.level, LEVELS)
     with registry.connect(call.run) as client:
+        _require_mode(client, name, "READONLY")
         before = client.level(name)
 
     def apply(call: Call) -> Json:
@@ -156,6 +228,8 @@ def delete(call: Call, params: SubjectParams) -> Plan:
     name = params.subject
     with registry.connect(call.run) as client:
         versions = client.versions(name)
+        _require_mode(client, name, "READONLY")
+        _require_unreferenced(client, name, versions)
 
     def apply(call: Call) -> Json:
         with registry.connect(call.run) as client:
@@ -169,3 +243,19 @@ def delete(call: Call, params: SubjectParams) -> Plan:
         command=call.command("registry subject delete", [name]),
         apply=apply,
     )
+
+
+def _require_unreferenced(client: registry.RegistryClient, name: str, versions: Sequence[int]) -> None:
+    """Raise OperationFailed if a schema references one of these versions."""
+    for number in versions:
+        referrers = {
+            each["subject"]
+            for schema_id in client.referenced_by(name, number)
+            for each in client.versions_of_id(schema_id)
+        }
+        if referrers:
+            raise OperationFailed(
+                f"version {number} of {name} is referenced by {', '.join(sorted(referrers))}",
+                hint="delete the schemas that reference it first",
+                name="REFERENCE_EXISTS",
+            )

@@ -1,4 +1,4 @@
-"""Creating, configuring, growing and deleting topics."""
+"""Creating, configuring, growing, emptying and deleting topics."""
 
 from __future__ import annotations
 
@@ -7,17 +7,35 @@ from typing import Annotated
 
 import msgspec
 
+from rpk.client import admin
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka import config_changes
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.configs import TOPIC, Config
-from rpk.client.kafka.model import Topic
+from rpk.client.kafka.model import EARLIEST, LATEST, Topic
+from rpk.client.kafka.topic_permissions import require_permission
 from rpk.client.kafka.topics import NewTopic
+from rpk.console.api import groups
 from rpk.console.api.topics import TopicParams, describe, is_internal
-from rpk.console.call import Call, Int32, Json, Name, Names, Params, Plan, Step, pluralize, result_or_raise
-from rpk.out.errors import OperationFailed
+from rpk.console.call import (
+    POLL_S,
+    Call,
+    Int32,
+    Json,
+    Name,
+    Names,
+    Params,
+    Plan,
+    Step,
+    pluralize,
+    result_or_raise,
+)
+from rpk.out.errors import AuthError, OperationFailed, RpkError
+from rpk.topic.trim_prefix import missing_response
+from rpk.wasm.deployed import list_transforms
 
 DEFAULT = "(default)"
+GROUPS_NAMED_MAX = 20
 
 
 class CreateParams(Params, frozen=True):
@@ -54,6 +72,14 @@ def user_topic(client: KafkaClient, name: str) -> Topic:
             name="INTERNAL_TOPIC",
         )
     return topic
+
+
+def require_same_topic(client: KafkaClient, planned: Topic) -> None:
+    """Raise RpkError if a topic was deleted or recreated since a plan described it."""
+    if client.named_topics([planned.name])[0].topic_id != planned.topic_id:
+        raise OperationFailed(
+            f"topic {planned.name} was recreated since this plan", hint="review the change again"
+        )
 
 
 def create(call: Call, params: CreateParams) -> Plan:
@@ -94,6 +120,7 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
     """Plan changes to a topic's configs, after the cluster has validated them."""
     name, changes = params.topic, config_changes.changes(params.set, params.reset, (), ())
     with kafka.connect(call.run) as client:
+        (topic,) = client.named_topics([name])
         before = result_or_raise(client.configs.describe(TOPIC, [name], synonyms=True)[name])
         result_or_raise(client.configs.alter(TOPIC, {name: changes}, validate_only=True)[name])
 
@@ -118,10 +145,19 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
         )
     ]
     losses = (config_changes.data_loss(key, old, (new or "").partition(" ")[0]) for key, old, new in steps)
+    warnings = [*filter(None, losses)]
+    if warnings and is_internal(topic):
+        raise OperationFailed(
+            f"this change could delete records of the internal topic {name}",
+            cause=warnings[0],
+            hint="use the command line to change it",
+            name="INTERNAL_TOPIC",
+        )
     return Plan(
         summary=f"Change the configuration of {name}",
         steps=steps,
-        warnings=[*client.broker_warnings, *filter(None, losses)],
+        warnings=[*client.broker_warnings, *warnings],
+        confirmation=name if is_internal(topic) else "",
         command=call.command("topic alter-config", [name], *flags),
         apply=apply,
     )
@@ -157,18 +193,17 @@ def grow(call: Call, params: GrowParams) -> Plan:
 
 
 def delete(call: Call, params: TopicParams) -> Plan:
-    """Plan the deletion of a topic."""
+    """Plan the deletion of a topic, naming the groups that read it."""
     name = params.topic
     with kafka.connect(call.run) as client:
         planned = user_topic(client, name)
+        require_permission(client, name, "delete", f"cannot delete topic {name}")
+    _require_deletable(call, name)
     records = describe(call, params)["records_max"]
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
-            if user_topic(client, name).topic_id != planned.topic_id:
-                raise OperationFailed(
-                    f"topic {name} was recreated since this plan", hint="review the change again"
-                )
+            require_same_topic(client, planned)
             result_or_raise(client.topics.delete([name])[name])
         return {"message": f"Deleted topic {name}."}
 
@@ -176,8 +211,106 @@ def delete(call: Call, params: TopicParams) -> Plan:
     return Plan(
         summary=f"Delete topic {name}",
         steps=[Step(name, f"{pluralize(len(planned.partitions), 'partition')}, {content}", None)],
-        warnings=["This cannot be undone."],
+        warnings=[*_reader_warnings(call, name), "This cannot be undone."],
         confirmation=name,
         command=call.command("topic delete", [name]),
         apply=apply,
     )
+
+
+def _require_deletable(call: Call, name: str) -> None:
+    """Raise OperationFailed if the Admin API shows that the cluster would refuse to delete the topic."""
+    try:
+        with admin.connect(call.run, timeout_s=POLL_S) as client:
+            protected = client.config.values().get("kafka_nodelete_topics") or ()
+            transforms = [] if name in protected else list_transforms(client)
+    except RpkError:
+        return  # no Admin API, or no transforms; the broker still enforces both rules
+    if name in protected:
+        raise OperationFailed(
+            f"topic {name} may not be deleted",
+            cause="it is listed in the cluster property kafka_nodelete_topics",
+            hint="remove it from that property first",
+            name="POLICY_VIOLATION",
+        )
+    for each in transforms:
+        if name in (each["input_topic"], *each["output_topics"], each.get("dead_letter_topic")):
+            raise OperationFailed(
+                f"topic {name} is in use by the transform {each['name']}",
+                hint="delete the transform first",
+                name="POLICY_VIOLATION",
+            )
+
+
+def _reader_warnings(call: Call, topic: str) -> list[str]:
+    try:
+        names = groups.reading(call, topic)
+    except RpkError as error:
+        return [f"The consumer groups of {topic} could not be listed: {error.message}."]
+    more = f" and {len(names) - GROUPS_NAMED_MAX:,} more" if len(names) > GROUPS_NAMED_MAX else ""
+    listed = ", ".join(names[:GROUPS_NAMED_MAX]) + more
+    return [f"It is read by {pluralize(len(names), 'consumer group')}: {listed}."] if names else []
+
+
+def empty(call: Call, params: TopicParams) -> Plan:
+    """Plan to delete a topic's current records. Those that are produced after the plan remain."""
+    name = params.topic
+    action = f"cannot empty topic {name}"
+    with kafka.connect(call.run) as client:
+        planned = user_topic(client, name)
+        require_permission(client, name, "delete", action)
+        _require_trimmable(client, name, action)
+        keys = [(name, each.index) for each in planned.partitions]
+        starts, ends = (
+            {
+                key: result_or_raise(each).offset
+                for key, each in client.offsets.list(dict.fromkeys(keys, at)).items()
+            }
+            for at in (EARLIEST, LATEST)
+        )
+    targets = {key: ends[key] for key in keys if ends[key] > starts[key]}
+    if not targets:
+        raise OperationFailed(f"topic {name} is already empty")
+
+    def apply(call: Call) -> Json:
+        with kafka.connect(call.run) as client:
+            require_same_topic(client, planned)
+            results = client.topics.delete_records(targets)
+        outcomes = [results.get(key, missing_response(*key)) for key in targets]
+        if errors := [each for each in outcomes if isinstance(each, RpkError)]:
+            emptied = len(targets) - len(errors)
+            errors[
+                0
+            ].message = f"only {emptied} of {len(targets)} partitions were emptied: {errors[0].message}"
+            raise errors[0]
+        return {"message": f"Emptied topic {name}."}
+
+    records = sum(end - starts[key] for key, end in targets.items())
+    return Plan(
+        summary=f"Empty topic {name}",
+        steps=[Step(name, f"at most {pluralize(records, 'record')}", None)],
+        warnings=[
+            *_reader_warnings(call, name),
+            "This cannot be undone. Records produced after this plan remain.",
+        ],
+        confirmation=name,
+        command=call.command("topic trim-prefix", [name], "-o", "end"),
+        apply=apply,
+    )
+
+
+def _require_trimmable(client: KafkaClient, name: str, action: str) -> None:
+    """Raise OperationFailed if the topic's configs rule out DeleteRecords."""
+    configs = client.configs.describe(TOPIC, [name])[name]
+    if isinstance(configs, AuthError):
+        return  # deleting records does not require the permission to describe configs
+    values = {each.name: each.value or "" for each in result_or_raise(configs)}
+    if values.get("redpanda.remote.readreplica"):
+        raise OperationFailed(action, cause="it is a read replica", name="POLICY_VIOLATION")
+    if "delete" not in values.get("cleanup.policy", "delete"):
+        raise OperationFailed(
+            action,
+            cause="records can be deleted only if cleanup.policy includes delete",
+            hint="set cleanup.policy=compact,delete first, which also applies the retention limits",
+            name="POLICY_VIOLATION",
+        )

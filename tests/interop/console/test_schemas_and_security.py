@@ -27,6 +27,7 @@ def test_schemas_are_compared_and_checked(screen):
     screen.fill(Schema=schema({"name": "total", "type": "long"}))
     screen.click("Check")
     expect(screen.dialog.get_by_role("status")).to_contain_text(re.compile("incompatible.*total"))
+    expect(screen.dialog.get_by_role("status")).not_to_contain_text("errorType")
     screen.page.keyboard.press("Escape")
     screen.click("New version")
     screen.fill(Schema=schema({"name": "total", "type": "long", "default": int(BIG)}))
@@ -77,6 +78,10 @@ def test_a_transform_shows_its_lag_and_logs(screen, site, tmp_path):
         "export default (record) => { console.log(record.value); return record; };"
     )
     site.rpk("transform", "deploy", os.fspath(tmp_path / "mask.js"), "-i", source, "-o", sink)
+    screen.open(f"topics/{source}")
+    screen.click("Delete topic")
+    expect(screen.dialog.get_by_role("alert")).to_contain_text("in use by the transform mask")
+    screen.click("Close")
     screen.open("transforms")
     expect(screen.column("Transforms", 2)).to_have_text(["Running"])
     produce(site.brokers, source, [MARKUP])

@@ -1,5 +1,5 @@
-// Every change takes the same steps: an optional form, the server's plan with the equivalent command, and a confirmation.
-import { useEffect, useRef, useState } from "preact/hooks";
+// The steps of every change: an optional form, the server's plan with the equivalent command, and a confirmation.
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { asProblem, call } from "./api.js";
 import { html } from "./html.js";
 import { notice, revision, session } from "./store.js";
@@ -24,116 +24,188 @@ export function Change(props) {
   const { label, title, kind, disabled } = props;
   if (session.use()?.read_only) return null;
   const name = title?.startsWith(label) ? title : undefined;
-  return html`<button type="button" class=${kind} aria-label=${name} disabled=${disabled} onClick=${() => setOpen(true)}>${label}</button>
+  const open = () => setOpen(true);
+  return html`<button type="button" class=${kind} aria-label=${name} disabled=${disabled} onClick=${open}>
+      ${label}
+    </button>
     ${isOpen && html`<${ChangeDialog} ...${props} onClose=${() => setOpen(false)} />`}`;
 }
 
-/** @param {ChangeProps & { onClose: () => void }} props */
-function ChangeDialog({ label, title = label, operation, params, kind = "", onDone, onClose, children }) {
-  const [plan, setPlan] = useState(/** @type {Plan | null} */ (null));
-  const [error, setError] = useState(/** @type {Problem | null} */ (null));
-  const [password, setPassword] = useState("");
-  const [isBusy, setBusy] = useState(false);
-  const isOpen = useRef(true);
-  const hasFailed = useRef(false);
-  const refresh = () => revision.set(revision.get() + 1);
+const refresh = () => revision.set(revision.get() + 1);
 
-  /** @param {() => Promise<void>} step */
-  async function run(step) {
-    setBusy(true);
-    setError(null);
-    await step().catch((failure) => {
-      setPlan(null);
-      setError(asProblem(failure));
-      if (!isOpen.current && plan) notice.set({ text: `Failed: ${asProblem(failure).message}` });
-    });
-    setBusy(false);
+/**
+ * The state of a change and its transitions.
+ * @param {ChangeProps & { onClose: () => void }} props
+ */
+function useChange({ operation, params, onDone, onClose, children }) {
+  const [state, setState] = useState(/** @type {ChangeState} */ ({ step: children ? "editing" : "planning" }));
+  const [closed] = useState(() => new AbortController());
+
+  async function review(values = {}, form = new FormData()) {
+    setState({ step: "planning" });
+    try {
+      setState({ step: "reviewing", plan: await call(`plan/${operation}`, params(values, form)) });
+    } catch (failure) {
+      setState({ step: "editing", error: asProblem(failure) });
+    }
   }
-  const review = (values = {}, form = new FormData()) =>
-    run(async () => setPlan(await call(`plan/${operation}`, params(values, form))));
-  const apply = () =>
-    run(async () => {
-      const result = await call("apply", { plan: plan?.id }).catch((failure) => {
-        // The change may be partly applied, but defer the refresh: it could remove this dialog and its error.
-        hasFailed.current = true;
-        if (!isOpen.current) refresh();
-        throw failure;
-      });
+  /** @param {Problem} error */
+  function applyFailed(error) {
+    setState({ step: "editing", error });
+    // The change may be partly applied, but an earlier refresh could remove this dialog and its error.
+    if (!closed.signal.aborted) return closed.signal.addEventListener("abort", refresh);
+    refresh();
+    notice.set({ text: `Failed: ${error.message}` });
+  }
+  /** @param {Plan} plan */
+  async function apply(plan) {
+    setState({ step: "applying", plan });
+    try {
+      const { message, password } = await call("apply", { plan: plan.id });
       refresh();
-      notice.set({ text: result.message });
-      if (result.password) return setPassword(result.password);
+      notice.set({ text: message });
+      if (password) return setState({ step: "done", password });
       onClose();
       onDone?.();
-    });
+    } catch (failure) {
+      applyFailed(asProblem(failure));
+    }
+  }
   useEffect(() => {
     if (!children) review();
-    return () => {
-      isOpen.current = false;
-      if (hasFailed.current) refresh();
-    };
+    return () => closed.abort();
   }, []);
+  return { state, setState, review, apply };
+}
 
-  if (password) {
+/** @param {ChangeProps & { onClose: () => void }} props */
+function ChangeDialog(props) {
+  const { label, title = label, kind = "", onClose, children } = props;
+  const { state, setState, review, apply } = useChange(props);
+  const form = useRef(/** @type {HTMLFormElement | null} */ (null));
+  const edit = () => setState({ step: "editing" });
+
+  function requestClose() {
+    // A dialog that the browser has already closed can no longer show the question.
+    const isDraft = form.current?.closest("dialog")?.open && hasEditedText(form.current);
+    if (state.step === "discarding" && isDraft) edit();
+    else if (isDraft && state.step !== "applying") setState({ step: "discarding" });
+    else onClose();
+  }
+  useLayoutEffect(() => {
+    if (!form.current) return;
+    /** @param {KeyboardEvent} event */
+    function onKey(event) {
+      if (event.key !== "Escape" || event.isComposing) return;
+      event.preventDefault();
+      requestClose();
+    }
+    // On the document, because hiding or disabling the focused control moves the focus out of the dialog.
+    document.addEventListener("keydown", onKey);
+    return () => document.removeEventListener("keydown", onKey);
+  });
+
+  if (state.step === "done") {
     return html`<${Dialog} title=${title} onClose=${onClose}>
-      <p>Copy the password now. It is not shown again.</p>
-      <${Command} text=${password} />
-      <footer><button type="button" class="primary" onClick=${onClose}>Done</button></footer>
+      <${Password} password=${state.password} onDone=${onClose} />
     <//>`;
   }
+  const isPlanning = state.step === "planning";
+  const error = state.step === "editing" && state.error;
   const failure = error && html`<${Failure} error=${error} retry=${children ? undefined : () => review()} />`;
-  return html`<${Dialog} title=${title} onClose=${onClose}>
-    ${
-      children
-        ? html`<form hidden=${Boolean(plan)} onSubmit=${submitted(review)}>
-          ${children}${failure}
-          <footer>
-            <button type="button" onClick=${onClose}>Cancel</button>
-            <button class="primary" disabled=${isBusy}>${isBusy ? "Checking…" : "Review"}</button>
-          </footer>
-        </form>`
-        : html`${failure}${isBusy && !plan && html`<${Loading} text="Checking…" />`}`
-    }
-    ${
-      plan &&
-      html`<${Review} plan=${plan} isBusy=${isBusy} isDanger=${kind.includes("danger")} onApply=${apply}
-      back=${children ? "Back" : "Cancel"} onBack=${children ? () => setPlan(null) : onClose} />`
-    }
+  // The form stays mounted in every step, so that it keeps its values.
+  const fields = html`<form ref=${form} hidden=${state.step !== "editing" && !isPlanning} onSubmit=${submitted(review)}>
+    ${children}${failure}
+    <footer>
+      <button type="button" onClick=${onClose}>Cancel</button>
+      <button class="primary" disabled=${isPlanning}>${isPlanning ? "Checking…" : "Review"}</button>
+    </footer>
+  </form>`;
+  const progress = html`${failure}${isPlanning && html`<${Loading} text="Checking…" />`}`;
+  const back = children ? { label: "Back", onClick: edit } : { label: "Cancel", onClick: onClose };
+  const preview =
+    "plan" in state &&
+    html`<${Review} plan=${state.plan} isBusy=${state.step === "applying"} isDanger=${kind.includes("danger")}
+      back=${back} onApply=${() => apply(state.plan)} />`;
+  return html`<${Dialog} title=${title} onClose=${requestClose}>
+    ${children ? fields : progress}
+    ${preview}
+    ${state.step === "discarding" && html`<${Discard} onKeep=${edit} onDiscard=${onClose} />`}
   <//>`;
 }
 
-/** @param {{ plan: Plan, isBusy: boolean, isDanger: boolean, back: string, onApply: () => void, onBack: () => void }} props */
-function Review({ plan, isBusy, isDanger, back, onApply, onBack }) {
+/**
+ * Whether the user has typed into a text area, such as a record or a schema. Short fields are cheap to enter again.
+ * @param {HTMLFormElement} form
+ */
+function hasEditedText(form) {
+  return Array.from(form.querySelectorAll("textarea")).some((area) => area.value !== area.defaultValue);
+}
+
+/** @param {{ onKeep: () => void, onDiscard: () => void }} props */
+function Discard({ onKeep, onDiscard }) {
+  const keep = useRef(/** @type {HTMLElement | null} */ (null));
+  useEffect(() => keep.current?.focus(), []);
+  return html`<p class="lead">Discard your draft?</p>
+    <footer>
+      <button type="button" class="danger" onClick=${onDiscard}>Discard</button>
+      <button type="button" class="primary" ref=${keep} onClick=${onKeep}>Keep editing</button>
+    </footer>`;
+}
+
+/** @param {{ password: string, onDone: () => void }} props */
+function Password({ password, onDone }) {
+  return html`<p>Copy the password now. It is not shown again.</p>
+    <${Command} text=${password} />
+    <footer><button type="button" class="primary" onClick=${onDone}>Done</button></footer>`;
+}
+
+/** @type {Record<string, string>} */
+const DIFF_TAGS = { "+": "ins", "-": "del", "@": "small" };
+
+/** @param {{ lines: string[] }} props The lines of a unified diff. */
+export function Diff({ lines }) {
+  const shown = lines.map((line) => html`<${DIFF_TAGS[line[0]] ?? "span"}>${line}<//>`);
+  return html`<pre class="code diff" tabindex="0">${shown}</pre>`;
+}
+
+/** @param {{ steps: Plan["steps"] }} props */
+function Steps({ steps }) {
+  /** @type {(tag: string, text: string) => Children} */
+  const marked = (tag, text) => html`<${tag}>${text || "(empty)"}<//>`;
+  /** @type {Column<Plan["steps"][number]>[]} */
+  const columns = [
+    { title: "Item", cell: (step) => html`<bdi>${step.what}</bdi>`, kind: "wrap" },
+    { title: "Now", cell: (step) => step.old !== null && marked("del", step.old), kind: "wrap" },
+    { title: "After", cell: (step) => (step.new === null ? "deleted" : marked("ins", step.new)), kind: "wrap" },
+  ];
+  const isNew = steps.every((step) => step.old === null);
+  const shown = columns.filter(({ title }) => title !== "Now" || !isNew);
+  return pagedTable("Plan", shown, steps);
+}
+
+/**
+ * @param {{ plan: Plan, isBusy: boolean, isDanger: boolean, back: { label: string, onClick: () => void },
+ *   onApply: () => void }} props
+ */
+function Review({ plan, isBusy, isDanger, back, onApply }) {
   const [typed, setTyped] = useState("");
   const summary = useRef(/** @type {HTMLElement | null} */ (null));
   // Do not focus the Apply button: a second Enter must not confirm an unread plan.
   useEffect(() => summary.current?.focus(), []);
-  /** @type {Column<Plan["steps"][number]>[]} */
-  const columns = [
-    { title: "Item", cell: (step) => html`<bdi>${step.what}</bdi>`, kind: "wrap" },
-    { title: "Now", cell: (step) => step.old !== null && html`<del>${step.old || "(empty)"}</del>`, kind: "wrap" },
-    {
-      title: "After",
-      cell: (step) => (step.new === null ? "deleted" : html`<ins>${step.new || "(empty)"}</ins>`),
-      kind: "wrap",
-    },
-  ];
-  const isNew = plan.steps.every((step) => step.old === null);
+  /** @param {Event} event */
+  const onInput = (event) => setTyped(control(event).value);
+  const tone = isDanger || plan.confirmation ? "danger" : "";
   return html`<form onSubmit=${submitted(onApply)}>
     <p class="lead" tabindex="-1" ref=${summary}>${plan.summary}</p>
-    ${pagedTable(
-      "Plan",
-      columns.filter(({ title }) => title !== "Now" || !isNew),
-      plan.steps,
-    )}
+    <${Steps} steps=${plan.steps} />
+    ${plan.diff.length > 0 && html`<${Diff} lines=${plan.diff} />`}
     <${Warnings} texts=${plan.warnings} />
     <div class="field"><span>Equivalent command</span><${Command} text=${plan.command} /></div>
-    ${
-      plan.confirmation &&
-      html`<${Field} label="Type ${plan.confirmation} to confirm" onInput=${(/** @type {Event} */ event) => setTyped(control(event).value)} />`
-    }
+    ${plan.confirmation && html`<${Field} label="Type ${plan.confirmation} to confirm" onInput=${onInput} />`}
     <footer>
-      <button type="button" disabled=${isBusy} onClick=${onBack}>${back}</button>
-      <button class="primary ${isDanger ? "danger" : ""}" disabled=${isBusy || typed !== plan.confirmation}>
+      <button type="button" disabled=${isBusy} onClick=${back.onClick}>${back.label}</button>
+      <button class="primary ${tone}" disabled=${isBusy || typed !== plan.confirmation}>
         ${isBusy ? "Applying…" : "Apply"}
       </button>
     </footer>

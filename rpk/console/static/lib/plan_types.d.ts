@@ -4,7 +4,16 @@ interface Plan {
   id: string;
   summary: string;
   steps: { what: string; old: string | null; new: string | null }[];
+  diff: string[];
   warnings: string[];
   command: string;
   confirmation: string;
 }
+
+/** The state of a change's dialog. `editing` shows the form, if there is one, and the last error. */
+type ChangeState =
+  | { step: "editing"; error?: Problem }
+  | { step: "planning" }
+  | { step: "reviewing" | "applying"; plan: Plan }
+  | { step: "discarding" }
+  | { step: "done"; password: string };

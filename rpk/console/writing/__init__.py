@@ -1,0 +1,1 @@
+"""The checks, previews and delivery of the records that the console produces."""

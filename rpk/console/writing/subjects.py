@@ -1,0 +1,75 @@
+"""Checks outgoing records against the schemas of their topic's subjects, TOPIC-key and TOPIC-value."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from engine.model.schema_tag import split_tag
+from rpk.client import registry
+from rpk.client.record_schemas import SchemaRecords, schema_of
+from rpk.client.records.producer import OutgoingRecord
+from rpk.config.address_sources import REGISTRY
+from rpk.config.run import Run
+from rpk.out.errors import NotFound, RpkError
+
+_SCHEMA_FIELDS = {"schema", "schemaType", "references", "metadata", "ruleSet"}
+
+
+class SubjectCheck:
+    """Finds keys and values that a topic's deserializers would fail on. `warnings` says what it could not check."""
+
+    def __init__(self, run: Run) -> None:
+        self._run = run
+        self._schemas = SchemaRecords(run)
+        self._exists: dict[str, bool] = {}
+        self._registered: dict[tuple[str, int | UUID], bool] = {}
+        self._is_available = True
+        self.warnings: list[str] = []
+
+    def problems(self, topic: str, record: OutgoingRecord) -> list[str]:
+        """Return a sentence for each of the key and the value that does not fit its subject."""
+        if not self._is_available:
+            return []
+        try:
+            return [*filter(None, (self._problem(topic, record, side) for side in ("key", "value")))]
+        except RpkError as error:
+            self._is_available = False
+            # Most clusters whose profile names no registry have none.
+            if self._exists or not self._run.settings.is_default(REGISTRY.key):
+                self.warnings.append(f"The schemas of {topic} were not checked: {error.message}.")
+            return []
+
+    def _problem(self, topic: str, record: OutgoingRecord, side: str) -> str | None:
+        subject, data = f"{topic}-{side}", record[side]
+        if data is None or not self._subject_exists(subject):
+            return None
+        tagged = split_tag(data, record["headers"], side)
+        if tagged is None:
+            return f"The {side} has no schema ID, but {subject} has a schema: deserializers will fail on it."
+        if not self._is_registered(subject, tagged[0]):
+            return f"The {side} names schema {tagged[0]}, which is not a version of {subject}."
+        try:
+            self._schemas.decode(data, record["headers"], side)
+        except ValueError:
+            return f"The {side} does not match schema {tagged[0]}: deserializers will fail on it."
+        return None
+
+    def _subject_exists(self, subject: str) -> bool:
+        if subject not in self._exists:
+            with registry.connect(self._run) as client:
+                try:
+                    self._exists[subject] = bool(client.version(subject, "latest"))
+                except NotFound:
+                    self._exists[subject] = False
+        return self._exists[subject]
+
+    def _is_registered(self, subject: str, schema: int | UUID) -> bool:
+        if (subject, schema) not in self._registered:
+            with registry.connect(self._run) as client:
+                try:
+                    definition = schema_of(client, schema)
+                    body = {key: definition[key] for key in definition.keys() & _SCHEMA_FIELDS}
+                    self._registered[subject, schema] = bool(client.lookup(subject, body, deleted=True))
+                except NotFound:
+                    self._registered[subject, schema] = False
+        return self._registered[subject, schema]
