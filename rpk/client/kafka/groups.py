@@ -156,17 +156,18 @@ class Groups:
     def _offsets_on(self, node: int, names: Sequence[str]) -> dict[str, GroupOffsets | RpkError]:
         connection = self._client.node(node)
         shared = [{"group_id": name, "topics": None} for name in names if name in self._share_groups]
-        others = [{"group_id": name, "topics": None} for name in names if name not in self._share_groups]
+        others = [name for name in names if name not in self._share_groups]
         entries: dict[str, Message] = {}
         if shared:
             response = connection.call("DescribeShareGroupOffsets", 1, groups=shared)
             entries.update({each.group_id: each for each in response.groups})
         if len(others) > 1 and connection.supports("OffsetFetch", 8):  # KIP-709
-            response = connection.call("OffsetFetch", 8, lowest=8, groups=others)
+            groups = [{"group_id": name, "topics": None} for name in others]
+            response = connection.call("OffsetFetch", 8, lowest=8, groups=groups)
             entries.update({each.group_id: each for each in response.groups})
         else:
-            for group in others:
-                entries[str(group["group_id"])] = connection.call("OffsetFetch", 7, lowest=2, **group)
+            for name in others:
+                entries[name] = connection.call("OffsetFetch", 7, lowest=2, group_id=name, topics=None)
         results: dict[str, GroupOffsets | RpkError] = {}
         for name, entry in entries.items():
             if entry.error_code:

@@ -217,7 +217,7 @@ function GroupActions({ name, group }) {
   const showList = () => go(href(["groups"]));
   // A broker may remove an empty group with its last offsets.
   const mayDisappear = topics.length === 1 && !group.members.length;
-  return html`<${Change} label="Delete" title="Delete group" kind="danger" operation="group.delete"
+  return html`<${Change} label="Delete group" kind="danger" operation="group.delete"
       params=${() => ({ group: name })} onDone=${showList} />
     <${DeleteOffsets} group=${name} topics=${topics} onDone=${mayDisappear ? showList : undefined} />
     <${Seek} group=${name} topics=${topics} />`;
