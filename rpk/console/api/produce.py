@@ -89,7 +89,7 @@ def produce(call: Call, params: ProduceParams) -> Plan:
     record = _outgoing(call, params)
     destination.check(record)
     subjects = SubjectCheck(call.run)
-    hazards = subjects.problems(name, record)
+    hazards = subjects.problems(destination, record)
     warnings = [*destination.warnings, *subjects.warnings]
     partition, diff = params.partition, []
     if params.original is not None:
@@ -226,10 +226,10 @@ def resend(call: Call, params: ResendParams) -> Plan:
         destination, copy = destinations[target], copy_of(record)
         try:
             destination.check(copy)
+            hazards.update(subjects.problems(destination, copy))
         except RpkError as error:
             error.message = f"the record at {record.partition()}/{record.offset()}: {error.message}"
             raise
-        hazards.update(subjects.problems(target, copy))
         partition = original_partition(record, destination)
         routes[_place(record)] = Route(target, partition)
         tombstones += record.value() is None

@@ -30,6 +30,7 @@ FRAME_BYTES = 200
 """Upper bound on the overhead of a record in its batch."""
 _BATCH_BYTES_MIN = 1000
 """The lowest message.max.bytes that librdkafka accepts."""
+_BY_TOPIC = "TopicNameStrategy"
 _OPTIONS = ProducerOptions(delivery_timeout_ms=DELIVERY_MS)
 
 
@@ -59,6 +60,14 @@ class Destination:
         """What a plan could not check."""
         unchecked = f"The limits of {self.name} were not checked: you may not describe its configs."
         return [] if self.limits.configs else [unchecked]
+
+    def enforces_subject(self, side: str) -> bool:
+        """Whether brokers accept only the schemas of the subject TOPIC-key or TOPIC-value for that side."""
+        configs = self.limits.configs
+        return any(
+            configs.get(enabled) == "true" and configs.get(strategy, _BY_TOPIC).endswith(_BY_TOPIC)
+            for enabled, strategy in SCHEMA_CHECKS[side]
+        )
 
     def check(self, record: OutgoingRecord) -> None:
         """Raise RpkError if the producer or the topic would reject the record."""

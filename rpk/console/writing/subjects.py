@@ -10,8 +10,10 @@ from rpk.client.record_schemas import SchemaRecords, schema_of
 from rpk.client.records.producer import OutgoingRecord
 from rpk.config.address_sources import REGISTRY
 from rpk.config.run import Run
-from rpk.out.errors import NotFound, RpkError
+from rpk.console.writing.destination import Destination
+from rpk.out.errors import NotFound, OperationFailed, RpkError
 
+_SIDES = ("key", "value")
 _SCHEMA_FIELDS = {"schema", "schemaType", "references", "metadata", "ruleSet"}
 
 
@@ -26,18 +28,37 @@ class SubjectCheck:
         self._is_available = True
         self.warnings: list[str] = []
 
-    def problems(self, topic: str, record: OutgoingRecord) -> list[str]:
-        """Return a sentence for each of the key and the value that does not fit its subject."""
+    def problems(self, destination: Destination, record: OutgoingRecord) -> list[str]:
+        """Return a sentence for each of the key and the value that does not fit its subject.
+
+        Raises OperationFailed if the brokers would reject the record for its schema.
+        """
         if not self._is_available:
             return []
+        topic = destination.name
         try:
-            return [*filter(None, (self._problem(topic, record, side) for side in ("key", "value")))]
+            problems = [self._problem(topic, record, side) for side in _SIDES]
+            rejected = [side for side in _SIDES if self._is_rejected(destination, record, side)]
         except RpkError as error:
             self._is_available = False
             # Most clusters whose profile names no registry have none.
             if self._exists or not self._run.settings.is_default(REGISTRY.key):
                 self.warnings.append(f"The schemas of {topic} were not checked: {error.message}.")
             return []
+        if rejected:
+            raise OperationFailed(
+                f"cannot produce to topic {topic}",
+                cause=f"it validates schema IDs, and the {rejected[0]} names no schema of {topic}-{rejected[0]}",
+                hint="use the format JSON with schema, and the topic's own subject",
+                name="INVALID_RECORD",
+            )
+        return [*filter(None, problems)]
+
+    def _is_rejected(self, destination: Destination, record: OutgoingRecord, side: str) -> bool:
+        if record[side] is None or not destination.enforces_subject(side):
+            return False
+        tagged = split_tag(record[side], record["headers"], side)
+        return tagged is None or not self._is_registered(f"{destination.name}-{side}", tagged[0])
 
     def _problem(self, topic: str, record: OutgoingRecord, side: str) -> str | None:
         subject, data = f"{topic}-{side}", record[side]

@@ -124,7 +124,7 @@ def test_a_plan_refuses_the_records_that_the_topic_refuses(console, broker, envi
     for name, configs, error in (
         ("compacted", {"cleanup_policy": "compact"}, "has no key"),
         ("tiny", {"max_message_bytes": "100"}, "MESSAGE_TOO_LARGE"),
-        ("validated", {"redpanda_value_schema_id_validation": "true"}, "has no schema ID"),
+        ("validated", {"redpanda_value_schema_id_validation": "true"}, "names no schema"),
     ):
         topic = create_topic(broker.bootstrap, name, **configs)
         with pytest.raises(Refused, match=error):
@@ -133,6 +133,10 @@ def test_a_plan_refuses_the_records_that_the_topic_refuses(console, broker, envi
             )
         with pytest.raises(Refused, match=f"0/0.*{error}"):
             console.plan("records.resend", topic=source, to=topic, places=[[0, "0"]])
+    with pytest.raises(Refused, match="has no schema ID"):
+        console.plan("record.produce", topic="validated", value=text("plain"))
+    register(console, "validated-value", '"string"')
+    console.change("record.produce", topic="validated", value=encoded('"typed"'))
 
 
 def test_a_resend_fits_its_batches_to_the_topic(console, broker):
@@ -206,3 +210,13 @@ def test_compatibility_messages_become_sentences():
         "the compatibility level is BACKWARD",
         "anything else",
     ]
+
+
+def test_a_limit_that_is_lowered_after_the_plan_fails_the_change(console, broker):
+    topic = create_topic(broker.bootstrap, "shrunk")
+    plan = console.plan(
+        "record.produce", topic=topic, value={"encoding": "hex", "text": bytes(range(256)).hex()}
+    )
+    console.change("topic.configure", topic=topic, set=["max.message.bytes=100"])
+    with pytest.raises(Refused, match=r"not acknowledged.*MESSAGE_TOO_LARGE"):
+        console.call("apply", plan=plan["id"])
