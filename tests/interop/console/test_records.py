@@ -45,8 +45,7 @@ def test_records_are_escaped_and_keep_large_integers_exact(screen, site, request
     screen.click("Resend selected records")
     screen.fill(Topic=create_topic(site.brokers, "exact-small", max_message_bytes="70"))
     screen.click("Review")
-    screen.click("Apply")
-    expect(screen.dialog.get_by_role("alert")).to_contain_text("MESSAGE_TOO_LARGE")
+    expect(screen.dialog.get_by_role("alert")).to_contain_text("max.message.bytes")
     screen.fill(Topic=copies)
     screen.apply("rpk topic consume exact -p 0 -o 1:2")
 
