@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
-from typing import NamedTuple, TypedDict
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple, TypedDict
 
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.client import KafkaClient
@@ -243,7 +243,8 @@ def storage(call: Call, params: TopicParams) -> Storage:
     """Return the local and tiered part of each partition; no rows if the cluster does not report them."""
     with kafka.connect(call.run) as client:
         (topic,) = client.named_topics([params.topic])
-    rows, problems = tiered(call.run, topic)
+    reported, problems = tiered(call.run, topic)
+    rows: Sequence[Mapping[str, Any]] = reported
     findings = [
         Finding("object storage", FATAL if each.is_fatal else WARNING, each.finding, each.evidence, each.fix)
         for each in map(describe_problem, problems)

@@ -170,7 +170,8 @@ def test_broker_configs_are_shown(screen):
     screen.open("overview")
     screen.page.get_by_role("link", name="Configuration of broker").click()
     screen.fill(Filter_configs="num.partitions")
-    expect(screen.column("Configs", 1).first).to_have_text("num.partitions")
+    expect(screen.dialog.get_by_role("cell", name="num.partitions", exact=True)).to_be_visible()
+    expect(screen.column("Configs", 1).filter(has_not_text="num.partitions")).to_have_count(0)
     screen.click("Close")
     expect(screen.page).to_have_url(re.compile("overview$"))
 

@@ -33,7 +33,10 @@ function withGaps(times, values, filler) {
 
 /** @typedef {{ label: string, values: (number | null)[] }} Line */
 
-/** @param {{ title: string, times: number[], lines: Line[], format: (value: number) => string, ceiling?: number, isBytes?: boolean }} props */
+/**
+ * @param {{ title: string, times: number[], lines: Line[], format: (value: number) => string, ceiling?: number,
+ *   isBytes?: boolean }} props
+ */
 export function Chart({ title, times, lines, format, ceiling, isBytes }) {
   const holder = useRef(/** @type {HTMLDivElement | null} */ (null));
   const plot = useRef(/** @type {uPlot | undefined} */ (undefined));

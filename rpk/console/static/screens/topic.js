@@ -114,12 +114,13 @@ function Grow({ name, next }) {
 /** @param {{ topic: string, config: Config }} props */
 function ConfigActions({ topic, config }) {
   const { name, value, documentation } = config;
+  const hint = documentation?.replace(/<\/?\w+[^>]*>/g, ""); // Apache Kafka's documentation is HTML
   const reset = html`<${Change} label="Reset" title="Reset ${name}" kind="small" operation="topic.configure"
     params=${() => ({ topic, reset: [name] })} />`;
   const params = (/** @type {Values} */ values) => ({ topic, set: [`${name}=${values.value}`] });
   return html`${isOwn(config) && reset}
     <${Change} label="Edit" title="Edit ${name}" kind="small" operation="topic.configure" params=${params}>
-      <${Field} label="Value" name="value" initial=${value ?? ""} hint=${documentation?.replace(/<\/?\w+[^>]*>/g, "")} />
+      <${Field} label="Value" name="value" initial=${value ?? ""} hint=${hint} />
     <//>`;
 }
 

@@ -57,7 +57,8 @@ function Transform({ name, query }) {
   const transform = query.data?.transforms.find((each) => each.name === name);
   const missing = html`<${Empty} title="This transform does not exist" />`;
   return html`<${Heading} title=${name} parent=${["Transforms", "transforms"]}
-      badges=${transform && statusBadge(transform)} actions=${transform && html`<${Actions} transform=${transform} />`} />
+      badges=${transform && statusBadge(transform)}
+      actions=${transform && html`<${Actions} transform=${transform} />`} />
     ${loaded(query, () => (transform ? html`<${Details} transform=${transform} />` : missing))}`;
 }
 
