@@ -15,7 +15,7 @@ help:
 	@echo "make test      lint, and run the whole test suite"
 	@echo "make dist      build a self-contained executable, a wheel and a .deb in dist/"
 	@echo "make man       regenerate man/ from the command tree"
-	@echo "make reference regenerate docs/reference/ from the code"
+	@echo "make reference regenerate docs/reference/ and the console's types from the code"
 	@echo "make bench     benchmark against Apache Kafka and kcat; ARGS=--help lists the benchmarks"
 	@echo "make soak      run the long tests that make test skips"
 	@echo "make clean     delete the environment and everything built"
@@ -74,6 +74,7 @@ man: $(STAMP)
 
 reference: $(STAMP)
 	@$(BIN)/python tools/reference.py
+	@$(BIN)/python tools/console_types.py
 
 clean:
 	rm -rf $(VENV) build dist *.egg-info
