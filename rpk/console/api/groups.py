@@ -26,6 +26,7 @@ from rpk.console.call import (
     pluralize,
     result_or_raise,
 )
+from rpk.console.findings import without_flags
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position
 from rpk.group.offset_delete import predict_errors
@@ -293,7 +294,7 @@ def why(call: Call, params: GroupParams) -> Diagnosis:
                 severity=each.severity,
                 finding=each.finding,
                 evidence=each.evidence,
-                fix=each.fix,
+                fix=without_flags(each.fix),
             )
             for each in causes
         ],

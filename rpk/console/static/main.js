@@ -173,6 +173,7 @@ function Shortcuts({ screens }) {
   const keys = [
     ["/", "Search or filter"],
     ...screens.map(({ key, title }) => [`g ${key}`, title]),
+    ["j, k", "Next and previous record"],
     ["Esc", "Close a dialog"],
     ["?", "This list"],
   ];
