@@ -21,6 +21,7 @@ _SETTING_FLAG = re.compile(r"-X ([\w.]+=[^\s,;]+)")
 class FindingRow(TypedDict):
     """One cause, with the problems that follow from it."""
 
+    area: str
     severity: str
     finding: str
     evidence: str
@@ -31,6 +32,7 @@ class FindingRow(TypedDict):
 def finding_row(finding: Finding) -> FindingRow:
     """Convert a finding: name topics instead of many partitions, and remove advice about command-line flags."""
     return {
+        "area": finding.area,
         "severity": finding.severity,
         "finding": finding.finding,
         "evidence": _shorten_lists(finding.evidence),

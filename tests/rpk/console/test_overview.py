@@ -102,7 +102,7 @@ def test_findings_name_topics_instead_of_many_partitions():
     names = ", ".join(f"kafka/app.orders/{index}" for index in range(5))
     finding = Finding("broker", WARNING, "down", names, effects=(f"no leader ({names} and 93 more)",))
     row = finding_row(finding)
-    assert row["evidence"] == "in topic app.orders"
+    assert (row["area"], row["evidence"]) == ("broker", "in topic app.orders")
     assert row["effects"] == ["no leader (in topics such as app.orders)"]
     assert (
         finding_row(finding._replace(evidence="kafka/a/0, kafka/b/1"))["evidence"] == "kafka/a/0, kafka/b/1"

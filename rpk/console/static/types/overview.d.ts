@@ -45,6 +45,7 @@ interface Queries {
   };
   "findings": {
     findings: Array<{
+      area: string;
       effects: Array<string>;
       evidence: string;
       finding: string;

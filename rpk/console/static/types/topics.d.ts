@@ -49,6 +49,7 @@ interface Queries {
   };
   "topic.storage": {
     findings: Array<{
+      area: string;
       effects: Array<string>;
       evidence: string;
       finding: string;
