@@ -176,7 +176,7 @@ def _require_lossless(params: ProduceParams, original: Record, decoder: Decoder)
     """Raise OperationFailed if a field is edited as JSON although JSON cannot represent all of the original."""
     shown = details(original, decoder)
     for side, data, field in (("key", params.key, shown["key"]), ("value", params.value, shown["value"])):
-        if data.encoding == "schema" and field and field["kind"] == "schema" and field["editable"] is None:
+        if data.encoding == "schema" and field and field["kind"] == "schema" and not field["lossless"]:
             raise OperationFailed(
                 f"editing the {side} as JSON would lose data",
                 cause=f"it has content that schema {field['schema']} does not describe, such as unknown Protobuf fields",

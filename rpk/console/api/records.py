@@ -234,8 +234,11 @@ def get_record(call: Call, params: RecordParams) -> Details:
     with Reader(call.run, params.topic) as reader:
         (record,) = (each for each in reader.read_positions(places) if each is not None)
         result = details(record, decoder)
-        for state in reader.states(places).values():
-            result[state] = True
+        try:
+            for state in reader.states(places).values():
+                result[state] = True
+        except RpkError as error:
+            result["transaction_error"] = error.message
         return result
 
 

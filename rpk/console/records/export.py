@@ -34,20 +34,19 @@ CSV_HEADER = csv_rows.text(
 def json_line(record: Record, decoder: Decoder) -> str:
     """Return a line that `rpk topic produce -f json` reads. `decoded` lists the fields that are not the stored data.
 
-    A field with a schema is in the form that encodes to the same data again, if it has one.
+    A field is decoded only if its schema encodes the JSON to the same data again.
     """
     headers = exact_headers(record)
-    fields = dict(zip(_SIDES, decoder.fields(record, headers), strict=True))
-
-    def exported(side: str) -> bytes | None:
-        field = fields[side]
-        editable = None if field is None or field.schema is None else decoder.editable(field, headers, side)
-        return _data(field) if editable is None else editable.encode()
-
-    decoded = DecodedRecord(record, exported("key"), exported("value"), None, list(headers))
-    line = json_formatter(pretty=False)([decoded]).decode()
-    sides = _decoded_sides(*fields.values())
-    return f'{line.rstrip()[:-1]},"decoded":{json.dumps(sides)}}}\n' if sides else line
+    data = {"key": record.key(), "value": record.value()}
+    sides = []
+    for side, field in zip(_SIDES, decoder.fields(record, headers), strict=True):
+        decoded = None if field is None else decoder.schema_json(field, headers, side)
+        if decoded is not None and decoded.is_lossless:
+            data[side] = decoded.data
+            sides.append(side)
+    exported = DecodedRecord(record, data["key"], data["value"], None, list(headers))
+    line = json_formatter(pretty=False)([exported]).decode()
+    return f'{line.rstrip()[:-1]},"decoded":{json.dumps(",".join(sides))}}}\n' if sides else line
 
 
 def csv_line(record: Record, decoder: Decoder) -> str:

@@ -2,7 +2,7 @@
 
 import base64
 import re
-from typing import Literal, NotRequired, TypedDict
+from typing import Literal, NamedTuple, NotRequired, TypedDict
 
 import msgspec
 
@@ -46,9 +46,11 @@ class Preview(TypedDict):
 
 
 class FullField(TypedDict):
-    """A key, value or header value. `text` and `indented` are the display form, and `editable` is the text that
-    encodes to the same data again, if there is one. `message` is the Protobuf message name, and `error` says what was
-    not decoded.
+    """A key, value or header value.
+
+    `text` is the input for `record.produce`: JSON if `kind` is `schema`, and otherwise the stored text. `lossless`
+    says whether it encodes to the same data again. `display` is the display form, which is only for reading.
+    `message` is the Protobuf message name, and `error` says what was not decoded.
     """
 
     kind: Kind
@@ -56,7 +58,9 @@ class FullField(TypedDict):
     error: str | None
     text: str | None
     indented: str | None
-    editable: str | None
+    lossless: bool
+    display: str | None
+    display_indented: str | None
     base64: str
     schema: str | None
     message: str | None
@@ -87,12 +91,20 @@ class Row(Summary):
 
 
 class Details(Summary):
-    """A record in the record panel."""
+    """A record in the record panel. `transaction_error` says why the state of its transaction is unknown."""
 
     key: FullField | None
     value: FullField | None
     headers: list[Header]
     headers_error: str | None
+    transaction_error: str | None
+
+
+class SchemaJson(NamedTuple):
+    """A field as the JSON that its schema encodes. `is_lossless`: whether that results in the same data."""
+
+    data: bytes
+    is_lossless: bool
 
 
 class Decoder:
@@ -130,15 +142,17 @@ class Decoder:
         """Return the Protobuf message of a decoded field, which an edited copy must use too."""
         return self._schemas.message_name(field.raw, headers, side) if _is_tagged(field) else None
 
-    def editable(self, field: Field, headers: Headers | None, side: str) -> str | None:
-        """Return the text that encodes to the field's data again, with its schema if it has one, or else None."""
-        if field.decoder is None:
-            return as_text(field.raw)
+    def schema_json(self, field: Field, headers: Headers | None, side: str) -> SchemaJson | None:
+        """Return the encodable JSON of a field that was decoded with the schema that it names, or else None."""
         tagged = split_tag(field.raw, headers, side) if _is_tagged(field) else None
         if tagged is None:
             return None
         codec, payload = self._schemas.codec(tagged[0]), tagged[1]
-        return as_text(unescaped(codec.decode(payload))) if codec.is_lossless(payload) else None
+        data = codec.decode(payload)
+        # Protobuf's printer escapes all non-ASCII characters. The escapes in a JSON Schema record are stored data.
+        if self.message_name(field, headers, side):
+            data = unescaped(data)
+        return SchemaJson(data, codec.is_lossless(payload))
 
 
 def _is_tagged(field: Field) -> bool:
@@ -200,6 +214,7 @@ def details(record: Record, decoder: Decoder) -> Details:
             for name, data in headers
         ],
         "headers_error": headers_error,
+        "transaction_error": None,
     }
 
 
@@ -213,10 +228,10 @@ def _summary(record: Record, headers: Headers) -> Summary:
     }
 
 
-def _kind(field: Field, text: str | None) -> Kind:
+def _kind(text: str | None, *, has_schema: bool) -> Kind:
     if text is None:
         return "binary"
-    return "text" if field.schema is None else "schema"
+    return "schema" if has_schema else "text"
 
 
 def _preview(field: Field | None) -> Preview | None:
@@ -224,24 +239,29 @@ def _preview(field: Field | None) -> Preview | None:
         return None
     text = as_text(field.shown)
     start = field.raw[: PREVIEW_CHARS // 3].hex(" ") if text is None else text[:PREVIEW_CHARS]
-    return {"kind": _kind(field, text), "size": len(field.raw), "error": field.error, "text": start}
+    kind = _kind(text, has_schema=field.schema is not None)
+    return {"kind": kind, "size": len(field.raw), "error": field.error, "text": start}
 
 
 def _full_field(field: Field, decoder: Decoder, headers: Headers, side: str) -> FullField:
-    text = as_text(field.shown)
-    is_cut = max(len(field.raw), len(field.shown)) > DETAIL_BYTES_MAX
-    editable = None if is_cut else decoder.editable(field, headers, side)
+    decoded = decoder.schema_json(field, headers, side)
+    data = field.raw if decoded is None else decoded.data
+    text, display = as_text(data), as_text(field.shown)
+    is_cut = max(len(field.raw), len(data), len(field.shown)) > DETAIL_BYTES_MAX
+    is_lossy = decoded is not None and not decoded.is_lossless
     message = decoder.message_name(field, headers, side)
     error = field.error
-    if message is not None and editable is None and not is_cut:
+    if message is not None and is_lossy:
         error = f"fields that schema {field.schema} does not describe"
     return {
-        "kind": _kind(field, text),
+        "kind": _kind(text, has_schema=decoded is not None),
         "size": len(field.raw),
         "error": error,
         "text": text and text[:DETAIL_BYTES_MAX],
         "indented": None if text is None or is_cut else indented(text),
-        "editable": editable,
+        "lossless": text is not None and not is_cut and not is_lossy,
+        "display": display and display[:DETAIL_BYTES_MAX],
+        "display_indented": None if display is None or is_cut else indented(display),
         "base64": base64.b64encode(field.raw[:DETAIL_BYTES_MAX]).decode(),
         "schema": None if field.schema is None else str(field.schema),
         "message": message,

@@ -1,5 +1,6 @@
 """The display form of records in the console and in `rpk topic consume --display`, on a real broker."""
 
+import base64
 import csv
 import io
 import json
@@ -71,27 +72,29 @@ def test_table_panel_search_and_consume_agree(console, environment, mixed):
     assert rows[0]["size"] == 1 + 8 + 7
     for offset, shown in enumerate(SHOWN):
         place = {"topic": mixed, "decode": True, "partition": 0}
-        assert console.query("record", **place, offset=str(offset))["value"]["text"] == shown
+        assert console.query("record", **place, offset=str(offset))["value"]["display"] == shown
         assert [row["offset"] for row in console.search(**place, text=shown)["records"]] == [str(offset)]
     consumed = rpk(environment, "topic", "consume", mixed, "-o", ":end", "--display", "-f", r"%v\n")
     assert (consumed.stdout.splitlines(), consumed.returncode) == (SHOWN, 1)
     assert "1 of 5 records could not be decoded" in consumed.stderr
 
 
-def test_only_lossless_forms_are_editable(console, mixed):
+def test_text_is_the_encodable_form(console, mixed):
     values = [
         console.query("record", topic=mixed, decode=True, partition=0, offset=str(at))["value"]
         for at in range(5)
     ]
-    assert [each["editable"] for each in values] == [
-        '{"price":"\\u0007Ð"}',
-        '{"name": "é"}',
-        None,
-        None,
-        r'["\u0436", 1.10]',
+    assert [(each["text"], each["lossless"]) for each in values] == [
+        ('{"price":"\\u0007Ð"}', True),
+        ('{"name": "é"}', True),
+        ("{}", False),
+        (None, False),
+        (r'["\u0436", 1.10]', True),
     ]
+    assert json.loads(values[0]["indented"]) == json.loads(values[0]["text"])
+    assert "20.00" in values[0]["display_indented"]
     assert "does not describe" in values[2]["error"]
-    assert (values[3]["kind"], "required" in values[3]["error"]) == ("text", True)
+    assert (values[3]["kind"], "required" in values[3]["error"]) == ("binary", True)
 
 
 def test_integer_keys_are_not_schema_ids(console, broker, prefixes):
@@ -146,3 +149,20 @@ def test_exports_mark_decoded_fields_and_can_be_produced(console, broker, enviro
     assert (
         console.query("record", topic="copy", partition=0, offset="0")["value"]["base64"] == schema["base64"]
     )
+
+
+@pytest.mark.parametrize("key_decoder", ["hex", "int64", "text"])
+def test_exports_without_a_lossless_form_replay_the_stored_bytes(
+    console, broker, environment, prefixes, key_decoder
+):
+    source, copy = (create_topic(broker.bootstrap, f"{name}-{key_decoder}") for name in ("lossy", "replayed"))
+    key, values = (255).to_bytes(8), [prefixes["PROTOBUF"] + b"\0\x18\x01", prefixes["JSON"] + b"{}"]
+    produce(broker.bootstrap, source, [{"key": key, "value": value} for value in values])
+    request = {"topic": source, "decode": True, "key_decoder": key_decoder, "places": [[0, "0"], [0, "1"]]}
+    text = "".join(event["text"] for event in console.events("records.export", **request, format="jsonl"))
+    assert '"decoded"' not in text
+    produced = rpk(environment, "topic", "produce", copy, "-f", "json", stdin=text)
+    assert produced.returncode == 0, produced.stderr
+    for offset, value in enumerate(values):
+        record = console.query("record", topic=copy, partition=0, offset=str(offset))
+        assert [base64.b64decode(record[side]["base64"]) for side in ("key", "value")] == [key, value]

@@ -47,7 +47,7 @@ function indent(json) {
  */
 function draftOf(field, isOneLine = false) {
   if (!field) return { encoding: "null", text: "" };
-  const text = field.editable;
+  const text = field.lossless ? field.text : null;
   if (text !== null && field.kind === "schema" && field.schema) return { encoding: "schema", text: indent(text) };
   if (text !== null && !(isOneLine ? /[\r\n]/ : /\r/).test(text)) return { encoding: "text", text };
   return { encoding: "hex", text: hex(bytesOf(field.base64)) };
@@ -143,7 +143,7 @@ function DataField({ title, side, rows, topic, original, hasRegistry, subjects, 
   const subject = `${topic}-${side}`;
   const encoding = chosen ?? (subjects.includes(subject) ? "schema" : "text");
   const options = hasRegistry ? [...ENCODINGS, ["schema", "JSON with schema"]] : ENCODINGS;
-  const isLossy = field?.kind === "schema" && field.editable === null;
+  const isLossy = field?.kind === "schema" && !field.lossless;
   const hint = isLossy ? "Shown as hex, because its JSON form would lose data." : undefined;
   /** @param {Event} event */
   const onChange = (event) => setChosen(control(event).value);

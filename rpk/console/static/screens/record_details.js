@@ -75,6 +75,7 @@ function Content({ record, listing: { source, isUtc }, close }) {
   const warnings = [
     record.aborted && "this record's transaction was aborted, so read_committed consumers never receive it.",
     record.open && "this record's transaction is still open, so read_committed consumers have not received it.",
+    record.transaction_error && `whether this record was committed is unknown: ${record.transaction_error}`,
   ];
   return html`<div class="toolbar">
       <span class="muted">${dateTime(record.timestamp, isUtc)}${isUtc && " UTC"} (${record.timestamp})</span>
@@ -100,7 +101,7 @@ function headerTable({ headers, headers_error }) {
 /** @param {Whole | null} value */
 function headerValue(value) {
   if (!value) return html`<i class="muted">null</i>`;
-  const text = value.text ?? hex(bytesOf(value.base64).subarray(0, HEADER_CHARS));
-  return html`${value.text === null && html`<${Badge}>hex<//> `}<code>${text.slice(0, HEADER_CHARS)}</code>
+  const text = value.display ?? hex(bytesOf(value.base64).subarray(0, HEADER_CHARS));
+  return html`${value.display === null && html`<${Badge}>hex<//> `}<code>${text.slice(0, HEADER_CHARS)}</code>
     ${text.length > HEADER_CHARS && html`<span class="muted">… (${size(value.size)})</span>`}`;
 }

@@ -12,8 +12,8 @@ const SHOWN_CHARS = 32_768;
 
 /** @param {Whole | null} field */
 function formatsOf(field) {
-  if (field?.indented) return ["JSON", "Text", "Hex"];
-  return field?.text === null ? ["Hex"] : ["Text", "Hex"];
+  if (field?.display_indented) return ["JSON", "Text", "Hex"];
+  return field?.display === null ? ["Hex"] : ["Text", "Hex"];
 }
 
 /** @param {{ title: string, field: Whole | null, subject: string, file: string }} props */
@@ -22,7 +22,7 @@ export function FieldView({ title, field, subject, file }) {
   const [format, setFormat] = useState(formats[0]);
   const text = useMemo(() => {
     if (format === "Hex") return hexDump(bytesOf(field?.base64 ?? ""));
-    return (format === "JSON" ? field?.indented : field?.text) ?? "";
+    return (format === "JSON" ? field?.display_indented : field?.display) ?? "";
   }, [field, format]);
   if (!field) return html`<h3>${title}</h3><p class="muted"><i>null</i>${title === "Value" && " (a tombstone)"}</p>`;
   const warnings = [

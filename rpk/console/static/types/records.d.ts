@@ -8,10 +8,12 @@ interface Queries {
       value: {
         base64: string;
         cut: boolean;
-        editable: string | null;
+        display: string | null;
+        display_indented: string | null;
         error: string | null;
         indented: string | null;
         kind: "binary" | "schema" | "text";
+        lossless: boolean;
         message: string | null;
         schema: string | null;
         size: number;
@@ -22,10 +24,12 @@ interface Queries {
     key: {
       base64: string;
       cut: boolean;
-      editable: string | null;
+      display: string | null;
+      display_indented: string | null;
       error: string | null;
       indented: string | null;
       kind: "binary" | "schema" | "text";
+      lossless: boolean;
       message: string | null;
       schema: string | null;
       size: number;
@@ -36,13 +40,16 @@ interface Queries {
     partition: number;
     size: number;
     timestamp: string;
+    transaction_error: string | null;
     value: {
       base64: string;
       cut: boolean;
-      editable: string | null;
+      display: string | null;
+      display_indented: string | null;
       error: string | null;
       indented: string | null;
       kind: "binary" | "schema" | "text";
+      lossless: boolean;
       message: string | null;
       schema: string | null;
       size: number;
