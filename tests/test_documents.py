@@ -162,7 +162,7 @@ def test_quoted_messages_exist_in_the_broker_source(path):
     rows = "\n".join(line for line in path.read_text().splitlines() if line.startswith("|"))
     quoted = [text for text in re.findall(r"`([^`]+)`", rows) if text.count(" ") >= 3]
     for text in quoted:
-        if not text.startswith("rpk "):
+        if not text.startswith(("rpk ", "kubectl ", "helm ")):
             pattern = ".*".join(re.escape(part) for part in text.split("…"))
             assert re.search(pattern, messages()), f"no message of the broker: {text}"
 

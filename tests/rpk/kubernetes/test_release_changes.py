@@ -10,6 +10,7 @@ import yaml
 from lightkube import Client, KubeConfig
 
 from engine.controller.tables.versions import SUPPORTED
+from rpk.client.admin_api.security import Security
 from rpk.config.run import Run
 from rpk.kubernetes import brokers
 from rpk.kubernetes.brokers import Brokers
@@ -234,6 +235,25 @@ def test_the_superuser_follows_its_secret_which_a_rollback_leaves_alone(serving)
 
     serving.plane.helm("rollback", serving.name, "1")
     assert serving.password() == "third"
+
+
+def test_a_password_change_that_the_operator_did_not_finish_can_be_reverted(serving, monkeypatch):
+    first, update_user = serving.password(), Security.update_user
+
+    def update_and_exit(*arguments):
+        update_user(*arguments)
+        raise SystemExit
+
+    serving.set_password("second")
+    with monkeypatch.context() as patch:
+        patch.setattr(Security, "update_user", update_and_exit)
+        with pytest.raises(SystemExit):
+            serving.operate(lambda: False)
+    assert accepts(serving, "second")
+    serving.set_password(first)
+    start_operator(serving)
+    serving.operate(lambda: accepts(serving, first))
+    assert not accepts(serving, "second")
 
 
 def test_no_broker_restarts_with_an_image_older_than_the_cluster(serving, monkeypatch):
