@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from avro.schema import Schema
 
 from engine.schemas.avro_scalars import Encoded, SchemaMismatch, encode_scalar, encode_string, varint
+from engine.schemas.avro_times import is_temporal, parse_temporal
 
 UNIONS = ("union", "error_union")
 RECORDS = ("record", "error")
@@ -43,7 +44,9 @@ class _Branch(NamedTuple):
 class Encoder:
     """Encodes one record. With `is_default`, it encodes a default value, which takes the first matching branch."""
 
-    def __init__(self, *, is_default: bool = False) -> None:
+    def __init__(self, *, is_default: bool = False, iso_times: bool = False) -> None:
+        """With `iso_times`, dates, times and timestamps may also be ISO 8601 text."""
+        self._iso_times = iso_times
         self._is_default = is_default
         self._branch_cache: dict[tuple[int, int], tuple[object, _Branch | SchemaMismatch]] = {}
         """Memoized branch choices by (id of union, id of value), without which nested unions take exponential
@@ -73,6 +76,9 @@ class Encoder:
             if value not in schema.symbols:
                 raise SchemaMismatch.of(path, value, f"is not a symbol of {schema.fullname}")
             return Encoded(varint(schema.symbols.index(value)))
+        if self._is_iso_time(schema, value):
+            number = parse_temporal(schema, value, path)
+            return Encoded(encode_scalar(schema, number, path, is_default=False).data, exact=False)
         return encode_scalar(schema, value, path, is_default=self._is_default)
 
     def unambiguous(self, union: Schema, number: int, value: object, path: str) -> object:
@@ -104,6 +110,9 @@ class Encoder:
                 f"this {_name(branches[number])} cannot be distinguished from the union's other branches in JSON",
             )
         return wrapped
+
+    def _is_iso_time(self, schema: Schema, value: object) -> bool:
+        return self._iso_times and isinstance(value, str) and is_temporal(schema)
 
     def _record(self, schema: Schema, value: object, path: str) -> Encoded:
         if not isinstance(value, dict):
@@ -173,7 +182,10 @@ class Encoder:
     def _plain(self, union: Schema, value: object, path: str) -> _Branch:
         branches = union.schemas
         accepting, reasons = [], []
-        for number in _candidates(union, value) or range(len(branches)):
+        candidates = _candidates(union, value)
+        if self._iso_times:
+            candidates += [at for at, branch in enumerate(branches) if self._is_iso_time(branch, value)]
+        for number in candidates or range(len(branches)):
             try:
                 accepting.append(_Branch(number, self.encode(branches[number], value, path)))
             except Ambiguous:

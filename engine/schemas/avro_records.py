@@ -2,7 +2,8 @@
 
 Encoding a record's JSON either reproduces the value or fails. A union value is plain if that identifies its
 branch, and is otherwise wrapped in the branch's name. Bytes are Latin-1 strings. Logical types use their
-underlying types (a date is a number of days); a decimal may also be a number.
+underlying types (a date is a number of days); a decimal may also be a number, and a date, time or timestamp
+ISO 8601 text.
 """
 
 from __future__ import annotations
@@ -43,7 +44,12 @@ class AvroRecords:
     def encode(self, text: bytes) -> bytes:
         """Encode a JSON record. Raises ValueError."""
         try:
-            return Encoder().encode(self._schema, read_record(text, exact=True), "").data
+            value = read_record(text, exact=True)
+            try:
+                return Encoder().encode(self._schema, value, "").data
+            except SchemaMismatch:
+                # ISO 8601 comes second, so that it never takes a value from a union branch that holds text.
+                return Encoder(iso_times=True).encode(self._schema, value, "").data
         except RecursionError:
             raise SchemaMismatch("it is nested too deeply") from None
 

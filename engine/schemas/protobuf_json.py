@@ -1,4 +1,4 @@
-"""Rejects JSON that Google's parser would silently convert to a different value.
+"""Orders the fields that Google's JSON printer writes, and rejects JSON that its parser would silently alter.
 
 That parser skips non-base64 characters, truncates enum numbers, reads integers with a fraction or an exponent
 as doubles, and accepts ``[]`` as an empty message. All other errors are left to it.
@@ -30,6 +30,32 @@ _INTEGERS = (
     FieldDescriptor.CPPTYPE_UINT64,
 )
 _FLOATS = {FieldDescriptor.CPPTYPE_FLOAT: "<f", FieldDescriptor.CPPTYPE_DOUBLE: "<d"}
+
+
+def in_schema_order(message: Any, value: Any) -> Any:  # noqa: ANN401 - the library has no types
+    """Return the result of `MessageToDict` with the fields of each message in declaration order."""
+    if message is None or not value or message.file.name in (*_WELL_KNOWN_FILES, _WRAPPERS):
+        return value
+    if message.file.name == _ANY:
+        packed = message.file.pool.FindMessageTypeByName(value["@type"].rpartition("/")[2])
+        if packed.file.name == _ANY:
+            return {**value, "value": in_schema_order(packed, value["value"])}
+        return {"@type": value["@type"], **in_schema_order(packed, value)}
+    ordered = {
+        field.json_name: _ordered_field(field, value[field.json_name])
+        for field in message.fields
+        if field.json_name in value
+    }
+    return ordered | {name: each for name, each in value.items() if name not in ordered}  # extensions
+
+
+def _ordered_field(field: Any, value: Any) -> Any:  # noqa: ANN401
+    inner = field.message_type
+    if inner is None or not field.is_repeated:
+        return in_schema_order(inner, value)
+    if isinstance(value, list):
+        return [in_schema_order(inner, each) for each in value]
+    return {key: _ordered_field(inner.fields_by_name["value"], each) for key, each in value.items()}
 
 
 def check_message(message: Any, value: object, path: str = "") -> None:  # noqa: ANN401 - the library has no types

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from google.protobuf.message import DecodeError, EncodeError
 
 from engine.schemas.json_text import read_record
-from engine.schemas.protobuf_json import check_message
+from engine.schemas.protobuf_json import check_message, in_schema_order
 from engine.schemas.protobuf_schemas import compiled
 from engine.schemas.protobuf_text import message_index_paths
 from engine.schemas.source import Source
@@ -53,12 +54,13 @@ class ProtobufRecords:
         return self._json(self.read(data))
 
     def display(self, data: bytes, *, bare: bool = False) -> bytes:
-        """Decode a message to JSON for reading, including the fields that have their default value.
+        """Decode a message to JSON for reading, in schema order and including fields with default values.
 
         With `bare`, the data has no message indexes. Raises ValueError.
         """
         message = self.read_bare(data) if bare else self.read(data)
-        return self._json(message, always_print_fields_with_no_presence=True, ensure_ascii=False)
+        fields = self._fields(message, always_print_fields_with_no_presence=True)
+        return json.dumps(in_schema_order(message.DESCRIPTOR, fields), ensure_ascii=False).encode()
 
     def is_lossless(self, data: bytes) -> bool:
         """Return whether the JSON from `decode` encodes to the same message; unknown fields are not in it."""
@@ -70,12 +72,14 @@ class ProtobufRecords:
         original, copied = (each.SerializePartialToString(deterministic=True) for each in (message, copy))
         return bool(original == copied)
 
-    def _json(self, message: Any, **options: Any) -> bytes:  # noqa: ANN401 - a class made from the schema
+    def _json(self, message: Any) -> bytes:  # noqa: ANN401 - a class made from the schema
+        return json.dumps(self._fields(message)).encode()
+
+    def _fields(self, message: Any, **options: Any) -> Any:  # noqa: ANN401 - a class made from the schema
         try:
-            text = json_format.MessageToJson(message, indent=None, descriptor_pool=self._pool, **options)
+            return json_format.MessageToDict(message, descriptor_pool=self._pool, **options)
         except (json_format.Error, DecodeError, TypeError) as error:  # TypeError: an Any of an unknown type
             raise ValueError(f"the message has no JSON form: {error}") from None
-        return str(text).encode()
 
     def read(self, data: bytes) -> Any:  # noqa: ANN401 - a class made from the schema
         """Decode message indexes and a message. Raises ValueError."""

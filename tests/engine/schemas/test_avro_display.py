@@ -55,3 +55,42 @@ def test_values_are_readable(schema, value, expected):
     data = io.BytesIO()
     fastavro.schemaless_writer(data, schema, value)
     assert AvroRecords(Source(json.dumps(schema), ())).display(data.getvalue()).decode() == expected
+
+
+def codec(schema):
+    return AvroRecords(Source(json.dumps(schema), ()))
+
+
+@pytest.mark.parametrize(
+    ("schema", "text", "stored"),
+    [
+        (["null", logical("int", "date")], "2026-04-01", 20544),
+        ([logical("int", "date"), "double"], "1969-12-31", {"int": -1}),
+        ([logical("int", "date"), "string"], "2026-04-01", {"string": "2026-04-01"}),
+        ([logical("int", "date"), "string"], {"int": "2026-04-01"}, 20544),
+        (logical("int", "time-millis"), "00:01", 60_000),
+        (logical("long", "time-micros"), "00:00:01.5", 1_500_000),
+        (logical("long", "timestamp-millis"), "1969-12-31T23:59:59.999Z", -1),
+        (logical("long", "timestamp-micros"), "1970-01-01T05:30:00+05:30", 0),
+        (logical("long", "local-timestamp-nanos"), "1970-01-01T00:00:00.000000001", 1),
+    ],
+)
+def test_iso_8601_text_is_encoded(schema, text, stored):
+    records = codec(schema)
+    assert records.encode(json.dumps(text).encode()) == records.encode(json.dumps(stored).encode())
+
+
+@pytest.mark.parametrize(
+    ("schema", "text", "reason"),
+    [
+        (logical("int", "date"), "2026-02-30", "not a valid date"),
+        (logical("int", "time-millis"), "00:00:00.0001", "decimal places"),
+        (logical("long", "timestamp-millis"), "2026-04-01T00:00:00", "such as .*Z"),
+        (logical("long", "local-timestamp-millis"), "2026-04-01T00:00:00Z", "not a valid local"),
+        (logical("long", "timestamp-nanos"), "9999-01-01T00:00:00Z", "not a valid long"),
+        ("int", "2026-04-01", "not a valid int"),
+    ],
+)
+def test_invalid_or_inexact_times_are_rejected(schema, text, reason):
+    with pytest.raises(ValueError, match=reason):
+        codec(schema).encode(json.dumps(text).encode())

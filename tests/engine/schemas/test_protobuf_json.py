@@ -59,3 +59,12 @@ def test_lossy_values_are_rejected(records, text, reason):
 )
 def test_alternative_json_forms_are_accepted(records, given, read):
     assert json.loads(records.decode(records.encode(json.dumps(given).encode()))) == (read or given)
+
+
+def test_display_has_the_schema_order_at_every_depth(records):
+    given = {"kind": "B", "more": [{"f": 1}], "any": {"@type": "x/M", "f": 1}, "free": {"n": 1}}
+    shown = json.loads(records.display(records.encode(json.dumps(given).encode())))
+    start = ["rawData", "n", "f", "kind", "more", "byId"]
+    assert list(shown) == [*start, "any", "free", "flags"]
+    assert list(shown["more"][0]) == [*start, "flags"]
+    assert list(shown["any"]) == ["@type", *start, "flags"]
