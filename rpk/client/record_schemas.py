@@ -77,9 +77,9 @@ class SchemaRecords:
         locate = tagged and getattr(self._records(tagged[0], None), "locate", None)
         return str(locate(tagged[1])[0]) if tagged and locate else None
 
-    def codec(self, schema: int | UUID) -> Records:
-        """Return the codec of a schema. Raises RpkError."""
-        return self._records(schema, None)
+    def codec(self, schema: int | UUID, message: str | None = None) -> Records:
+        """Return the codec of a schema. `message` is the Protobuf message that it encodes. Raises RpkError."""
+        return self._records(schema, message)
 
     def is_json(self, schema: int | UUID) -> bool:
         """Return whether a schema is a JSON Schema. Raises RpkError."""

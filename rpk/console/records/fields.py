@@ -49,7 +49,8 @@ class FullField(TypedDict):
     """A key, value or header value.
 
     `text` is the input for `record.produce`: JSON if `kind` is `schema`, and otherwise the stored text. `lossless`
-    says whether it encodes to the same data again. `display` is the display form, which is only for reading.
+    says whether it encodes to the same data again. `display` is the display form, which is for reading;
+    `display_encodable` says whether its schema encodes it to exactly the stored payload, so that it can be edited.
     `message` is the Protobuf message name, and `error` says what was not decoded.
     """
 
@@ -61,6 +62,7 @@ class FullField(TypedDict):
     lossless: bool
     display: str | None
     display_indented: str | None
+    display_encodable: bool
     base64: str
     schema: str | None
     message: str | None
@@ -153,6 +155,17 @@ class Decoder:
         if self.message_name(field, headers, side):
             data = unescaped(data)
         return SchemaJson(data, codec.is_lossless(payload))
+
+    def is_display_encodable(self, field: Field, headers: Headers | None, side: str) -> bool:
+        """Return whether the schema that a field names encodes its display form to exactly its payload."""
+        tagged = split_tag(field.raw, headers, side) if _is_tagged(field) else None
+        if tagged is None:
+            return False
+        codec = self._schemas.codec(tagged[0], self.message_name(field, headers, side))
+        try:
+            return codec.encode(field.shown) == tagged[1]
+        except ValueError:
+            return False
 
 
 def _is_tagged(field: Field) -> bool:
@@ -262,6 +275,7 @@ def _full_field(field: Field, decoder: Decoder, headers: Headers, side: str) -> 
         "lossless": text is not None and not is_cut and not is_lossy,
         "display": display and display[:DETAIL_BYTES_MAX],
         "display_indented": None if display is None or is_cut else indented(display),
+        "display_encodable": not is_cut and decoder.is_display_encodable(field, headers, side),
         "base64": base64.b64encode(field.raw[:DETAIL_BYTES_MAX]).decode(),
         "schema": None if field.schema is None else str(field.schema),
         "message": message,

@@ -112,3 +112,40 @@ def test_chosen_subject_decodes_untagged_records_on_a_phone_and_links_to_its_ver
     screen.dialog.get_by_role("link", name="Schema").click()
     expect(screen.page.get_by_role("heading", name="cities")).to_be_visible()
     assert screen.page.url.endswith("schemas/cities?version=1")
+
+
+def test_link_replaces_an_open_record_and_the_editor_starts_from_the_display_form(screen, site, tmp_path):
+    plain, dated = (create_topic(site.brokers, name) for name in ("plain", "dated"))
+    schema = tmp_path / "day.avsc"
+    schema.write_text(json.dumps({"type": "int", "logicalType": "date"}))
+    site.rpk("registry", "schema", "create", f"{dated}-value", "--schema", str(schema))
+    site.rpk("topic", "produce", dated, "--schema-id", "topic", stdin='"2026-04-01"\n')
+    produce(site.brokers, plain, ["first"])
+    screen.open("overview")
+    screen.expect_text("Partitions (with internal)")
+    screen.page.goto(f"{site.url}#/test/topics/{plain}?record=0%3A0")
+    expect(screen.dialog).to_contain_text("first")
+    screen.page.goto(f"{site.url}#/test/topics/{dated}?record=0%3A0")
+    expect(screen.dialog).to_contain_text("2026-04-01")
+    screen.click("Edit and resend")
+    expect(screen.dialog.locator("textarea[name=value]")).to_have_value('"2026-04-01"')
+    assert screen.page.url.endswith("record=0%3A0")
+
+
+def test_table_values_wrap_at_spaces(screen, site):
+    topic = create_topic(site.brokers, "wrapped")
+    produce(site.brokers, topic, ["1" * 50 + " " + "2" * 50])
+    screen.open(f"topics/{topic}")
+    lines = (
+        screen.column("Records", 6)
+        .get_by_text("1" * 40)
+        .evaluate(
+            """element => {
+            const text = [...element.childNodes].find((node) => node.length > 100), range = new Range();
+            range.setStart(text, 51);
+            range.setEnd(text, 101);
+            return range.getClientRects().length;
+        }"""
+        )
+    )
+    assert lines == 1

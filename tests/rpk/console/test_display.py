@@ -92,6 +92,7 @@ def test_text_is_the_encodable_form(console, mixed):
         (r'["\u0436", 1.10]', True),
     ]
     assert json.loads(values[0]["indented"]) == json.loads(values[0]["text"])
+    assert [each["display_encodable"] for each in values] == [True, True, False, False, False]
     assert "20.00" in values[0]["display_indented"]
     assert "does not describe" in values[2]["error"]
     assert (values[3]["kind"], "required" in values[3]["error"]) == ("binary", True)

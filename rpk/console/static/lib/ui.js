@@ -134,7 +134,9 @@ export function Dialog({ title, kind, onClose, children }) {
       if (opener instanceof HTMLElement) opener.focus();
     };
   }, []);
-  return html`<dialog ref=${dialog} class=${kind} aria-labelledby=${id} onClose=${onClose}>
+  // Unmounting also fires `close`, but later, when `onClose` would act on the view that replaced this one.
+  const closed = () => dialog.current?.isConnected && onClose();
+  return html`<dialog ref=${dialog} class=${kind} aria-labelledby=${id} onClose=${closed}>
     <header>
       <h2 id=${id}><bdi>${title}</bdi></h2>
       <button type="button" class="quiet" aria-label="Close" onClick=${onClose}>✕</button>

@@ -41,7 +41,7 @@ function Summary({ state }) {
   const items = [
     ["Brokers up", html`<span class=${up < brokers.length ? "bad" : ""}>${up} of ${brokers.length}</span>`],
     ["Topics", html`<a href=${href(["topics"])}>${count(topics)}</a>`],
-    ["Partitions", count(partitions), "Including those of internal topics"],
+    ["Partitions (with internal)", count(partitions), "Including those of internal topics"],
     ["Under-replicated", html`<span class=${underReplicated ? "warn" : ""}>${count(underReplicated)}</span>`],
     ["Without leader", html`<span class=${leaderless ? "bad" : ""}>${count(leaderless)}</span>`],
   ];

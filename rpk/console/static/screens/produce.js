@@ -48,7 +48,8 @@ function indent(json) {
 function draftOf(field, isOneLine = false) {
   if (!field) return { encoding: "null", text: "" };
   const text = field.lossless ? field.text : null;
-  if (text !== null && field.kind === "schema" && field.schema) return { encoding: "schema", text: indent(text) };
+  if (text !== null && field.kind === "schema" && field.schema)
+    return { encoding: "schema", text: indent((field.display_encodable && field.display) || text) };
   if (text !== null && !(isOneLine ? /[\r\n]/ : /\r/).test(text)) return { encoding: "text", text };
   return { encoding: "hex", text: hex(bytesOf(field.base64)) };
 }

@@ -9,6 +9,7 @@ interface Queries {
         base64: string;
         cut: boolean;
         display: string | null;
+        display_encodable: boolean;
         display_indented: string | null;
         error: string | null;
         indented: string | null;
@@ -25,6 +26,7 @@ interface Queries {
       base64: string;
       cut: boolean;
       display: string | null;
+      display_encodable: boolean;
       display_indented: string | null;
       error: string | null;
       indented: string | null;
@@ -45,6 +47,7 @@ interface Queries {
       base64: string;
       cut: boolean;
       display: string | null;
+      display_encodable: boolean;
       display_indented: string | null;
       error: string | null;
       indented: string | null;
