@@ -1,11 +1,13 @@
 """Metadata 0-13: brokers by the client's listener, topics by name or id (KIP-516), auto-creation (KIP-487).
 
 Encoded responses are cached by request bytes until the cluster's metadata changes, so a refresh costs one dictionary lookup.
-Responses with topic errors, or that create topics, are not cached.
+Responses with topic errors, or that create topics, are not cached. Identical requests that miss the cache in one
+metadata epoch share one build of a large response.
 """
 
 import logging
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from engine.base.conditions import SUBJECTS_MAX
 from engine.base.pace import paced
@@ -16,11 +18,13 @@ from engine.kafka.conditions.topics import topic_unknown
 from engine.kafka.dispatch import HotApi
 from engine.kafka.large_messages import encode_response
 from engine.kafka.metadata_builder import MetadataBuilder, is_large, missing_names, requested_topics
+from engine.kafka.permissions import UNRESTRICTED
 from engine.security.acls import Operation, Resource
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
+    from asyncio import Task
     from collections.abc import Coroutine, Mapping
     from uuid import UUID
 
@@ -33,6 +37,8 @@ RESPONSES_MAX = 64
 """Maximum number of cached responses."""
 RESPONSES_BYTES_MAX = 16 * 1024 * 1024
 """Maximum total size of cached responses."""
+SHARED_BUILDS_MAX = 64
+"""Maximum number of builds in progress that other requests can join. Further builds serve one request each."""
 REQUEST_BYTES_MAX = 4_096
 """Responses to larger requests are not cached."""
 STEPS_PER_ITERATION = 10
@@ -45,11 +51,23 @@ ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX = 1
 logger = logging.getLogger(__name__)
 
 
+class BuiltResponse(NamedTuple):
+    """An encoded response body, with the topic errors that are handled separately for each request."""
+
+    body: bytes
+    error_free: bool
+    unknown_topics: list[str]
+
+
 class ResponseCache:
-    """Encoded response bodies by (version, listener and client, request body), valid for one metadata epoch."""
+    """Encoded response bodies and builds in progress, valid for one metadata epoch.
+
+    The key is (version, listener and client, request body).
+    """
 
     def __init__(self) -> None:
         self._responses: dict[tuple[int, str, bytes], bytes] = {}
+        self._builds: dict[tuple[int, str, bytes], Task[BuiltResponse]] = {}
         self._bytes = 0
         self._epoch = -1
         self._controller: object = None
@@ -63,6 +81,7 @@ class ResponseCache:
             or services.advertised is not self._advertised
         ):
             self._responses.clear()
+            self._builds.clear()  # they still respond to the requests that have joined them
             self._bytes = 0
             self._epoch = controller.epoch
             self._controller = controller
@@ -79,6 +98,24 @@ class ResponseCache:
         if len(self._responses) < RESPONSES_MAX and self._bytes + len(body) <= RESPONSES_BYTES_MAX:
             self._responses[key] = body
             self._bytes += len(body)
+
+    def find_build(self, services: "Services", key: tuple[int, str, bytes]) -> "Task[BuiltResponse] | None":
+        """Return the build in progress for `key`, if it began in the current metadata epoch."""
+        self._clear_if_stale(services)
+        return self._builds.get(key)
+
+    def share_build(
+        self, services: "Services", key: tuple[int, str, bytes], build: "Task[BuiltResponse]"
+    ) -> None:
+        """Let requests join a new build until it ends or the metadata changes, if the limit allows it."""
+        self._clear_if_stale(services)
+        if len(self._builds) < SHARED_BUILDS_MAX:
+            self._builds[key] = build
+            build.add_done_callback(partial(self._forget_build, key))
+
+    def _forget_build(self, key: tuple[int, str, bytes], build: "Task[BuiltResponse]") -> None:
+        if self._builds.get(key) is build:
+            del self._builds[key]
 
 
 _responses = ResponseCache()
@@ -115,8 +152,8 @@ def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
     return False
 
 
-def _report_unknown_topics(call: "Call", builder: MetadataBuilder) -> None:
-    for name in builder.unknown_topics[:SUBJECTS_MAX]:
+def _report_unknown_topics(call: "Call", names: list[str]) -> None:
+    for name in names[:SUBJECTS_MAX]:
         topic_unknown(call.services, name, describe_client(call.session, call.client_id))
 
 
@@ -149,12 +186,15 @@ def handle(call: "Call") -> None:
             _respond_in_task(call, _create_then_respond(call, request, requested, missing))
             return
     if is_large(services.controller, requested):
-        _respond_in_task(call, _respond_incrementally(call, request, requested, {}, key))
+        build = None if key is None else _responses.find_build(services, key)
+        if build is None:
+            build = _start_build(call, request, requested, {}, key)
+        build.add_done_callback(partial(_respond_from_build, call))
         return
     builder = MetadataBuilder(services, listener, request, requested, {}, permissions)
     for _ in builder.steps():
         pass
-    _report_unknown_topics(call, builder)
+    _report_unknown_topics(call, builder.unknown_topics)
     if _close_if_metadata_incomplete(call, error_free=builder.error_free):
         return
     body = cold.encode_response(ApiKey.METADATA, call.api_version, builder.body())
@@ -182,35 +222,71 @@ def _respond_in_task(call: "Call", responding: "Coroutine[Any, Any, None]") -> N
     task.add_done_callback(services.tasks.discard)
 
 
-async def _respond_incrementally(
+def _start_build(
     call: "Call",
     request: "Message",
     requested: "list[str | UUID] | None",
     refused: "Mapping[str, ErrorCode]",
     key: tuple[int, str, bytes] | None,
-) -> None:
-    """Build the response over several event loop iterations, and cache it under `key` if it is still current."""
+) -> "Task[BuiltResponse]":
+    """Start a task that builds the response over several event loop iterations, even if `call`'s connection closes.
+
+    With a `key`, other requests can join the build, and its result is cached if it is still current.
+    """
     services = call.services
     state = services.controller.epoch, services.advertised
-    builder = MetadataBuilder(
-        services, call.session.listener, request, requested, refused, call.connection.permissions
-    )
-    async for _ in paced(builder.steps(), STEPS_PER_ITERATION):
-        pass
-    _report_unknown_topics(call, builder)
-    if _close_if_metadata_incomplete(call, error_free=builder.error_free):
+    permissions = call.connection.permissions
+    if key is not None and not permissions.limited:
+        # If this client becomes subject to ACLs during the build, they must not filter other clients' responses.
+        permissions = UNRESTRICTED
+    builder = MetadataBuilder(services, call.session.listener, request, requested, refused, permissions)
+
+    async def build() -> BuiltResponse:
+        try:
+            async for _ in paced(builder.steps(), STEPS_PER_ITERATION):
+                pass
+            body = await encode_response(call, builder.body())
+        except Exception:
+            logger.exception("internal error in METADATA version %d", call.api_version)
+            raise
+        is_current = state == (services.controller.epoch, services.advertised)
+        if builder.error_free and key is not None and is_current:
+            _responses.keep(services, key, body)
+        return BuiltResponse(body, builder.error_free, builder.unknown_topics)
+
+    task = services.loop.create_task(build())
+    services.tasks.add(cast("Task[None]", task))  # shutdown cancels these tasks and ignores their results
+    task.add_done_callback(services.tasks.discard)
+    if key is not None:
+        _responses.share_build(services, key, task)
+    return task
+
+
+def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:
+    """Respond with the result of a finished build, or close the connection if it failed or was cancelled."""
+    if build.cancelled():
+        call.close("the broker is shutting down")
         return
-    body = await encode_response(call, builder.body())
-    call.respond_body(body)
-    if builder.error_free and key is not None and state == (services.controller.epoch, services.advertised):
-        _responses.keep(services, key, body)
+    if build.exception() is not None:
+        call.close("internal error in METADATA")
+        return
+    response = build.result()
+    try:
+        _report_unknown_topics(call, response.unknown_topics)
+        if not _close_if_metadata_incomplete(call, error_free=response.error_free):
+            call.respond_body(response.body)
+    except Exception:
+        logger.exception("internal error in METADATA version %d", call.api_version)
+        call.close("internal error in METADATA")
+        raise
 
 
 async def _create_then_respond(
     call: "Call", request: "Message", requested: "list[str | UUID]", missing: list[str]
 ) -> None:
     refused = await auto_create.create_missing(call.services, call.connection.permissions, missing)
-    await _respond_incrementally(call, request, requested, refused, None)
+    build = _start_build(call, request, requested, refused, None)
+    build.add_done_callback(partial(_respond_from_build, call))
 
 
 API = HotApi(key=ApiKey.METADATA, versions=(0, 13), handle=handle, kips=(4, 430, 487, 516, 700))
