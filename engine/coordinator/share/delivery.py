@@ -152,6 +152,8 @@ class Delivery:
         self._writes = 0
         self._capacity = 0
         """During `acquire`, the number of records that may still be acquired for the first time."""
+        self._locks_left = 0
+        """During `acquire`, the number of records until `locks_max`. Negative once a batch has exceeded it."""
         self._acquired_runs: list[_Run] = []
         """During `acquire`, the runs acquired so far."""
         self._throttle_left = 0
@@ -188,14 +190,15 @@ class Delivery:
     ) -> list[AcquiredRange]:
         """Acquire the available records of `batches` for a member, consuming only as many batches as needed.
 
-        With `is_strict`, at most `records_max` records are acquired. Otherwise the batch that reaches the
-        limit is acquired whole, since the member receives all its bytes anyway.
+        With `is_strict`, neither `records_max` nor `locks_max` is exceeded. Otherwise the batch that reaches
+        either limit is acquired whole, since the member receives all its bytes anyway.
 
         The batches were read in order from offset `read_from`. Offsets missing between them, or after them up
         to `read_upto`, are gaps and count as done.
         """
         in_flight = self._in_flight_count()
-        self._capacity = IN_FLIGHT_RECORDS_MAX - in_flight if in_flight < self.limits.locks_max else 0
+        self._locks_left = self.limits.locks_max - in_flight
+        self._capacity = self._locks_left if is_strict else IN_FLIGHT_RECORDS_MAX - in_flight
         self._acquired_runs, self._throttle_left = [], 0
         acquired: list[AcquiredRange] = []
         left = records_max
@@ -261,8 +264,9 @@ class Delivery:
         if self._throttle_left and self.end <= last:
             return acquired, True
         size = min(last - self.end + 1, left, self._capacity) if first <= self.end else 0
-        if size > 0:
+        if size > 0 and self._locks_left > 0:
             self._capacity -= size
+            self._locks_left -= size
             run = _Run(self.end, self.end + size - 1, _State.AVAILABLE)
             self._runs.append(run)
             self.end += size

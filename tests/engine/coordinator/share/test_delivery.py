@@ -202,6 +202,34 @@ def test_acquisition_stops_at_the_record_lock_limit():
     assert delivery.next_offset() == 10
 
 
+def test_record_lock_limit_is_exceeded_only_to_finish_a_batch():
+    batches = [(first, first + 9) for first in range(0, 100, 10)]
+    for locks_max, last in ((1, 9), (20, 19), (21, 29), (29, 29)):
+        delivery = Delivery(0, limits=DeliveryLimits(locks_max=locks_max))
+        assert acquire(delivery, batches=batches, read_upto=100) == [AcquiredRange(0, last, 1)]
+        assert (delivery.end, delivery.next_offset()) == (last + 1, None)
+
+
+def test_strict_acquisition_never_exceeds_the_record_lock_limit():
+    delivery = Delivery(0, limits=DeliveryLimits(locks_max=15))
+    assert acquire(delivery) == [AcquiredRange(0, 9, 1)]
+    batches = ((10, 19), (20, 29))
+    assert acquire(delivery, "other", batches, is_strict=True, read_upto=30) == [AcquiredRange(10, 14, 1)]
+    assert (delivery.end, delivery.next_offset()) == (15, None)
+
+
+def test_redelivery_at_the_record_lock_limit_acquires_no_new_records():
+    delivery = Delivery(0, limits=DeliveryLimits(locks_max=20))
+    batches = ((0, 9), (10, 19), (20, 29), (30, 39))
+    acquire(delivery, batches=batches)
+    ack(delivery, (0, 19, RELEASE))
+    store(delivery)
+    assert acquire(delivery, batches=batches) == [AcquiredRange(0, 19, 2)]
+    ack(delivery, (0, 9, ACCEPT), (10, 19, RELEASE))
+    store(delivery)
+    assert acquire(delivery, batches=batches[1:]) == [AcquiredRange(10, 19, 3), AcquiredRange(20, 29, 1)]
+
+
 def test_huge_batch_is_capped_at_the_in_flight_limit():
     delivery = Delivery(0)
     assert acquire(delivery, batches=((0, 50_000),)) == [AcquiredRange(0, IN_FLIGHT_RECORDS_MAX - 1, 1)]
