@@ -78,6 +78,21 @@ BROKER_CONFIGS: Mapping[str, BrokerConfig] = MappingProxyType(
         "group.consumer.regex.refresh.interval.ms": BrokerConfig(
             "group_consumer_regex_refresh_interval_ms", "int", dynamic=False
         ),
+        "group.share.session.timeout.ms": BrokerConfig(
+            "group_share_session_timeout_ms", "int", dynamic=False
+        ),
+        "group.share.heartbeat.interval.ms": BrokerConfig(
+            "group_share_heartbeat_interval_ms", "int", dynamic=False
+        ),
+        "group.share.record.lock.duration.ms": BrokerConfig(
+            "group_share_record_lock_duration_ms", "int", dynamic=False
+        ),
+        "group.share.delivery.count.limit": BrokerConfig(
+            "group_share_delivery_count_limit", "int", dynamic=False
+        ),
+        "group.share.partition.max.record.locks": BrokerConfig(
+            "group_share_partition_max_record_locks", "int", dynamic=False
+        ),
         "offsets.retention.check.interval.ms": BrokerConfig(
             "group_offset_retention_check_ms", "long", dynamic=False
         ),

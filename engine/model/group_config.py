@@ -102,6 +102,7 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=45_000,
             validate=integer(1_000, DAY_MS),
             documentation="The session timeout of a share group.",
+            cluster_default="group_share_session_timeout_ms",
         ),
         GroupProperty(
             name="share.heartbeat.interval.ms",
@@ -109,6 +110,7 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=5_000,
             validate=integer(100, DAY_MS),
             documentation="The heartbeat interval of the group's members, capped at a third of the session timeout.",
+            cluster_default="group_share_heartbeat_interval_ms",
         ),
         GroupProperty(
             name="share.record.lock.duration.ms",
@@ -116,6 +118,7 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=30_000,
             validate=integer(1_000, 3_600_000),
             documentation="The time for which a share group member holds a record before it can be delivered again.",
+            cluster_default="group_share_record_lock_duration_ms",
         ),
         GroupProperty(
             name="share.delivery.count.limit",
@@ -123,6 +126,7 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=5,
             validate=integer(2, 10),
             documentation="The maximum number of attempts to deliver a record to a share group.",
+            cluster_default="group_share_delivery_count_limit",
         ),
         GroupProperty(
             name="share.partition.max.record.locks",
@@ -130,6 +134,7 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=2_000,
             validate=integer(100, 10_000),
             documentation="The maximum number of records per partition that a share group has acquired or that await redelivery.",
+            cluster_default="group_share_partition_max_record_locks",
         ),
         GroupProperty(
             name="share.auto.offset.reset",
@@ -190,6 +195,21 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
     )
 }
 """By name, in the order DescribeConfigs reports them."""
+
+_SHARE_CLUSTER_DEFAULTS = {
+    entry.name: entry.cluster_default
+    for entry in GROUP_PROPERTIES.values()
+    if entry.name.startswith("share.") and entry.cluster_default is not None
+}
+
+
+def with_share_defaults(configs: Mapping[str, str], cluster: Mapping[str, object]) -> Mapping[str, str]:
+    """Return a group's overrides, plus the share group defaults that the validated cluster overrides set.
+
+    Consumer group defaults have wider bounds than their group configs, so the coordinator applies those itself.
+    """
+    defaults = {name: str(cluster[key]) for name, key in _SHARE_CLUSTER_DEFAULTS.items() if key in cluster}
+    return {**defaults, **configs} if defaults else configs
 
 
 def parse_group_config(name: str, raw: str) -> ConfigValue:

@@ -29,6 +29,7 @@ from engine.kafka.permissions import Authorizer
 from engine.kafka.quotas import ClientQuotas
 from engine.kafka.throttle import NodeThrottle, make_throttle, node_throttle
 from engine.metrics.kafka import KafkaMetrics
+from engine.model.group_config import with_share_defaults
 from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.net.connection import ConnectionOwner, FrameConnection
 from engine.net.server import Listener, Server
@@ -175,7 +176,9 @@ def _share_groups(local: LocalParts, cluster: Cluster, client: Client, services:
             lambda topic: metadata.configs if (metadata := controller.topics.get(topic)) else {},
         ),
         clock=local.clock,
-        configs_of=lambda group_id: controller.group_configs.get(group_id, {}),
+        configs_of=lambda group_id: with_share_defaults(
+            controller.group_configs.get(group_id, {}), local.cluster_config.overrides
+        ),
     )
 
 

@@ -44,6 +44,7 @@ from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.known_topics import ControllerTopics, create_topics
 from engine.http.server import HttpServer
 from engine.lakehouse.startup import Tables
+from engine.model.group_config import with_share_defaults
 from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.node.admin import serve_admin
 from engine.node.arguments import Arguments
@@ -360,7 +361,9 @@ class Shard:
             clock=local.clock,
             known_topics=known_topics,
             topics=ControllerTopics(controller),
-            configs_of=lambda group_id: controller.group_configs.get(group_id, {}),
+            configs_of=lambda group_id: with_share_defaults(
+                controller.group_configs.get(group_id, {}), local.cluster_config.overrides
+            ),
             create_topics=partial(create_topics, controller),
         )
         coordinator.runtime.on_failure = self._fail

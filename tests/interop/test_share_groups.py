@@ -10,11 +10,13 @@ import uuid
 from pathlib import Path
 
 import pytest
+import requests
 from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
+from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.share_groups import configure
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.external import apache_kafka
@@ -322,3 +324,34 @@ def test_franz_go_passes_its_own_tests(bundled_bootstrap, go_module):
     assert run.returncode == 0, run.stdout[-5000:] + run.stderr
     for name in ("TestShareGroupETL", "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin"):
         assert f"--- PASS: {name}" in run.stdout
+
+
+def test_cluster_defaults_apply_without_a_restart(tmp_path):
+    with BrokerProcess(tmp_path) as broker:
+        upsert = {"group_share_partition_max_record_locks": 100, "group_share_heartbeat_interval_ms": 700}
+        requests.put(
+            f"{broker.admin_url}/v1/cluster_config", json={"upsert": upsert, "remove": []}, timeout=30
+        ).raise_for_status()
+        client = {"bootstrap.servers": broker.bootstrap, "log_level": 0}
+        admin = AdminClient(client)
+        admin.create_topics([NewTopic("jobs", 1, 1)])["jobs"].result(30)
+        configure(admin, "workers", share_auto_offset_reset="earliest")
+        producer = Producer({**client, "batch.num.messages": 10})
+        for at in range(500):
+            producer.produce("jobs", b"%d" % at)
+        assert producer.flush(30) == 0
+
+        consumer = ShareConsumer({**client, "group.id": "workers", "share.acknowledgement.mode": "explicit"})
+        try:
+            consumer.subscribe(["jobs"])
+            deadline = time.monotonic() + DEADLINE_SECONDS
+            while not (held := list(consumer.poll(0.5))):
+                assert time.monotonic() < deadline
+        finally:
+            consumer.close()
+        assert 100 <= len(held) < 110
+
+        with RawKafka(broker.bootstrap) as raw:
+            member = {"group_id": "workers", "member_id": str(uuid.uuid4()), "member_epoch": 0}
+            joining = {**member, "rack_id": None, "subscribed_topic_names": ["jobs"]}
+            assert raw.ask(ApiKey.SHARE_GROUP_HEARTBEAT, 1, joining).heartbeat_interval_ms == 700

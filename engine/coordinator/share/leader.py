@@ -146,7 +146,7 @@ class ShareLeader:
         clock: Clock,
         configs_of: Callable[[str], Mapping[str, str]],
     ) -> None:
-        """`configs_of` returns a group's config overrides."""
+        """`configs_of` returns a group's config overrides, including the defaults that the cluster sets."""
         self._partitions = partitions
         self._purgatory = purgatory
         self._store = store
