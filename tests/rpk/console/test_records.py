@@ -303,7 +303,7 @@ def test_an_edited_protobuf_record_keeps_its_message(console, broker):
     assert (value["message"], json.loads(value["text"])) == ("Second", {"n": 7})
     assert base64.b64decode(value["base64"])[5:] == b"\x02\x02\x08\x07"
     console.change("record.produce", topic=topic, value={"encoding": "schema", "text": '{"s": "茶"}'})
-    assert values(console.search(topic=topic, decode=True, limit=1)) == ['{"s": "茶", "n": 0}']
+    assert values(console.search(topic=topic, decode=True, limit=1)) == ['{"n": 0, "s": "茶"}']
     with pytest.raises(Refused, match="does not match its schema"):
         console.plan("record.produce", topic=topic, value={"encoding": "schema", "text": '{"m": 7}'})
 
