@@ -25,7 +25,7 @@ from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.interop, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(600)]
-RELEASED = "70bdafd2"
+RELEASED_CHART = Path(__file__).parents[2] / "compatibility/releases/70bdafd2/chart.tar.xz"
 """A commit with version 0.1 of the chart."""
 POD_VALUES = {
     "podLabels": {"tier": "data", "app.kubernetes.io/name": "ignored"},
@@ -159,10 +159,7 @@ def test_a_load_balancer_stays_until_its_broker_is_removed(plane):
 
 @pytest.mark.parametrize("flag", ["--reuse-values", "--reset-then-reuse-values"])
 def test_a_release_of_the_first_chart_upgrades_with_its_values(plane, tmp_path, flag):
-    archive = ["git", "archive", f"--output={tmp_path}/chart.tar", f"{RELEASED}:rpk/kubernetes/chart"]
-    if subprocess.run(archive, cwd=CHART.parents[2], check=False).returncode:
-        pytest.skip(f"the checkout lacks commit {RELEASED}")
-    with tarfile.open(tmp_path / "chart.tar") as file:
+    with tarfile.open(RELEASED_CHART) as file:
         file.extraction_filter = getattr(tarfile, "data_filter", None)
         file.extractall(tmp_path / "chart")
     release = flag.strip("-")
