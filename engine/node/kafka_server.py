@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -156,6 +156,11 @@ def _services(
     )
 
 
+def group_configs(local: LocalParts, controller: Controller, group_id: str) -> Mapping[str, str]:
+    """Return a group's config overrides, including the cluster's share group defaults."""
+    return with_share_defaults(controller.group_configs.get(group_id, {}), local.cluster_config.overrides)
+
+
 def _share_groups(local: LocalParts, cluster: Cluster, client: Client, services: Services) -> ShareLeader:
     """Create the component that delivers the records of locally led partitions to share group members."""
     controller = cluster.controller
@@ -176,9 +181,7 @@ def _share_groups(local: LocalParts, cluster: Cluster, client: Client, services:
             lambda topic: metadata.configs if (metadata := controller.topics.get(topic)) else {},
         ),
         clock=local.clock,
-        configs_of=lambda group_id: with_share_defaults(
-            controller.group_configs.get(group_id, {}), local.cluster_config.overrides
-        ),
+        configs_of=partial(group_configs, local, controller),
     )
 
 

@@ -44,7 +44,6 @@ from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.known_topics import ControllerTopics, create_topics
 from engine.http.server import HttpServer
 from engine.lakehouse.startup import Tables
-from engine.model.group_config import with_share_defaults
 from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.node.admin import serve_admin
 from engine.node.arguments import Arguments
@@ -58,7 +57,7 @@ from engine.node.host_clock import host_clock
 from engine.node.host_monitor import HostMonitor
 from engine.node.housekeeping import Housekeeping
 from engine.node.http_listeners import bind_admin, bind_proxy, bind_registry
-from engine.node.kafka_server import kafka_listeners, start_kafka
+from engine.node.kafka_server import group_configs, kafka_listeners, start_kafka
 from engine.node.local_parts import LocalParts
 from engine.node.memory import MemoryPlan
 from engine.node.proxy import serve_proxy
@@ -361,9 +360,7 @@ class Shard:
             clock=local.clock,
             known_topics=known_topics,
             topics=ControllerTopics(controller),
-            configs_of=lambda group_id: with_share_defaults(
-                controller.group_configs.get(group_id, {}), local.cluster_config.overrides
-            ),
+            configs_of=partial(group_configs, local, controller),
             create_topics=partial(create_topics, controller),
         )
         coordinator.runtime.on_failure = self._fail
