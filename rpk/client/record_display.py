@@ -102,7 +102,7 @@ class Display:
         return Field(data, unescaped(shown), schema, decoder=decoder)
 
     def detected(self, data: bytes, headers: Headers | None, side: str) -> Field:
-        """Decode a key or a value, as `side` says, if it has a schema ID."""
+        """Decode a field if it has a schema ID. `side` is "key" or "value"."""
         tagged = split_tag(data, headers, side)
         if tagged is None or tagged[0] == 0:
             return plain_field(data)

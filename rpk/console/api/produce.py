@@ -166,10 +166,10 @@ def _compact(text: bytes) -> bytes:
 
 def _read_original(call: Call, original: Original) -> tuple[Record, bool]:
     """Return the record that is being edited, and whether it is committed."""
-    places = [(original.partition, int(original.offset))]
+    positions = [(original.partition, int(original.offset))]
     with Reader(call.run, original.topic) as reader:
-        (record,) = read_selection(reader, places)
-        return record, not reader.uncommitted(places)
+        (record,) = read_selection(reader, positions)
+        return record, not reader.uncommitted(positions)
 
 
 def _require_lossless(params: ProduceParams, original: Record, decoder: Decoder) -> None:
@@ -231,7 +231,7 @@ def resend(call: Call, params: ResendParams) -> Plan:
             error.message = f"the record at {record.partition()}/{record.offset()}: {error.message}"
             raise
         partition = original_partition(record, destination)
-        routes[_place(record)] = Route(target, partition)
+        routes[_position(record)] = Route(target, partition)
         tombstones += record.value() is None
         repartitioned += partition is None and record.key() is not None and destination.partitions > 1
     if tombstones:
@@ -249,7 +249,7 @@ def resend(call: Call, params: ResendParams) -> Plan:
             require_same_topic(client, source)
         # All are read first, so that a record that has expired meanwhile stops the change before anything is sent.
         with Reader(call.run, params.topic) as reader:
-            routed = [(each, routes[_place(each)]) for each in read_selection(reader, list(routes))]
+            routed = [(each, routes[_position(each)]) for each in read_selection(reader, list(routes))]
         copies = [(destinations[route.topic], copy_of(each, route.partition)) for each, route in routed]
         written = send(call.run, copies)
         return {"message": f"Resent {pluralize(len(written), 'record')} to {', '.join(destinations)}."}
@@ -274,16 +274,16 @@ def resend(call: Call, params: ResendParams) -> Plan:
 
 def _records_to_resend(call: Call, params: ResendParams) -> tuple[list[Record], list[str]]:
     """Return the selected records that may be resent, and a warning about any uncommitted ones."""
-    places = [(partition, int(offset)) for partition, offset in params.places]
+    positions = [(partition, int(offset)) for partition, offset in params.places]
     with Reader(call.run, params.topic) as reader:
-        records = list(read_selection(reader, places))
-        uncommitted = reader.uncommitted(places)
+        records = list(read_selection(reader, positions))
+        uncommitted = reader.uncommitted(positions)
     if not uncommitted:
         return records, []
     subject = f"{pluralize(len(uncommitted), 'record')} of {_UNCOMMITTED}"
     if params.uncommitted:
         return records, [f"{subject} will be resent, and so become committed."]
-    committed = [each for each in records if _place(each) not in uncommitted]
+    committed = [each for each in records if _position(each) not in uncommitted]
     if not committed:
         raise OperationFailed(
             f"every selected record belongs to {_UNCOMMITTED}",
@@ -294,7 +294,7 @@ def _records_to_resend(call: Call, params: ResendParams) -> tuple[list[Record], 
     return committed, [f"{subject} will not be resent."]
 
 
-def _place(record: Record) -> tuple[int, int]:
+def _position(record: Record) -> tuple[int, int]:
     return record.partition(), record.offset()
 
 

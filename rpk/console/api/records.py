@@ -150,13 +150,13 @@ def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, No
 
 def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None, None, list[str]]:
     """Set `aborted` or `open` in the rows that are not committed. Return the problems, which do not end a stream."""
-    by_place = {(each["partition"], int(each["offset"])): each for each in rows}
+    by_position = {(each["partition"], int(each["offset"])): each for each in rows}
     try:
-        states = yield from reader.transaction_states(by_place)
+        states = yield from reader.transaction_states(by_position)
     except RpkError as error:
         return [f"whether these records were committed: {error.message}"]
-    for place, state in states.items():
-        by_place[place][state] = True
+    for position, state in states.items():
+        by_position[position][state] = True
     return []
 
 
@@ -230,12 +230,12 @@ def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, No
 def get_record(call: Call, params: RecordParams) -> Details:
     """Return one record with its full key, value and headers."""
     decoder = Decoder.for_request(call.run, params)
-    places = [(params.partition, int(params.offset))]
+    positions = [(params.partition, int(params.offset))]
     with Reader(call.run, params.topic) as reader:
-        (record,) = (each for each in reader.read_positions(places) if each is not None)
+        (record,) = (each for each in reader.read_positions(positions) if each is not None)
         result = details(record, decoder)
         try:
-            for state in reader.states(places).values():
+            for state in reader.states(positions).values():
                 result[state] = True
         except RpkError as error:
             result["transaction_error"] = error.message

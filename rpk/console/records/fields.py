@@ -49,9 +49,9 @@ class FullField(TypedDict):
     """A key, value or header value.
 
     `text` is the input for `record.produce`: JSON if `kind` is `schema`, and otherwise the stored text. `lossless`
-    says whether it encodes to the same data again. `display` is the display form, which is for reading;
-    `display_encodable` says whether its schema encodes it to exactly the stored payload, so that it can be edited.
-    `message` is the Protobuf message name, and `error` says what was not decoded.
+    is true if encoding `text` reproduces the data. `display` is the display form; `display_encodable` is true if
+    encoding it reproduces the stored payload, so the editor can start from it. `message` is the Protobuf message
+    name, and `error` describes a decoding failure.
     """
 
     kind: Kind
@@ -93,7 +93,7 @@ class Row(Summary):
 
 
 class Details(Summary):
-    """A record in the record panel. `transaction_error` says why the state of its transaction is unknown."""
+    """A record in the record panel. `transaction_error` is set if the lookup of its transaction state failed."""
 
     key: FullField | None
     value: FullField | None

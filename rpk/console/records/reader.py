@@ -15,7 +15,7 @@ from rpk.config.run import Run
 from rpk.console.allocator import release_free_memory
 from rpk.console.call import POLL_S
 from rpk.console.records.fetch_size import FETCH_BYTES_MAX, fetch_bytes
-from rpk.console.records.transactions import Place, State, transaction_states
+from rpk.console.records.transactions import Position, State, transaction_states
 from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.topic.bounds import PartitionBounds
 from rpk.topic.consume_session import ConsumeSession, Selection
@@ -165,23 +165,25 @@ class Reader:
                     cause="it was deleted or compacted, or the offset is that of a transaction marker",
                 )
 
-    def transaction_states(self, places: Iterable[Place]) -> Generator[None, None, dict[Place, State]]:
+    def transaction_states(
+        self, positions: Iterable[Position]
+    ) -> Generator[None, None, dict[Position, State]]:
         """Return the state of each of these existing records that is not committed. Yields while it waits."""
-        return transaction_states(self._run, self._client, self._topic, places)
+        return transaction_states(self._run, self._client, self._topic, positions)
 
-    def states(self, places: Iterable[Place]) -> dict[Place, State]:
+    def states(self, positions: Iterable[Position]) -> dict[Position, State]:
         """Run `transaction_states` to completion."""
-        steps = self.transaction_states(places)
+        steps = self.transaction_states(positions)
         try:
             while True:
                 next(steps)
         except StopIteration as end:
-            states: dict[Place, State] = end.value
+            states: dict[Position, State] = end.value
             return states
 
-    def uncommitted(self, places: Iterable[Place]) -> set[Place]:
+    def uncommitted(self, positions: Iterable[Position]) -> set[Position]:
         """Return those of these existing records that belong to an aborted or open transaction."""
-        return set(self.states(places))
+        return set(self.states(positions))
 
     def _describe(self) -> Topic:
         self._client.forget()

@@ -15,7 +15,7 @@ from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.config.run import Run
 from rpk.out.errors import TransientError
 
-Place = tuple[int, int]
+Position = tuple[int, int]
 """A partition and an offset."""
 State = Literal["aborted", "open"]
 """`open` is a transactional record at or after the last stable offset: consumers cannot know its outcome yet."""
@@ -26,29 +26,31 @@ _FETCH_WAIT_S = 0.05
 
 
 def transaction_states(
-    run: Run, client: KafkaClient, topic: str, places: Iterable[Place]
-) -> Generator[None, None, dict[Place, State]]:
+    run: Run, client: KafkaClient, topic: str, positions: Iterable[Position]
+) -> Generator[None, None, dict[Position, State]]:
     """Return the state of each of these existing records that is not committed. Yields after every fetch.
 
-    Only batch headers are examined, and one fetch covers all the nearby places of a broker's partitions.
+    Only batch headers are examined, and one fetch covers all the nearby positions of a broker's partitions.
     """
-    states: dict[Place, State] = {}
+    states: dict[Position, State] = {}
     pending: dict[TopicPartition, list[int]] = {}
-    for partition, offset in sorted(set(places)):
+    for partition, offset in sorted(set(positions)):
         pending.setdefault((topic, partition), []).append(offset)
     # A read-committed fetch skips aborted batches, and leaves the unstable offsets pending.
     for headers in _batch_headers(run, client, pending, read_committed=True):
-        states.update({place: "aborted" for place, header in headers.items() if header is None})
+        states.update({position: "aborted" for position, header in headers.items() if header is None})
         yield
     for headers in _batch_headers(run, client, pending, read_committed=False):
-        states.update({place: "open" for place, each in headers.items() if each and each.is_transactional})
+        states.update(
+            {position: "open" for position, each in headers.items() if each and each.is_transactional}
+        )
         yield
     return states
 
 
 def _batch_headers(
     run: Run, client: KafkaClient, pending: dict[TopicPartition, list[int]], *, read_committed: bool
-) -> Iterator[Mapping[Place, BatchHeader | None]]:
+) -> Iterator[Mapping[Position, BatchHeader | None]]:
     """Yield the headers that each fetch returns for the sorted offsets in `pending`, and remove those offsets.
 
     None is an offset that the fetch skipped. Offsets beyond the end for this isolation level remain pending.
@@ -59,7 +61,7 @@ def _batch_headers(
     deadline_s = time.monotonic() + STALLED_S
     while starts := source.positions():
         batches = source.fetch_batches(_FETCH_WAIT_S)
-        headers: dict[Place, BatchHeader | None] = {}
+        headers: dict[Position, BatchHeader | None] = {}
         for key, position in source.positions().items():
             passed = bisect_left(pending[key], position)
             offsets, pending[key] = pending[key][:passed], pending[key][passed:]

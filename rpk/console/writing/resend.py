@@ -32,10 +32,10 @@ def copy_of(record: Record, partition: int | None = None) -> OutgoingRecord:
     return copy if partition is None else {**copy, "partition": partition}
 
 
-def read_selection(reader: Reader, places: Sequence[tuple[int, int]]) -> Iterator[Record]:
+def read_selection(reader: Reader, positions: Sequence[tuple[int, int]]) -> Iterator[Record]:
     """Yield the records at these partitions and offsets. Raises RpkError if one is gone or they are too large."""
     size = 0
-    for record in reader.read_positions(places):
+    for record in reader.read_positions(positions):
         if record is None:
             continue
         size += record_bytes(copy_of(record))
@@ -48,11 +48,11 @@ def read_selection(reader: Reader, places: Sequence[tuple[int, int]]) -> Iterato
 
 def resend_commands(call: Call, topic: str, routes: Mapping[tuple[int, int], Route]) -> str:
     """Return a pipeline for each run of consecutive records with the same route."""
-    places: dict[Route, list[tuple[int, int]]] = {}
-    for place, route in routes.items():
-        places.setdefault(route, []).append(place)
+    positions: dict[Route, list[tuple[int, int]]] = {}
+    for position, route in routes.items():
+        positions.setdefault(route, []).append(position)
     lines = []
-    for route, selected in places.items():
+    for route, selected in positions.items():
         flags = [] if route.partition is None else ["-p", str(route.partition)]
         produce = call.command("topic produce", [route.topic], "-f", "json", *flags)
         for partition, run in offset_runs(selected, 1):
