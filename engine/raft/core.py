@@ -544,9 +544,11 @@ class RaftCore(Replica):
             isinstance(message, TimeoutNow)
             and self.may_campaign
             and self.role is _FOLLOWER
+            and self.has_caught_up
             and not self.is_unverified
         ):
-            # An unverified replica might be unable to win, and would leave the group without a leader.
+            # An unverified replica might be unable to win, and would leave the group without a leader. One that has
+            # not caught up since its start might lack synced entries, which only the current leader can detect.
             self._votes = election.start_election(self, transfer=True)
 
     def _on_leader_message(self, leader: NodeId) -> None:

@@ -9,6 +9,8 @@ cpdef bint is_well_formed(request) except -1
 @cython.locals(log=LogView)
 cpdef receive(Replica replica, request)
 
+cdef _learn_commit(Replica replica, commit)
+
 @cython.locals(log=LogView)
 cdef _receive_run(Replica replica, position, run)
 

@@ -57,10 +57,19 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     if request.run is not None:
         _receive_run(replica, position, request.run)
     replica.matched = max(replica.matched, request.end)
-    replica.advance_commit(min(request.commit, replica.matched))
+    _learn_commit(replica, request.commit)
     if replica.run is None:
         # Data is acknowledged when it is durable, everything else at once: a probe costs one round trip.
         send_append_response(replica, None)
+
+
+def _learn_commit(replica: Replica, commit: Position) -> None:
+    """Adopt the leader's committed position, as far as this log is known to match."""
+    if replica.matched >= commit:
+        replica.has_caught_up = True
+        replica.advance_commit(commit)
+    else:
+        replica.advance_commit(replica.matched)
 
 
 def _receive_run(replica: Replica, position: Position, run: Run) -> None:
@@ -107,13 +116,13 @@ def receive_reset(replica: Replica, request: ResetRequest) -> None:
             replica.has_ready = True
         replica.matched = max(replica.matched, request.start)
         replica.advance_commit(request.start)
-    replica.advance_commit(min(request.commit, replica.matched))
+    _learn_commit(replica, request.commit)
     send_append_response(replica, None)
 
 
 def receive_heartbeat(replica: Replica, heartbeat: Heartbeat) -> None:
     """Update the commit; stop the election timer if the group is idle and this replica is in sync."""
-    replica.advance_commit(min(heartbeat.commit, replica.matched))
+    _learn_commit(replica, heartbeat.commit)
     log = replica.log
     quiet = (
         heartbeat.quiet

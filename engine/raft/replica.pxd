@@ -13,6 +13,7 @@ cdef class Replica:
     cdef public object hard_state_number
     cdef public bint hard_state_changed
     cdef public object hard_state_durable
+    cdef public bint has_caught_up
     cdef public bint has_ready
     cdef public object last_contact_tick
     cdef public list heartbeats

@@ -29,6 +29,7 @@ class Replica:
         "hard_state_changed",
         "hard_state_durable",
         "hard_state_number",
+        "has_caught_up",
         "has_ready",
         "heartbeats",
         "is_diverged",
@@ -84,6 +85,8 @@ class Replica:
         """The committed position. Decreases only in `RaftCore.unsynced_data_lost`."""
         self.matched = self.commit
         """Follower: the log is known to match the leader's up to here."""
+        self.has_caught_up = False
+        """Whether this log has matched a leader's up to its committed position since the start of the process."""
         self.last_contact_tick: int | None = None
         """Tick of the last message from this term's leader, or None."""
         self.is_quiet = False

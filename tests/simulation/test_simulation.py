@@ -15,11 +15,14 @@ from tests.simulation.world import simulate
 from tests.support.seeds import chunks, seeds
 
 SEEDS = 60
+REGRESSION_SEEDS = {
+    2778227: "a leadership transfer to a replica whose disk lost synced data deposes the leader that would notice",
+}
 SOAK_SEEDS = 5_000
 SOAK_CHUNK = 250
 
 
-@pytest.mark.parametrize("seed", seeds(SEEDS))
+@pytest.mark.parametrize("seed", [*seeds(SEEDS), *REGRESSION_SEEDS])
 def test_raft_invariants_hold_for_fixed_seed(seed):
     simulate(seed)
 
