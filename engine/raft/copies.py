@@ -73,7 +73,12 @@ class PurgeGuard:
             return EntryResponse(found=False)
         log, position = group.core.log, Position(request.offset, request.marks)
         has_log = position <= log.start or log.contains(position, request.entry_term)
-        return EntryResponse(has_log and request.offset <= group.log.durable_offset)
+        if not has_log or request.offset > group.log.durable_offset:
+            return EntryResponse(found=False)
+        # A replica that lost confirmed records in a power cut would have to discard its log, and a majority could.
+        return EntryResponse(
+            request.offset <= group.log.recovery_offset or await group.store.sync_cached_records()
+        )
 
     # --- before a follower appends compacted data
 

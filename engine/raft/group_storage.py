@@ -134,6 +134,16 @@ class GroupStorage:
         self._storage.key_value.put(self.log.log_id, changes, partial(settle, done))
         return await done is None
 
+    async def sync_cached_records(self) -> bool:
+        """Sync the records that write caching has left in the page cache, and return whether that succeeded."""
+        if not self.log.cached_paths:
+            return True
+        done: asyncio.Future[StorageError | None] = self._loop.create_future()
+        # Rewrite one key, because a put without changes marks the log as replaced.
+        changes = {PURGED_KEY: encode_number(self._stored.purged_offset)}
+        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done), synced=self.log)
+        return await done is None and self.log.failed is None
+
     def note_write_caching(self) -> None:
         """Record that a crash can lose acknowledged records of this log, if its topic uses write caching."""
         if self.log.config.write_caching and self._stored.verified_at is None:

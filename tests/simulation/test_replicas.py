@@ -39,6 +39,7 @@ REGRESSION_SEEDS = {
     440401: "a lost checkpoint brings back a deleted segment as an empty one, where consumers stay",
     452614: "a replica that is added again knows no members yet, and ignores their heartbeats",
     400621: "a lost checkpoint undoes a reset, and the replica forgets its producers",
+    2774317: "two followers confirm write-cached records, lose them in a power cut, and both discard their logs",
 }
 SEEDS = sorted({*range(40), *REGRESSION_SEEDS, *chain(*DETECTING_SEEDS.values())})
 SOAK_SEEDS = 2_000
