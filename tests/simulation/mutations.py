@@ -468,6 +468,54 @@ MISDIRECTED = {"flip": 0.1, "lose": 0.0, "sync_loss": 0.0, "change": 0.0, "early
 FULL_DISKS = {"full_soon": 0.3, "stall": 0.3, "load": 0.4, "flip": 0.0, "crash": 0.005}
 """Slow syncs and full disks, so that pending writes are lost while a candidate is persisting its term."""
 
+_INTACT_DISKS_AND_LINKS = {"lose": 0.0, "flip": 0.0, "sync_loss": 0.0, "bad_links": ""}
+
+LEARNERS = {
+    **_INTACT_DISKS_AND_LINKS,
+    "node_count": 5,
+    "voter_count": 2,
+    "change": 0.1,
+    "cut": 0.03,
+    "load": 0.4,
+}
+"""More spare nodes than voters, so that learners can outnumber the voters."""
+
+FREQUENT_CHANGES = {
+    **_INTACT_DISKS_AND_LINKS,
+    "node_count": 5,
+    "voter_count": 3,
+    "change": 0.5,
+    "cut": 0.05,
+    "drop": 0.0,
+}
+"""Membership changes that overlap each other and network partitions."""
+
+LATE_RESETS = {
+    **_INTACT_DISKS_AND_LINKS,
+    "voter_count": 3,
+    "retention": 0.2,
+    "repeat": 0.3,
+    "slow": 0.2,
+    "cut": 0.03,
+    "load": 0.4,
+}
+"""Frequent retention, with reset requests that are duplicated and delayed."""
+
+DEPOSED_LEADERS = {
+    **_INTACT_DISKS_AND_LINKS,
+    "node_count": 3,
+    "voter_count": 3,
+    "change": 0.0,
+    "transfer": 0.1,
+    "early_change": 1.0,
+    "cut": 0.05,
+    "load": 0.4,
+    "drop": 0.0,
+    "slow": 0.0,
+    "stall": 0.0,
+}
+"""A leader is isolated right after a transfer, and its successor commits before it steps down."""
+
 MUTATIONS = [
     Mutation("vote_twice", "one vote per term (3.4)", _vote_twice),
     Mutation(
@@ -497,7 +545,7 @@ MUTATIONS = [
     ),
     Mutation("marks_need_not_be_durable", "a mark is an entry (ADR 6)", _marks_need_not_be_durable),
     Mutation("commit_without_majority", "a majority commits (3.5)", _commit_without_majority),
-    Mutation("count_learners", "learners are not counted (4.2.1)", _count_learners),
+    Mutation("count_learners", "learners are not counted (4.2.1)", _count_learners, fault_settings=LEARNERS),
     Mutation("count_unsynced_entries", "only durable entries count", _count_unsynced_entries),
     Mutation(
         "follower_commits_unmatched_entries",
@@ -510,15 +558,31 @@ MUTATIONS = [
     Mutation(
         "truncate_on_every_append", "only conflicting entries are deleted (3.5)", _truncate_on_every_append
     ),
-    Mutation("reset_unconditionally", "a reset never drops committed entries (5.1)", _reset_unconditionally),
-    Mutation("stale_read", "a read needs a round of heartbeats (6.4)", _read_without_heartbeat_round),
+    Mutation(
+        "reset_unconditionally",
+        "a reset never drops committed entries (5.1)",
+        _reset_unconditionally,
+        fault_settings=LATE_RESETS,
+    ),
+    Mutation(
+        "stale_read",
+        "a read needs a round of heartbeats (6.4)",
+        _read_without_heartbeat_round,
+        fault_settings=DEPOSED_LEADERS,
+    ),
     Mutation(
         "read_on_stale_responses",
         "a round that began before the read proves nothing (6.4)",
         _read_on_stale_responses,
+        fault_settings=DEPOSED_LEADERS,
     ),
     Mutation("read_before_first_commit", "a new leader commits first (6.4)", _read_before_first_commit),
-    Mutation("two_changes_in_flight", "one change at a time (4.1)", _two_changes_in_flight),
+    Mutation(
+        "two_changes_in_flight",
+        "one change at a time (4.1)",
+        _two_changes_in_flight,
+        fault_settings=FREQUENT_CHANGES,
+    ),
     Mutation(
         "change_before_first_commit",
         "a new leader commits first (4.1, erratum)",

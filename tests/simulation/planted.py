@@ -17,12 +17,13 @@ from tests.simulation.world import simulate
 
 def detects(mutation, fault_settings):
     """Return whether any of the mutation's seeds detects it with the fault settings `fault_settings`."""
-    with mutation.plant():
-        for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
-            try:
+    for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
+        try:
+            with mutation.plant():
                 simulate(seed, fault_settings=fault_settings)
-            except (Violation, InvariantError):
-                return True
+        except (Violation, InvariantError):
+            simulate(seed, fault_settings=fault_settings)  # raises if the failure is not caused by the bug
+            return True
     return False
 
 
