@@ -316,7 +316,7 @@ def apply(
     results = execute(run, session, plan, names, boot_command)
     items = view.items(results)
     changes = view.change_rows(results)
-    reboot = any(result.plan.enabled and result.plan.reboot for result in results)
+    reboot = any(result.needs_reboot for result in results)
     views: list[View] = [view.tuner_table(items, narrow=summary.on_terminal(run))]
     if changes:
         views += summary.tables(run, view.CHANGE_COLUMNS, changes, change=("before", "after"))
@@ -327,7 +327,7 @@ def apply(
             "dry_run": False,
             "tuners": [item.as_json() for item in items],
             "changes": changes,
-            "reboot_needed": bool(reboot),
+            "reboot_needed": reboot,
         },
         *views,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from rpk.tune.actions import WriteFile
 from rpk.tune.plan import Step, TunerPlan
 
 
@@ -81,6 +82,12 @@ class TunerResult:
         return self.state is State.FAILED
 
     @property
+    def needs_reboot(self) -> bool:
+        """Whether a reboot completes the tuning: the boot options are missing, and their files were written."""
+        written = all(each.verified for each in self.steps if isinstance(each.step.action, WriteFile))
+        return self.plan.enabled and self.plan.reboot is not None and written
+
+    @property
     def reason(self) -> str:
         """The reason that the tuner was not fully applied, or an empty string."""
         if self.plan.unsupported is not None:
@@ -92,6 +99,6 @@ class TunerResult:
         for reason, (first, *others) in targets.items():
             noun = "IRQs" if first.startswith("/proc/irq/") else "values"
             reasons.append(f"{len(others) + 1} {noun}: {reason}" if others else f"{first}: {reason}")
-        if self.plan.reboot:
+        if self.plan.reboot and self.needs_reboot:
             reasons.append(self.plan.reboot)
         return "; ".join(dict.fromkeys(reasons))

@@ -8,6 +8,7 @@ import pytest
 
 from rpk.tune import boot_unit, grub, persist
 from rpk.tune.actions import Comparison, SwitchUnit
+from rpk.tune.executors import perform
 from rpk.tune.executors.boot import set_by_boot_files
 from rpk.tune.journal import Entry
 from rpk.tune.plan import Setting
@@ -176,6 +177,22 @@ def test_an_outdated_grub_menu_is_regenerated(machine):
     fake_host.file("/boot/grub/grub.cfg", "\tlinux /vmlinuz ro")
     (step,) = plan_of(fake_host.kernel(), ["cpu"], everything(reboot_allowed=True)).steps
     assert step.action.reload == ("/usr/sbin/update-grub",)
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_reboot_is_advised_only_if_the_grub_menu_was_regenerated(machine, invoke, monkeypatch, fails):
+    def reload(host, action, timeout_s):
+        if fails:
+            raise perform.ReloadFailed("update-grub: No space left on device")
+
+    monkeypatch.setattr(perform, "reload", reload)
+    fake_host = grub_host(machine, {"grub": 'GRUB_CMDLINE_LINUX=""'})
+    fake_host.file("/etc/redpanda/redpanda.yaml", "rpk:\n  tune_cpu: true\n")
+    done = invoke("redpanda", "tune", "cpu", "--reboot-allowed", "--root", fake_host.root, "--format", "json")
+    result = json.loads(done.stdout)
+    assert (done.status, result["reboot_needed"]) == (int(fails), not fails), done.stderr
+    assert ("reboot" in result["tuners"][0]["reason"] + done.stderr) is not fails
+    assert ("No space left" in done.stderr) is fails
 
 
 def test_an_edited_file_is_shown_by_its_difference(machine):
