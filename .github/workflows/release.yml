@@ -22,7 +22,13 @@ jobs:
         with:
           fetch-depth: 0 # the version counts commits that share a second
           persist-credentials: false
-      - uses: ./.github/actions/toolchains
+      # Not the tests' toolchains: every action of this job can read a token that writes to the repository.
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11" # the version that the executable bundles
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: make release
       - run: make publish
         env:

@@ -21,6 +21,6 @@ runs:
     - uses: actions/setup-node@v6
       with:
         node-version: "22"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
