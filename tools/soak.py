@@ -56,16 +56,26 @@ PARTS = {
     "servers": Part(
         ("tests/servers",),
         workers=0,
-        packages=("debootstrap", "systemd-container", "openssh-client", "xfsprogs", "jq"),
+        packages=(
+            "debootstrap",
+            "debian-archive-keyring",
+            "systemd-container",
+            "openssh-client",
+            "xfsprogs",
+            "jq",
+        ),
     ),
     "guest": Part(
-        ("tests/guest",), workers=0, packages=("qemu-system-x86", "mmdebstrap", "e2fsprogs", "xfsprogs")
+        ("tests/guest",),
+        workers=0,
+        packages=("qemu-system-x86", "mmdebstrap", "debian-archive-keyring", "e2fsprogs", "xfsprogs"),
     ),
     "kubernetes": Part(
         ("tests/rpk/kubernetes",),
         workers=0,
         packages=(
             "debootstrap",
+            "debian-archive-keyring",
             "buildah",
             "containerd",
             "runc",

@@ -11,7 +11,7 @@ from engine.base.startup import StartFailed
 from engine.controller.tables.versions import SUPPORTED
 from engine.node.formats import FORMATS, refuse_newer
 from engine.storage.disk import HostDisk
-from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.data.archives import extract
 from tests.support.data.newer_format import contents, raise_version
 from tools.data_directory import COMMITTED, DIRECTORY, FILLED, GROUP, PROPERTIES, TIMEOUT_S
@@ -134,7 +134,9 @@ def test_a_new_ext4_mount_with_a_ballast_file_is_an_empty_data_directory(broker)
     for name in ("lost+found", "ballast"):
         (data / name).chmod(0)
     if os.geteuid() == 0:
-        broker.prefix = ("setpriv", "--bounding-set=-all", "--inh-caps=-all")
+        # Without capabilities, root needs these groups to read a checkout in another user's home directory.
+        groups = ",".join({str(path.stat().st_gid) for path in (ROOT, *ROOT.parents)})
+        broker.prefix = ("setpriv", f"--groups={groups}", "--bounding-set=-all", "--inh-caps=-all")
     for _ in ("first start", "restart"):
         assert broker.start().stop() == 0
     assert (data / "ballast").stat().st_size == len(b"ballast")
