@@ -5,7 +5,9 @@ RUN apt-get update && apt-get install -y --no-install-recommends gcc git libc6-d
 COPY . /source
 # More of pyproject.toml's optional packages, separated by commas: --build-arg EXTRAS=query,iceberg
 ARG EXTRAS=tiered
-RUN python -m venv /opt/rpk && /opt/rpk/bin/pip install --no-cache-dir --constraint /source/requirements.lock "/source[tiered,kubernetes,$EXTRAS]" && touch /opt/rpk/.image
+# Unlike --constraint, the variables also lock the tools that build the package.
+ENV PIP_CONSTRAINT=/source/requirements.lock PIP_BUILD_CONSTRAINT=/source/requirements.lock
+RUN python -m venv /opt/rpk && /opt/rpk/bin/pip install --no-cache-dir "/source[tiered,kubernetes,$EXTRAS]" && touch /opt/rpk/.image
 
 FROM docker.io/library/python:3.13-slim
 # Health checks call curl, and the Helm chart's user sidecar calls inotifywait.
