@@ -21,9 +21,9 @@ if [ "${#missing[@]}" != 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/n
     { apt-get -qq -o DPkg::Lock::Timeout=120 update && apt-get -qq -o DPkg::Lock::Timeout=120 install -y "${missing[@]}"; } >/dev/null 2>&1 ||
         echo "${missing[*]} could not be installed" >&2
 fi
-# The extra `kerberos`: it compiles for a minute.
+# The extra `kerberos`. Unoptimized, it compiles much faster.
 if command -v krb5-config >/dev/null && [ -x .venv/bin/python ] && ! .venv/bin/python -c "import gssapi" 2>/dev/null; then
-    .venv/bin/python -m pip install --quiet --disable-pip-version-check --constraint requirements.lock gssapi >/dev/null 2>&1 ||
+    CFLAGS="-O0 -g0" .venv/bin/python -m pip install --quiet --disable-pip-version-check --constraint requirements.lock gssapi >/dev/null 2>&1 ||
         echo "gssapi could not be installed" >&2
 fi
 # promtool alone: Debian's package would run a server.
