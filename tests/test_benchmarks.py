@@ -60,7 +60,7 @@ def canned_server(key, body, version=frames.VERSION):
                 connection.sendall(struct.pack(">i", len(response)) + response)
 
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(1) as pool:
-        server.settimeout(120)
+        server.settimeout(60)
         pool.submit(serve)
         yield server.getsockname()[1]
 

@@ -1,5 +1,6 @@
 """Builds and drives generator.c, which replays prebuilt requests at a fraction of a broker's cost."""
 
+import os
 import struct
 import subprocess
 import tempfile
@@ -123,9 +124,11 @@ def generator(
 def _executable(*, tls: bool) -> Path:
     BUILD.mkdir(parents=True, exist_ok=True)
     path = BUILD / ("generator-tls" if tls else "generator")
-    command = ["cc", "-O2", "-o", path, SOURCE, *(["-DWITH_TLS", "-lssl", "-lcrypto"] if tls else [])]
+    # Another process may be running `path`, so replace it atomically.
+    partial = path.with_suffix(f".{os.getpid()}")
+    command = ["cc", "-O2", "-o", partial, SOURCE, *(["-DWITH_TLS", "-lssl", "-lcrypto"] if tls else [])]
     built = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     if built.returncode:
         needs = "a C compiler and OpenSSL's headers (libssl-dev)" if tls else "a C compiler"
         raise RuntimeError(f"cannot build the load generator, which needs {needs}: {built.stderr[-400:]}")
-    return path
+    return partial.replace(path)
