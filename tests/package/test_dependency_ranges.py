@@ -53,7 +53,9 @@ def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, sou
     pyproject = tomllib.loads((source / "pyproject.toml").read_text())
     pins = list(lower_bounds(pyproject["project"])) if end == "lowest" else []
     tools = [line for line in pyproject["dependency-groups"]["dev"] if Requirement(line).name in TEST_TOOLS]
-    environment.run("pip", "install", "--editable", f"{source}[all]", *pins, *tools)
+    # As in the Makefile: the import hook of the default mode loads modules that the start-up tests forbid.
+    editable = ("--config-settings", "editable_mode=compat", "--editable")
+    environment.run("pip", "install", *editable, f"{source}[all]", *pins, *tools)
     # A deprecation inside an old library is no failure of ours.
     warnings = ("-W", "default") if end == "lowest" else ()
     environment.run("python", "-m", "pytest", "-q", "--tb=short", *warnings, *TESTS, cwd=source)
