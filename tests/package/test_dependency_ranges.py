@@ -55,7 +55,10 @@ def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, sou
     tools = [line for line in pyproject["dependency-groups"]["dev"] if Requirement(line).name in TEST_TOOLS]
     # As in the Makefile: the import hook of the default mode loads modules that the start-up tests forbid.
     editable = ("--config-settings", "editable_mode=compat", "--editable")
-    environment.run("pip", "install", *editable, f"{source}[all]", *pins, *tools)
+    environment.run("pip", "install", "uv")  # pip backtracks for many minutes on the lowest versions
+    environment.run(
+        "uv", "pip", "install", "--python", environment.root, *editable, f"{source}[all]", *pins, *tools
+    )
     # A deprecation inside an old library is no failure of ours.
     warnings = ("-W", "default") if end == "lowest" else ()
     environment.run("python", "-m", "pytest", "-q", "--tb=short", *warnings, *TESTS, cwd=source)
