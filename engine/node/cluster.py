@@ -237,6 +237,11 @@ class Cluster:
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
+        if self._storage.report.wal_lost:
+            # Recovery has reported this and marked the logs that it found. The controller log may be refilled by now.
+            self._storage.lost.mark_suspect(log_ids)
+            await self._storage.set_age(age)
+            return
         logger.error(
             "this data directory is an older copy of this broker's (age %d, the cluster has recorded %d): its replicas take "
             "part again after catching up from other brokers; partitions without other replicas are missing their latest records",

@@ -168,7 +168,8 @@ class Storage:
         self.crashes = (crashes if isinstance(crashes, int) else 0) + (not self.report.clean)
         """Counts the starts that did not follow a clean shutdown, each of which may have lost the page cache."""
         recovered.checkpoint.others[CRASHES_KEY] = self.crashes
-        age = recovered.checkpoint.others.get(AGE_KEY)
+        # Without the write-ahead log, only the controller knows the logs created since the checkpoint. A reset age makes it list them.
+        age = 0 if self.report.wal_lost else recovered.checkpoint.others.get(AGE_KEY)
         self.age = recovered.checkpoint.others[AGE_KEY] = (age if isinstance(age, int) else 0) + 1
         """A counter of starts and running hours (`set_age`). An older copy of the data directory has a lower value."""
         self.flushes = 0
