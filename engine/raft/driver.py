@@ -182,7 +182,8 @@ class GroupManager:
         if log.end_offset <= stored.start.offset > 0:
             await self._finish_reset(log, stored.start.offset, owner)
         view = await _build_view(stored, log)
-        stored.needs_copy = is_lost and not is_alone and _needs_copy(stored, log, is_rebuilt=is_new)
+        is_rebuilt = is_new or self.storage.report.checkpoint_lost
+        stored.needs_copy = is_lost and not is_alone and _needs_copy(stored, log, is_rebuilt=is_rebuilt)
         if is_alone and view.configuration.members != (self.node,):
             # The marks of its last move were dropped with the lost data.
             stored.set_members(Configuration(voters=(self.node,)))

@@ -79,6 +79,7 @@ class RecoveryReport:
     """A summary of the recovery, for the operator."""
 
     clean: bool = False
+    checkpoint_lost: bool = False
     wal_lost: bool = False
     swap_markers: list[str] = field(default_factory=list)
     """Files to remove after the next checkpoint."""
@@ -153,7 +154,7 @@ class Recovery:
         refuse_newer(self._disk, self._directory, has_checkpoint=checkpoint is not None)
         clean_number = consume_clean_marker(self._disk, self._directory)
         self.report.clean = checkpoint is not None and clean_number == checkpoint.number
-        self._without_checkpoint = checkpoint is None
+        self.report.checkpoint_lost = self._without_checkpoint = checkpoint is None
         effective = checkpoint or Checkpoint()
         self.report.warnings += restore_misplaced(self._disk, self._directory, self._now_ms)
         on_disk = self._find_logs(effective)

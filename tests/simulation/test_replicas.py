@@ -41,6 +41,7 @@ REGRESSION_SEEDS = {
     400621: "a lost checkpoint undoes a reset, and the replica forgets its producers",
     2774317: "two followers confirm write-cached records, lose them in a power cut, and both discard their logs",
     12010781: "a log that no checkpoint lists is lost with the write-ahead log, and its empty replica is elected",
+    12010933: "a power cut and a lost checkpoint remove the first segment, and the refilled log lacks its records",
 }
 SEEDS = sorted({*range(40), *REGRESSION_SEEDS, *chain(*DETECTING_SEEDS.values())})
 SOAK_SEEDS = 2_000

@@ -96,7 +96,10 @@ class Checks:
             return
         if partition.log.damage:
             raise Violation(f"false damage: {host} reports {partition.log.damage[0]} on an intact disk")
-        if partition.log_start_offset and not (world.was_deleting or world.lost_only_replica):
+        awaits_copy = (
+            host.group is not None and host.group.core.lost_log and host.group.store._stored.needs_copy
+        )
+        if partition.log_start_offset and not (world.was_deleting or world.lost_only_replica or awaits_copy):
             raise Violation(f"log start: {host} starts at {partition.log_start_offset} without retention")
         max_bytes = world.random.choice((1, 300, 1 << 20))
         log = self._committed(partition)
