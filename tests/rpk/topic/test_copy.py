@@ -326,18 +326,18 @@ def test_records_whose_headers_name_their_schemas_are_decoded_and_copied(rpk, he
     # Use a separate context, because another test depends on the default context's schema IDs.
     path = "/subjects/:.tagged:a/versions"
     tag = b"\1" + UUID(ask(here.registry_url, "POST", path, schema)[1]["guid"]).bytes + b"\0"
-    with Producer({"bootstrap.servers": here.bootstrap}) as producer:
-        for value, header in (
-            (b"\x08\x07", tag),
-            (b"", tag),
-            (b"\x08", tag),
-            (b"x", b"?"),
-            (b"\x08\x01", tag),
-        ):
-            producer.produce(
-                name, value, b"\x08\x02", headers={"__value_schema_id": header, "__key_schema_id": tag}
-            )
-        assert producer.flush(60) == 0
+    producer = Producer({"bootstrap.servers": here.bootstrap})
+    for value, header in (
+        (b"\x08\x07", tag),
+        (b"", tag),
+        (b"\x08", tag),
+        (b"x", b"?"),
+        (b"\x08\x01", tag),
+    ):
+        producer.produce(
+            name, value, b"\x08\x02", headers={"__value_schema_id": header, "__key_schema_id": tag}
+        )
+    assert producer.flush(60) == 0
     consume = f"topic consume {name} --use-schema-registry -f value"
     assert rpk(f"{consume} -n 2").stdout.splitlines() == ['{"a": 7}', "{}"]
     assert rpk(f"topic consume {name} --use-schema-registry -o 0:1 -f %k").stdout == '{"a": 2}'
