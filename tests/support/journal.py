@@ -39,5 +39,8 @@ class Recorder:
             outcomes = {each.outcome for each in reports}
             outcome = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
             seconds = round(sum(each.duration for each in reports), 2)
+            entry = {"test": report.nodeid, "outcome": outcome, "seconds": seconds}
+            if outcome == "failed":  # pytest prints it only at the end, and a resumed run not at all
+                entry["error"] = "\n".join(each.longreprtext for each in reports if each.failed)
             with self._path.open("a") as file:
-                file.write(json.dumps({"test": report.nodeid, "outcome": outcome, "seconds": seconds}) + "\n")
+                file.write(json.dumps(entry) + "\n")
