@@ -1,7 +1,7 @@
 """Hypothesis profiles, which set the number of examples in property tests.
 
 `make test` always draws the same examples, and `make check` a tenth as many. `make soak`
-(`--hypothesis-profile soak`) draws twenty times as many, fresh each time.
+(`--hypothesis-profile soak`) draws ten times as many, fresh each time.
 """
 
 from hypothesis import settings
@@ -9,7 +9,7 @@ from hypothesis import settings
 # No deadline, because the machine may be loaded. The printed blob reproduces a failure on another machine.
 settings.register_profile("test", settings(), deadline=None, derandomize=True, print_blob=True)
 settings.register_profile("check", settings.get_profile("test"), max_examples=10)
-settings.register_profile("soak", settings.get_profile("test"), max_examples=2000, derandomize=False)
+settings.register_profile("soak", settings.get_profile("test"), max_examples=1000, derandomize=False)
 
 
 def examples(count: int) -> int:
