@@ -140,7 +140,9 @@ def as_json(schema, value):
     if isinstance(schema, list):
         tag, inner = value
         branch = next(
-            each for each in schema if tag in (each if isinstance(each, dict) else {"type": each}).values()
+            each
+            for each in schema
+            if tag == (each if isinstance(each, str) else each.get("name", each["type"]))
         )
         return "null" if tag == "null" else f'{{"{tag}":{as_json(branch, inner)}}}'
     kind = schema if isinstance(schema, str) else schema["type"]
