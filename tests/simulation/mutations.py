@@ -602,7 +602,7 @@ MUTATIONS = [
         "keep_leading_with_corrupt_log",
         "a leader that cannot serve a follower transfers leadership",
         _keep_leading_with_corrupt_log,
-        fault_settings={"flip": 0.1, "change": 0.0},
+        fault_settings=MISDIRECTED,
     ),
     Mutation(
         "commit_notice_beyond_what_matches",
@@ -620,13 +620,7 @@ MUTATIONS = [
         "truncate_possibly_committed_entries",
         "a corrupt tail is truncated only if a majority never had it (ADR 13)",
         _truncate_possibly_committed_entries,
-        fault_settings={
-            "flip": 0.3,
-            "corrupts_uncommitted": True,
-            "change": 0.0,
-            "early_change": 0.0,
-            "load": 0.4,
-        },
+        fault_settings={**MISDIRECTED, "flip": 0.3, "corrupts_uncommitted": True, "load": 0.4},
     ),
     Mutation(
         "ignore_lost_log",
