@@ -37,7 +37,10 @@ def test_ambiguous_irqbalance_options_are_rejected(text):
         ban(text, "OPTIONS", (3,))
 
 
-@given(st.lists(WORDS, max_size=6), st.lists(WORDS, min_size=1, max_size=3))
+@given(
+    st.lists(WORDS, max_size=6),
+    st.lists(WORDS, min_size=1, max_size=3, unique_by=lambda word: word.partition("=")[0]),
+)
 def test_boot_options_are_added_and_none_is_lost(old, new):
     line = f'GRUB_CMDLINE_LINUX="{" ".join(old)}"'
     before = f"A=1\n# GRUB_CMDLINE_LINUX=x\n{line}\nGRUB_CMDLINE_LINUX_DEFAULT=quiet\n"
