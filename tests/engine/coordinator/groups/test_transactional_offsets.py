@@ -4,6 +4,8 @@ Kafka's rule: of a partition's committed offsets, the one that was *written* las
 transaction ended.
 """
 
+from itertools import count
+
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
@@ -38,6 +40,7 @@ def test_offset_written_last_wins_in_any_event_order(steps, compacts):
     world = World()
     staged, committed = {}, {}  # (producer, partition) → (position, offset), and partition → the same
     ends = {}
+    positions = count()  # not the length of the log, which compaction reduces
 
     def commit_write():
         write = world.writes[0]
@@ -49,10 +52,10 @@ def test_offset_written_last_wins_in_any_event_order(steps, compacts):
                     committed[key.partition] = (position, offset)
         elif isinstance(write.purpose, StagedOffsets):
             (key,) = write.purpose.keys
-            staged[key.producer_id, key.partition] = (len(world.log), numbers[write.purpose.token])
+            staged[key.producer_id, key.partition] = (next(positions), numbers[write.purpose.token])
         elif isinstance(write.purpose, OffsetsChange):
             (partition,) = write.purpose.partitions
-            committed[partition] = (len(world.log), numbers[write.purpose.token])
+            committed[partition] = (next(positions), numbers[write.purpose.token])
         world.commit_write()
 
     numbers = {}
