@@ -17,7 +17,7 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pool, json_format, message_factory
 from google.protobuf.descriptor import FieldDescriptor
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from engine.schemas import avro_schemas, protobuf_schemas
@@ -144,6 +144,10 @@ def as_json(schema, value):
             for each in schema
             if tag == (each if isinstance(each, str) else each.get("name", each["type"]))
         )
+        if tag == "map":
+            # If the map's values can be objects, {"map": …} may also be a map with that key, which takes precedence.
+            assume(not any(f'"type": "{kind}"' in json.dumps(branch["values"]) for kind in ("map", "record")))
+            assume(not isinstance(branch["values"], list))
         return "null" if tag == "null" else f'{{"{tag}":{as_json(branch, inner)}}}'
     kind = schema if isinstance(schema, str) else schema["type"]
     if kind == "record":
