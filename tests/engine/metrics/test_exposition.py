@@ -1,5 +1,6 @@
 import asyncio
 import gc
+import mmap
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
@@ -129,8 +130,10 @@ def test_request_latency_by_handler_and_by_server():
 
 
 def test_the_low_water_mark_remembers_memory_that_was_freed():
-    size = 64 << 20
-    assert len(b"x" * size) == size
+    # Not malloc, which may reuse or keep resident memory.
+    with mmap.mmap(-1, 64 << 20) as memory:
+        for page in range(0, len(memory), mmap.PAGESIZE):
+            memory[page] = 1
     scraped = parsed(public(sources(memory_limit_bytes=1 << 40)))
     allocated, available, lowest = (
         scraped[f"redpanda_memory_{name}", (("shard", "0"),)]
