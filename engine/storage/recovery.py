@@ -137,7 +137,6 @@ class Recovery:
         self._config = config
         self._files = files
         self._now_ms = now_ms
-        self._without_checkpoint = False
         self._tails: dict[int, Tail] = {}
         """The replayed frames of logs without a directory, by log id."""
         self._deleted: set[int] = set()
@@ -154,7 +153,7 @@ class Recovery:
         refuse_newer(self._disk, self._directory, has_checkpoint=checkpoint is not None)
         clean_number = consume_clean_marker(self._disk, self._directory)
         self.report.clean = checkpoint is not None and clean_number == checkpoint.number
-        self.report.checkpoint_lost = self._without_checkpoint = checkpoint is None
+        self.report.checkpoint_lost = checkpoint is None
         effective = checkpoint or Checkpoint()
         self.report.warnings += restore_misplaced(self._disk, self._directory, self._now_ms)
         on_disk = self._find_logs(effective)
@@ -220,7 +219,7 @@ class Recovery:
                         partition, log_id, f"{self._directory}/{namespace}/{topic}/{name}", state
                     )
                     log.sizes = self._clean_up_directory(log)
-                    if self._without_checkpoint:
+                    if self.report.checkpoint_lost:
                         log.replay_from = max(log.compacted_below, min(log.sizes, default=0))
                     on_disk[log_id] = log
         return on_disk
@@ -350,7 +349,7 @@ class Recovery:
         # Past the end recorded in its successor's header, a file may hold frames of a failed write. Those
         # were reported as lost, and other batches may have taken their offsets.
         limits = {header.previous_sequence: header.previous_end for header, _ in headers}
-        for header, path in sorted(headers) if self._without_checkpoint else ():
+        for header, path in sorted(headers) if self.report.checkpoint_lost else ():
             for frame in self._frames(path, header.sequence, limits.get(header.sequence)):
                 if (
                     frame.segment_base == KEY_VALUE_BASE
@@ -461,7 +460,7 @@ class Recovery:
                 self._drop_segments(log, [base])
                 continue
             next_base = bases[number + 1] if number + 1 < len(bases) else None
-            if self._without_checkpoint and not (segments or segment.size or intact or next_base is None):
+            if self.report.checkpoint_lost and not (segments or segment.size or intact or next_base is None):
                 # Retention had deleted this segment, and the write-ahead log held only its last batches.
                 self._drop_segments(log, [base])
                 continue
@@ -472,7 +471,7 @@ class Recovery:
             elif next_base is not None and segment.next_offset < next_base:
                 intact = False
             suspect = state is None or base >= state.recovery_base
-            if self._without_checkpoint:
+            if self.report.checkpoint_lost:
                 # A gap may come from compaction, unless the segment can have lost its cached end.
                 suspect = base >= log.compacted_below and next_base in log.direct_bases
             if not intact and next_base is not None and suspect:
@@ -582,7 +581,7 @@ class Recovery:
         size = log.sizes[base]
         while True:
             for _, header in scan_headers(file, segment.size, size, segment.next_offset, verify_from):
-                if self._without_checkpoint and 0 <= header.leader_epoch < epochs.latest:
+                if self.report.checkpoint_lost and 0 <= header.leader_epoch < epochs.latest:
                     # Without a checkpoint, frames of truncated batches were replayed. A decreasing epoch
                     # reveals them.
                     self.report.warnings.append(
