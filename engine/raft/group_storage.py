@@ -127,22 +127,21 @@ class GroupStorage:
 
     async def raise_purged_offset(self, offset: int) -> bool:
         """Raise `purged_offset`, and return whether it is durable."""
-        stored = self._stored
-        stored.purged_offset = max(stored.purged_offset, offset)
-        done: asyncio.Future[StorageError | None] = self._loop.create_future()
-        changes = {PURGED_KEY: encode_number(stored.purged_offset)}
-        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done))
-        return await done is None
+        self._stored.purged_offset = max(self._stored.purged_offset, offset)
+        return await self._write_purged_offset(synced=None)
 
     async def sync_cached_records(self) -> bool:
         """Sync the records that write caching has left in the page cache, and return whether that succeeded."""
         if not self.log.cached_paths:
             return True
-        done: asyncio.Future[StorageError | None] = self._loop.create_future()
         # Rewrite one key, because a put without changes marks the log as replaced.
+        return await self._write_purged_offset(synced=self.log) and self.log.failed is None
+
+    async def _write_purged_offset(self, synced: "Log | None") -> bool:
+        done: asyncio.Future[StorageError | None] = self._loop.create_future()
         changes = {PURGED_KEY: encode_number(self._stored.purged_offset)}
-        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done), synced=self.log)
-        return await done is None and self.log.failed is None
+        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done), synced=synced)
+        return await done is None
 
     def note_write_caching(self) -> None:
         """Record that a crash can lose acknowledged records of this log, if its topic uses write caching."""
