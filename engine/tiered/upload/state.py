@@ -198,9 +198,13 @@ class Job(NamedTuple):
         return 0 if known is None else known.start_offset
 
     def is_trimmed(self) -> bool:
-        """Return whether the manifest in memory starts at deleted records."""
-        manifest = self.archive.manifest
-        return manifest is not None and self.recorded_start() > manifest.start_offset
+        """Return whether the controller has recorded a trim that is yet to be applied to the manifest."""
+        archive = self.archive
+        if archive.manifest is None:
+            return False
+        # A new manifest takes its start from the log, which is trimmed first, so it may match but is still unwritten.
+        is_new = not archive.name and not archive.is_changed
+        return self.recorded_start() > (0 if is_new else archive.manifest.start_offset)
 
     async def start_at(self, manifest: PartitionManifest, offset: int) -> PartitionManifest:
         """Return `manifest` without the segments below `offset`, including spilled ones."""

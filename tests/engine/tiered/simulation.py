@@ -205,9 +205,11 @@ class Simulation:
             self.written[offset] = bytes(batch)
         await until(lambda: self.log.durable_offset == self.log.end_offset, "the log is synced")
 
-    async def trim(self, offset):
-        """Simulate DeleteRecords: trim the leader's log, then update the controller."""
+    async def trim(self, offset, *, concurrent_jobs=0):
+        """Simulate DeleteRecords: trim the leader's log, run its archiver, then update the controller."""
         await self.log.trim_prefix(offset)
+        for _ in range(concurrent_jobs):
+            await self.work(self.leaders[-1])
         if offset > self.trimmed:
             known = self.known or RecordedManifest("", 0, 0)
             self.decide(_Deleted(known.manifest, known._replace(start_offset=offset)))

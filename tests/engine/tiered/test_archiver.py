@@ -63,7 +63,8 @@ async def scenario(path, seed, steps=60, *, compacted=False):
             )
             await storage.housekeep()
         elif action == 4 and draw.random() < 0.3:
-            await simulation.trim(draw.randrange(simulation.log.start_offset, simulation.log.end_offset + 1))
+            offset = draw.randrange(simulation.log.start_offset, simulation.log.end_offset + 1)
+            await simulation.trim(offset, concurrent_jobs=draw.randrange(3))
         else:
             clock.advance(draw.choice([1, 10, 70]))
             simulation.seen.update(
@@ -304,7 +305,9 @@ def test_no_record_is_lost_under_random_faults(tmp_path, part, monkeypatch):
 
 
 @pytest.mark.parametrize("offset", [7, 30, 40])
-@pytest.mark.parametrize("when", ["before the first upload", "during an upload", "after an upload"])
+@pytest.mark.parametrize(
+    "when", ["before the first upload", "during the first job", "during an upload", "after an upload"]
+)
 async def test_trim_is_written_to_the_manifest_without_waiting_for_the_interval(tmp_path, when, offset):
     """The bucket holds the first 20 of 40 records."""
 
@@ -312,7 +315,7 @@ async def test_trim_is_written_to_the_manifest_without_waiting_for_the_interval(
     storage = await open_storage(tmp_path, clock)
     simulation = Simulation(storage, clock, 1)
     simulation.settings = replace(SETTINGS, manifest_interval_s=10_000, housekeeping_s=10_000)
-    if when == "before the first upload":
+    if "first" in when:
         await simulation.write(20)
     else:
         await simulation.write_and_work(20, 2)
@@ -327,7 +330,7 @@ async def test_trim_is_written_to_the_manifest_without_waiting_for_the_interval(
     if when == "during an upload":
         simulation.store.put = trim_and_put
     else:
-        await simulation.trim(offset)
+        await simulation.trim(offset, concurrent_jobs=int(when == "during the first job"))
     await simulation.write_and_work(0, 1)
     assert simulation.manifest().start_offset == simulation.log.start_offset == offset
     simulation.settings = SETTINGS
