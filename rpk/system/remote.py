@@ -157,13 +157,15 @@ def remotes(entries: Sequence[str], config: str | None) -> list[Remote]:
     options += ["-o", "ControlMaster=no"]
     # Settings for interactive sessions would replace the script, corrupt its input or occupy local ports.
     options += ["-o", "RemoteCommand=none", "-o", "RequestTTY=no", "-o", "ClearAllForwardings=yes"]
-    hosts: list[Remote] = []
-    for word in (part.strip() for each in entries for part in each.split(",")):
-        name, _, address = word.partition("=")
-        if _NAME.fullmatch(name) is None:
+    words = [part.strip() for each in entries for part in each.split(",")]
+    for word in words:
+        if _NAME.fullmatch(word.partition("=")[0]) is None:
             raise UsageError(
                 f"--hosts: {word!r} is not a valid host", hint="for example --hosts a,root@b,c=10.0.0.3"
             )
+    hosts: list[Remote] = []
+    for word in words:
+        name, _, address = word.partition("=")
         if name in {each.name for each in hosts}:
             raise UsageError(f"--hosts lists {name} twice")
         address = address.removeprefix("[").removesuffix("]") if address else _address(options, name)
