@@ -1,5 +1,6 @@
 """Background processes run with a higher nice value and longer scheduler time slices."""
 
+import os
 import platform
 import subprocess
 import sys
@@ -13,14 +14,13 @@ import os
 from pathlib import Path
 from engine.base.priority import lower_process_priority
 
-before = os.nice(0)
 lower_process_priority(3)
 child = os.fork()
 if not child:
     state = Path("/proc/self/sched")
     lines = state.read_text().splitlines() if state.exists() else []
     slices = [line.split()[-1] for line in lines if line.startswith("se.slice")]
-    print(os.nice(0) - before, *slices, flush=True)
+    print(os.nice(0), *slices, flush=True)
     os._exit(0)
 os.waitpid(child, 0)
 """
@@ -32,7 +32,7 @@ def test_background_priority_raises_nice_and_lengthens_the_time_slice():
         [sys.executable, "-c", PRINT_PRIORITY_SCRIPT], capture_output=True, text=True, check=True
     ).stdout
     nice, *slices = map(int, output.split())
-    assert nice == 3
+    assert nice == min(os.nice(0) + 3, 19)
     release = tuple(int(part) for part in platform.release().split(".")[:2])
     if release >= (6, 12) and platform.machine() in {"x86_64", "aarch64"} and slices:
         assert slices == [SLICE_NS]

@@ -45,7 +45,7 @@ async def test_worker_priority_is_lowered_and_restored():
 
     runner = await Runner.start(code(IDENTITY["t.js"]), Limits())
     worker = runner.process_id
-    usual = niceness(0) + NICENESS
+    usual = min(niceness(0) + NICENESS, 19)
     await asyncio.to_thread(until, worker, usual)  # newly loaded code starts at the lowest priority
     runner._worker._process.set_priority(is_low=True)
     await asyncio.to_thread(until, worker, 19)
