@@ -1,4 +1,4 @@
-"""In CI, a test skipped for a missing tool or package fails the run."""
+"""Skipped tests are reported, and in CI a skip for a missing tool or package fails the run."""
 
 import os
 import subprocess
@@ -13,11 +13,11 @@ SKIPS = {
 }
 
 
-def run_pytest(request, tmp_path, source, *, ci):
+def run_pytest(request, tmp_path, source, *options, ci):
     (tmp_path / "test_sample.py").write_text(f"import pytest\n{source}\ndef test_other(): ...\n")
     isolated = {"PYTHONPATH": str(request.config.rootpath), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "tests.support.skips"],
+        [sys.executable, "-m", "pytest", "-p", "tests.support.skips", *options],
         cwd=tmp_path,
         env=os.environ | isolated | {"CI": ci},
         capture_output=True,
@@ -42,3 +42,12 @@ def test_other_skips_are_accepted(request, tmp_path, source, ci):
     done = run_pytest(request, tmp_path, source, ci=ci)
     assert done.returncode == 0
     assert "1 passed, 1 skipped" in done.stdout
+
+
+def test_run_without_brokers_counts_skips_by_reason(request, tmp_path):
+    starts = "import subprocess\ndef test_start():\n    subprocess.run(['false', 'engine.node'])"
+    options = ["-p", "tests.support.brokers.no_broker", "--no-broker"]
+    done = run_pytest(request, tmp_path, f"{SKIPS['call']}\n{starts}", *options, ci="")
+    assert done.returncode == 0
+    assert "1 starts a broker\n" in done.stdout
+    assert "1 kcat is not installed\n" in done.stdout

@@ -7,6 +7,7 @@ skipped when it is about to start a broker process, so there is no marker to for
 import functools
 import re
 import subprocess
+from collections import Counter
 
 import pytest
 
@@ -62,3 +63,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def _has_a_later_seed(item: pytest.Item) -> bool:
     parameters = item.callspec.params if hasattr(item, "callspec") else {}
     return parameters.get("seed", 0) not in (0, FIRST_SEED)
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    """Print what was skipped, one line per reason; pytest's `-rs` would print a line for each of hundreds of tests."""
+    if not config.getoption("--no-broker"):
+        return
+    skipped = terminalreporter.stats.get("skipped", [])
+    reasons = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in skipped)
+    terminalreporter.section("skipped; make test includes these")
+    for reason, count in reasons.most_common():
+        terminalreporter.write_line(f"{count:5} {reason}")
+    terminalreporter.write_line(f"Not collected: the directories {', '.join(sorted(SYSTEM_TESTS))}")
