@@ -45,6 +45,7 @@ def test_the_latest_lines_are_kept_within_bounds(pipe, monkeypatch):
     for number in range(10):
         writer.write(f"line {number}")
     assert writer.latest() == b"line 8\nline 9\n"
+    assert writer.flush(60)  # or the thread would write to the next file that gets this descriptor
 
 
 def test_full_pipe_drops_and_counts_lines_without_blocking(pipe):
@@ -76,6 +77,7 @@ def test_full_pipe_drops_and_counts_lines_without_blocking(pipe):
     thread.start()
     assert writer.flush(60)
     writer.write("the end")
+    assert writer.flush(60)
     thread.join(60)
     assert sum(map(int, notice.findall(output))) == dropped
     assert output.count(line.encode()) == 5000 - dropped
