@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -33,6 +34,12 @@ async def test_workers_share_one_fork_server_and_restart_after_it_dies():
     await fork_client.close()
 
 
+def may_raise_priority() -> bool:
+    """Return whether `nice` can undo an increase of the nice value, which needs CAP_SYS_NICE or RLIMIT_NICE."""
+    command = ["nice", "-n", str(NICENESS + 1), "nice", "-n", "-1", "true"]
+    return not subprocess.run(command, capture_output=True, check=True).stderr
+
+
 async def test_worker_priority_is_lowered_and_restored():
     def niceness(process_id: int) -> int:
         return os.getpriority(os.PRIO_PROCESS, process_id)
@@ -44,12 +51,14 @@ async def test_worker_priority_is_lowered_and_restored():
             time.sleep(0.01)
 
     runner = await Runner.start(code(IDENTITY["t.js"]), Limits())
-    worker = runner.process_id
-    usual = min(niceness(0) + NICENESS, 19)
+    worker, process = runner.process_id, runner._worker._process
+    # The fork server finds out whether it can raise its priority by lowering it one step.
+    usual = min(niceness(0) + NICENESS + (0 if process.can_rise else 1), 19)
     await asyncio.to_thread(until, worker, usual)  # newly loaded code starts at the lowest priority
-    runner._worker._process.set_priority(is_low=True)
+    process.set_priority(is_low=True)
     await asyncio.to_thread(until, worker, 19)
     assert (await runner.run(batches(b"a"), FIRST_OFFSET)).failure is None
-    if os.geteuid() == 0:  # unprivileged processes may raise their priority only if their limits allow it
+    assert process.can_rise == may_raise_priority()
+    if process.can_rise:
         await asyncio.to_thread(until, worker, usual)
     await runner.stop()
