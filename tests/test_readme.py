@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -48,6 +49,7 @@ def isolated(line: str, user: LocalCluster, home: Path) -> str:
     return line.replace("/tmp/", f"{home}/")
 
 
+@pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")
 @pytest.mark.timeout(600)
 def test_documented_commands_run_in_order(tmp_path):
     user = LocalCluster(tmp_path)

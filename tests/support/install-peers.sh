@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs what tests talk to, where this user may: kcat, the shells that completion is made for, a browser, and a Kerberos KDC. Tests of
+# Installs what tests talk to, where this user may: curl, kcat, the shells that completion is made for, a browser, and a Kerberos KDC. Tests of
 # what is missing are skipped, and fail in CI. Arguments are further packages of Debian, or `seaweedfs`.
 set -u
 export DEBIAN_FRONTEND=noninteractive
 missing=()
 s3_server=
-for peer in kcat zsh fish chromium; do
+for peer in curl kcat zsh fish chromium; do
     command -v "$peer" >/dev/null || missing+=("$peer")
 done
 for package; do

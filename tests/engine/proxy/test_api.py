@@ -3,12 +3,12 @@
 import http.client
 import json
 import socket
-import subprocess
 import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import requests
 from kafka import KafkaAdminClient, KafkaConsumer, TopicPartition
 from kafka.admin import NewTopic
 from kafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
@@ -437,8 +437,8 @@ def test_cross_origin_requests_require_an_allowed_host(broker, topic):
 
 def test_client_disconnect_releases_the_consumer(broker, proxy, topic):
     consumer = proxy.consumer(f"g-{topic}", topic)
-    command = ["curl", "-s", "-m", "0.3", "-H", f"Accept: {JSON}", f"{consumer}/records?timeout=30000"]
-    assert subprocess.run(command, check=False, capture_output=True).returncode == 28
+    with pytest.raises(requests.ReadTimeout):
+        requests.get(f"{consumer}/records?timeout=30000", headers={"Accept": JSON}, timeout=(60, 0.3))
     proxy.produce(topic, {"value": 1, "partition": 0})
     assert values(proxy.records(consumer, 5_000)) == [1]
     proxy.ask("DELETE", consumer)

@@ -3,15 +3,19 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
+
+import pytest
 
 from tests.support.brokers.broker import BrokerProcess
 
 PAGE = Path(__file__).resolve().parents[3] / "docs" / "http-proxy.md"
 
 
+@pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")
 def test_documented_commands_print_the_documented_output(tmp_path):
     blocks = re.findall(r"```(sh|json)\n(.*?)```", PAGE.read_text(), re.DOTALL)
     with BrokerProcess(tmp_path, proxy={}) as broker:
