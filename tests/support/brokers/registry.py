@@ -1,5 +1,6 @@
 """A plain HTTP client for the Schema Registry, and a builder of small Avro schemas."""
 
+import http.client
 import json
 import urllib.error
 import urllib.request
@@ -19,7 +20,10 @@ def ask(
     login: tuple[str, str] | None = None,
     timeout_s: float = 60,
 ) -> tuple[int, Any]:
-    """Send a request and return (status, body), with the body parsed as JSON if possible."""
+    """Send a request and return (status, body), with the body parsed as JSON if possible.
+
+    Raises OSError if the server is unreachable or closes the connection before the response is complete.
+    """
     sent = {"Content-Type": CONTENT_TYPE} if body is not None else {}
     if login is not None:
         sent["Authorization"] = "Basic " + b64encode(":".join(login).encode()).decode()
@@ -28,10 +32,14 @@ def ask(
         url + path, data=data, method=method, headers={**sent, **(headers or {})}
     )
     try:
-        with urllib.request.urlopen(request, timeout=timeout_s) as response:
-            status, text = response.status, response.read()
+        response = urllib.request.urlopen(request, timeout=timeout_s)
     except urllib.error.HTTPError as error:
-        status, text = error.code, error.read()
+        response = error
+    with response:
+        try:
+            status, text = response.status, response.read()
+        except http.client.IncompleteRead as error:
+            raise ConnectionError(f"{method} {request.full_url}: the response is truncated") from error
     try:
         return status, json.loads(text)
     except ValueError:

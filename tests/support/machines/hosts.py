@@ -5,6 +5,7 @@ end.
 """
 
 import ctypes
+import http.client
 import json
 import os
 import re
@@ -261,3 +262,5 @@ def _get(url: str) -> object:
     except urllib.error.HTTPError as error:
         error.close()
         raise OSError(f"{url}: {error}") from None
+    except http.client.IncompleteRead as error:
+        raise ConnectionError(f"{url}: the response is truncated") from error
