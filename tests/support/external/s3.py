@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import socket
 import subprocess
 import urllib.error
 import urllib.request
@@ -71,11 +72,21 @@ class S3Server:
             self._process = subprocess.Popen(
                 [*self._prefix, WEED, "server", *argv], stdout=log, stderr=log, cwd=self.directory
             )
-        wait_until(self._has_bucket, "the S3 server responds")
+        wait_until(self._has_bucket, "the filer has created the bucket")
+        # The S3 gateway starts after the filer.
+        wait_until(self._is_listening, "the S3 gateway accepts connections")
         return self
 
-    def _has_bucket(self):
+    def _assert_running(self):
         assert self._process.poll() is None, (self.directory / "log").read_text()[-2000:]
+
+    def _is_listening(self):
+        self._assert_running()
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.port)) == 0
+
+    def _has_bucket(self):
+        self._assert_running()
         request = urllib.request.Request(f"http://127.0.0.1:{self._filer}/buckets/records/", method="POST")
         try:
             with urllib.request.urlopen(request, timeout=5):
