@@ -141,7 +141,9 @@ class StreamsMembership:
         sends_assignment = (
             request.member_epoch in (JOINING_EPOCH, before.previous_epoch)
             or after.assigned != before.assigned
-            or (request.owned is not None and request.owned != after.assigned)
+            # A member reports its tasks after a lost response. Even a report that matches the assignment does
+            # not show that the member knows it: the member may still be about to start a revoked task.
+            or request.owned is not None
         )
         interval_ms = heartbeat_interval_ms(group, group.target(member_id), self._interval_ms(group.group_id))
         return StreamsHeartbeatResponse(

@@ -10,7 +10,7 @@ import pytest
 from engine.coordinator.groups.streams.group import StreamsGroupState
 from engine.coordinator.groups.streams.tasks import NO_TASKS, Role
 from engine.wire.error_codes import ErrorCode
-from tests.engine.coordinator.groups.simulation import StreamsWorld, defer_all_assignments
+from tests.engine.coordinator.groups.simulation import GROUP, StreamsWorld, defer_all_assignments
 from tests.support.seeds import seeds
 
 
@@ -41,6 +41,33 @@ def test_heartbeat_reports_missing_source_topics():
     assert (response.error, response.assignment, created) == (ErrorCode.NONE, NO_TASKS, [])
     assert response.statuses[0][1] == "missing source topics: b"
     assert world.shard.list()[0].state is StreamsGroupState.NOT_READY
+
+
+def test_assignment_is_resent_after_lost_revocation():
+    world = StreamsWorld(0)
+    world.join()
+    (first,) = world.members
+    world.heartbeat(first)
+    world.write()
+    all_tasks = first.assigned
+    world.join()
+    second = world.members[1]
+    world.heartbeat(second)
+    world.write()
+
+    world.heartbeat(first)
+    world.waiting.clear()  # the response, which revokes some of the tasks, is lost
+    world.write()
+    assert (first.assigned, first.owned) == (all_tasks, NO_TASKS)
+    # The member reports exactly the tasks that it may keep, so its report looks up to date.
+    first.owned = world.shard.streams.describe(GROUP).members[0].current.assigned
+    world.heartbeat(first)
+    world.write()
+    world.heartbeat(second)
+    world.write()
+
+    assert second.assigned
+    assert first.assigned == all_tasks - second.assigned
 
 
 @pytest.mark.parametrize("seed", seeds(1, 60))
