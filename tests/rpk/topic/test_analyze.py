@@ -4,6 +4,7 @@ import pytest
 from confluent_kafka import Producer
 
 from rpk.testing import KafkaBroker
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
@@ -13,10 +14,16 @@ def broker():
         for number in range(5):  # five batches of one record, then one batch of many
             producer.produce("orders", b"x" * 1000, partition=0)
             assert producer.flush(60) == 0, number
-        slow = Producer({"bootstrap.servers": broker.bootstrap_servers, "linger.ms": 5000})
+        # Only a full batch is sent. flush() would cancel the linger time and could split the batch.
+        batching = Producer(
+            {"bootstrap.servers": broker.bootstrap_servers, "linger.ms": 120_000, "batch.num.messages": 100}
+        )
+        errors = []
         for _ in range(100):
-            slow.produce("users", b"y" * 1000)
-        assert slow.flush(60) == 0
+            batching.produce("users", b"y" * 1000, on_delivery=lambda error, _record: errors.append(error))
+        wait_until(lambda: batching.poll(0) or errors, "the batch is acknowledged")
+        assert batching.flush(60) == 0
+        assert errors == [None] * 100
         yield broker
 
 
