@@ -1,11 +1,14 @@
 """Seeded simulations of a consumer group and a streams group: one group shard, its log and model clients."""
 
+import math
 import random
 from itertools import count
+from unittest.mock import patch
 from uuid import UUID
 
 from engine.base.clock import ManualClock
 from engine.coordinator.groups.config import GroupConfig
+from engine.coordinator.groups.consumer import membership
 from engine.coordinator.groups.consumer.messages import ConsumerHeartbeat
 from engine.coordinator.groups.modern import assignment_batches
 from engine.coordinator.groups.modern.partitions import NO_PARTITIONS, IdPartition
@@ -249,8 +252,13 @@ class World:
         }
         assert sorted(partition for member in self.members for partition in member.owned) == sorted(expected)
 
+    @patch.object(membership, "FULL_HEARTBEATS_MAX", math.inf)
     def run(self, events):
-        """Inject random events, checking ownership after each, and then let the group converge."""
+        """Inject random events, checking ownership after each, and then let the group converge.
+
+        The fallback for clients that send only full heartbeats is off. It gives up exclusive ownership for a
+        member that misses many responses in a row (ADR 37), and `test_consumer_groups.py` covers it.
+        """
         for _ in range(events):
             self.random_event()
             self.check_owners()

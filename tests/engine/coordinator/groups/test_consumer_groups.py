@@ -83,6 +83,20 @@ def test_full_heartbeat_revokes_only_previously_reported_partitions():
         assert (response.member_epoch, len(response.assignment)) == (all_again.member_epoch, 2)
 
 
+def test_sixth_consecutive_full_heartbeat_releases_unreported_partitions():
+    """A client that sends only full heartbeats must not be removed for partitions that it never took."""
+    world = World()
+    full_fields = {"rebalance_timeout_ms": 10_000, "topics": frozenset({"t"}), "owned": partitions_numbered()}
+    world.heartbeat("a")
+    world.heartbeat("b")
+    for _ in range(5):
+        assert world.heartbeat("a", 1, **full_fields).member_epoch == 1
+        assert world.heartbeat("b", 2).assignment is None
+    released = world.heartbeat("a", 1, **full_fields)
+    assert (released.member_epoch, len(released.assignment)) == (2, 2)
+    assert world.heartbeat("b", 2).assignment == partitions_numbered(0, 1, 2, 3) - released.assignment
+
+
 def test_member_is_removed_when_revocation_times_out():
     world = World()
     assert world.heartbeat("a").assignment == partitions_numbered(0, 1, 2, 3)
