@@ -6,6 +6,7 @@ until a second broker joins and the log becomes a Raft group.
 
 import asyncio
 import logging
+import random
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -84,8 +85,11 @@ class Cluster:
         identity: BrokerIdentity,
         discovered: DiscoveredCluster,
         backend_type: type[LocalPartitions],
+        randomness: random.Random | None = None,
     ) -> None:
-        """Create the components without starting them. `backend_type` opens the partitions."""
+        """Create the components without starting them. `backend_type` opens the partitions, and `randomness`
+        draws Raft's election timeouts.
+        """
         loop = asyncio.get_running_loop()
         membership, storage = discovered.membership, local.storage
         self._local = local
@@ -104,6 +108,7 @@ class Cluster:
             network=self.network,
             loop=loop,
             config=driver_config(timing),
+            randomness=randomness,
         )
         self._raft_timing = RaftTimingUpdater(self.groups, loop, timing)
         self.partitions = PartitionManager(storage, self.clock, self.groups)
