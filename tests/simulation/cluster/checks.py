@@ -1,0 +1,139 @@
+"""The guarantees that hold at all times: checked at each election, and on reads while faults happen."""
+
+from typing import TYPE_CHECKING
+
+from engine.partition.partition import Partition
+from engine.raft.group import Group
+from tests.simulation.cluster.history import History
+from tests.simulation.cluster.loop import CURRENT
+from tests.simulation.cluster.shard import Shard
+from tests.simulation.replicas.consumer import check_complete, check_served, consume
+from tests.simulation.replicas.model import Entry, Violation
+
+if TYPE_CHECKING:
+    from tests.simulation.cluster.world import World
+
+
+def _last_term(partition: Partition, end_offset: int) -> int:
+    return partition.leader_epoch if partition.group is None else partition.group.term_at(end_offset - 1)
+
+
+def _holds(partition: Partition, entry: Entry) -> bool:
+    log = partition.log
+    is_in_range = log.start_offset <= entry.offset < log.durable_offset
+    # An only replica that is restored from a backup reuses terms, so one offset may match by chance.
+    ends = entry.offset + 1, entry.next_offset
+    return is_in_range and all(_last_term(partition, end) == entry.term for end in ends)
+
+
+def committed(history: History, partition: Partition) -> list[Entry]:
+    """Return the entries below the replica's high watermark."""
+    end = partition.high_watermark
+    return history.model.prefix(_last_term(partition, end), end)
+
+
+class Checks:
+    """The safety checks of one run. Each method raises `Violation`."""
+
+    def __init__(self, world: "World") -> None:
+        self._world = world
+
+    def _history(self, log_id: int) -> History | None:
+        history = self._world.histories.get(log_id)
+        return history if history is not None and not history.has_ended and CURRENT.get().alive else None
+
+    # Elections.
+
+    def leader_changed(self, group: Group) -> None:
+        if group.leader == group.node and not group.leads:
+            end = group.core.end_offset
+            self._world.trace(
+                f"node {group.node} is elected for log {group.group_id} in term {group.term} at {end}"
+            )
+            if history := self._history(group.group_id):
+                history.model.elected(group.term, group.term_at(end - 1), end)
+
+    def leadership_changed(self, partition: Partition) -> None:
+        if partition.leads and (history := self._history(partition.log.log_id)):
+            try:
+                self.check_leader(history, partition)
+            except Violation as violation:
+                self._world.loop.fail(violation)
+
+    def opened_alone(self, partition: Partition) -> None:
+        if history := self._history(partition.log.log_id):
+            history.model.elected(
+                partition.leader_epoch, max(partition.log.epochs.latest, 0), partition.end_offset
+            )
+            self.leadership_changed(partition)
+
+    def check_leader(self, history: History, leader: Partition, *, is_last: bool = False) -> None:
+        """A leader has every acknowledged trim and entry, except the entries that all their holders lost.
+
+        It may already be deposed, so later terms count only if it `is_last`.
+        """
+        model, term = history.model, leader.leader_epoch
+        present = set(model.logs[term])
+        missing = (
+            [entry for entry in model.acknowledged if entry not in present]
+            if is_last
+            else model.missing(term)
+        )
+        if missing and not (history.lost_page_cache or history.is_lossy):
+            check = "acknowledged" if leader.end_offset else "erased"
+            raise Violation(f"{check}: the leader of {history} in term {term} lacks {missing[0]}")
+        self._check_trims(history, leader)
+        model.drop(missing)
+        self._world.counts["dropped"] += len(missing)
+        for node in leader.group.configuration.voters if missing and leader.group is not None else ():
+            history.dropped_on.setdefault(node, []).extend(missing)
+            if self._world.shards[node].cluster is not None:
+                self.started(self._world.shards[node])
+
+    def _check_trims(self, history: History, leader: Partition) -> None:
+        start, term = leader.log_start_offset, leader.leader_epoch
+        for trim in [(offset, when) for offset, when in history.trims if when <= term and start < offset]:
+            if not (history.lost_page_cache or history.is_lossy):
+                raise Violation(
+                    f"trim: the leader of {history} in term {term} starts at {start}, below {trim[0]}"
+                )
+            history.trims.remove(trim)
+
+    def started(self, shard: Shard) -> None:
+        for history in self._world.histories.values():
+            partition = history.replica(shard)
+            for entry in history.dropped_on.pop(shard.node, ()):
+                if partition is not None and shard.node not in history.lost_logs and _holds(partition, entry):
+                    raise Violation(
+                        f"acknowledged: a leader of {history} lacks {entry}, which {shard} still has"
+                    )
+
+    # Reads.
+
+    def check_replica(self, history: History, shard: Shard, *, is_current: bool = False) -> None:
+        """Check what the shard serves now, if it serves consumers."""
+        partition, name = history.replica(shard), f"{history} on {shard}"
+        if (
+            partition is None
+            or history.has_ended
+            or history.lost_while_running.get(shard.node) is partition.log
+        ):
+            return
+        if partition.log.damage:
+            raise Violation(f"false damage: {name} reports {partition.log.damage[0]} on an intact disk")
+        if not (partition.leads or partition.follows or is_current):
+            return
+        if partition.log_start_offset > history.requested_trim and not (
+            history.was_expiring or history.is_lossy
+        ):
+            raise Violation(f"log start: {name} starts at {partition.log_start_offset} without retention")
+        max_bytes = self._world.random.choice((1, 300, 1 << 20))
+        log = committed(history, partition)
+        if partition.leads:
+            self._check_trims(history, partition)
+        if partition.leads or is_current:
+            check_complete(
+                name, partition, log, max_bytes, compacted=history.was_compacted, lossy=history.is_lossy
+            )
+        else:
+            check_served(name, consume(partition, max_bytes)[0], log)

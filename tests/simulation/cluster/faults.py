@@ -1,0 +1,155 @@
+"""Faults of machines, disks and links, and the record of which replicas they have damaged."""
+
+import asyncio
+from collections.abc import Collection
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from engine.partition.manager import CONTROLLER_LOG_ID
+from engine.partition.partition import Partition
+from engine.storage.checkpoint import read_checkpoint
+from tests.simulation.cluster.history import TOPIC, History
+from tests.simulation.cluster.shard import DATA, Shard
+from tests.simulation.replicas.disk import HostDisk
+
+if TYPE_CHECKING:
+    from tests.simulation.cluster.world import World
+
+SHARED_FILES = {"wal": ("wal",), "checkpoint": ("checkpoint", "checkpoint.copy"), "metadata": ("redpanda",)}
+"""The files of a data directory that belong to no single partition."""
+BACKUP_AGE_HOURS = 24
+
+
+class Faults:
+    """Injects any fault that it is asked for; the caller keeps to the documented limits."""
+
+    def __init__(self, world: "World") -> None:
+        self._world = world
+        self.backups: dict[Shard, tuple[int, HostDisk]] = {}
+        """Copies of data directories, each with its age."""
+        self.lost_metadata: set[int] = set()
+        """Nodes whose controller log is not refilled yet."""
+        self._lost_disks: set[int] = set()
+        """Nodes that lost files of all logs and have not started since."""
+
+    def held_by(self, shard: Shard) -> list[History]:
+        return [each for each in self._world.histories.values() if shard.node in each.metadata.holders]
+
+    # Machines and links.
+
+    def power_cut(self, host: int, *, lose_all: bool = True) -> None:
+        for shard in self._world.on_host(host):
+            for history in self.held_by(shard):
+                if history.was_caching:
+                    history.lost_caches.add(shard.node)
+                    history.lost_page_cache = True
+            shard.kill(power_cut=True, lose_all=lose_all)
+
+    def lose_host(self, host: int) -> None:
+        self._world.trace(f"host {host} is permanently lost")
+        for shard in self._world.on_host(host):
+            shard.is_gone = True
+            shard.kill(power_cut=True)
+
+    def set_links(
+        self, nodes: Collection[int], others: Collection[int] | None = None, *, broken: bool
+    ) -> None:
+        """Break or repair the links between `nodes` and `others`, by default all remaining nodes."""
+        if others is None:
+            others = [shard.node for shard in self._world.shards if shard.node not in nodes]
+        self._world.trace(f"the links of {sorted(nodes)} to {sorted(others)} {'break' if broken else 'work'}")
+        self._world.hub.set_links(nodes, others, broken=broken)
+
+    def heal_network(self) -> None:
+        nodes = range(len(self._world.shards))
+        self.set_links(nodes, nodes, broken=False)
+        self._world.hub.loss = 0.0
+
+    # Disks.
+
+    def lose_log(self, shard: Shard, history: History) -> None:
+        """Remove a partition's directory, whether or not the broker runs."""
+        self._world.trace(f"{shard} loses the directory of {history}")
+        history.lose_log(shard.node)
+        if (partition := history.replica(shard)) is not None:
+            history.lost_while_running[shard.node] = partition.log
+        shard.disk.remove(f"{DATA}/kafka/{TOPIC}/{history.index}_{history.log_id}")
+
+    def lose_shared_files(self, shard: Shard, kind: str) -> None:
+        """Kill the broker, and remove one kind of `SHARED_FILES`."""
+        shard.kill()
+        self._world.trace(f"{shard} loses its {kind}")
+        for name in SHARED_FILES[kind]:
+            shard.disk.remove(f"{DATA}/{name}")
+        self.lost_metadata.add(shard.node)
+        if kind != "metadata":
+            self._lose_logs(shard)
+
+    async def back_up(self, shard: Shard) -> bool:
+        """Copy a running broker's disk, and let its data directory age by a day, as its hourly task would."""
+
+        async def handle(shard: Shard) -> None:
+            storage, controller = shard.storage, shard.cluster.controller
+            self.backups[shard] = storage.age, shard.disk.snapshot()
+            await storage.set_age(storage.age + BACKUP_AGE_HOURS)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(5):
+                    await controller.record_directory_age(storage.age)
+
+        return await self._world.admin.request("back up", handle, [shard])
+
+    def restorable(self) -> list[Shard]:
+        """Return the shards whose backup the cluster can tell from their current disk (ADR 16)."""
+        return [
+            shard
+            for shard, (age, _) in self.backups.items()
+            if not shard.is_gone and age + BACKUP_AGE_HOURS <= self._world.brokers[shard.node].age
+        ]
+
+    def restore(self, shard: Shard) -> None:
+        """Kill the broker, and replace its disk with the backup."""
+        shard.kill()
+        self._world.trace(f"{shard} is restored from its backup")
+        shard.disk = self.backups.pop(shard)[1]
+        self.lost_metadata.add(shard.node)
+        self._lose_logs(shard)
+
+    def _lose_logs(self, shard: Shard) -> None:
+        self._lost_disks.add(shard.node)
+        for history in self.held_by(shard):
+            history.lose_log(shard.node)
+
+    def assigned(self, history: History) -> None:
+        """Count a new replica on a lost disk as lost: its broker cannot know that it never had it."""
+        self._lost_disks -= {shard.node for shard in self._world.ready()}
+        history.lost_logs |= self._lost_disks & set(history.metadata.holders)
+
+    def forget_refilled(self) -> None:
+        for shard in self._world.ready():
+            node = shard.node
+            self._lost_disks.discard(node)
+            if node in self.lost_metadata and _is_refilled(
+                shard, CONTROLLER_LOG_ID, shard.cluster.log.partition
+            ):
+                self.lost_metadata.remove(node)
+            for history in self._world.histories.values():
+                log = shard.storage.logs.get(history.log_id)
+                if log is not None and history.lost_while_running.get(node) is log:
+                    continue
+                history.lost_while_running.pop(node, None)
+                if node in history.lost_logs | history.lost_caches and (
+                    (log is None and node not in history.metadata.holders)
+                    or _is_refilled(shard, history.log_id, history.replica(shard))
+                ):
+                    history.lost_logs.discard(node)
+                    history.lost_caches.discard(node)
+
+
+def _is_refilled(shard: Shard, log_id: int, partition: Partition | None) -> bool:
+    """Return whether the replica is complete again, also after a crash."""
+    if partition is None or log_id in shard.storage.lost:
+        return False
+    if not (partition.leads or (partition.follows and not partition.group.core.needs_refill)):
+        return False
+    checkpoint = read_checkpoint(shard.disk, DATA)
+    return checkpoint is not None and log_id not in checkpoint.lost_logs

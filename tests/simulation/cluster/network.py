@@ -1,0 +1,185 @@
+"""The in-memory replacement of `RpcNetwork`: connections, and messages and calls that are delayed or lost."""
+
+import asyncio
+import random
+from collections.abc import Callable, Collection, Sequence
+from types import SimpleNamespace
+
+from engine.base.errors import OperatingError
+from engine.rpc.config import RpcConfig
+from engine.rpc.errors import CallTimeout, PeerUnknown, PeerUnreachable, RemoteError
+from engine.rpc.hello import VERSION_MAX, Identity
+from engine.rpc.secret import Secrets
+from tests.simulation.cluster.loop import Process, ProcessLoop
+
+IDLE_TIMEOUT_S = RpcConfig().idle_timeout_ms / 1000
+CONNECT_TIMEOUT_S = RpcConfig().connect_timeout_ms / 1000
+REFUSAL_S = 0.05
+"""How long a call to a stopped broker takes to fail."""
+
+
+class Hub:
+    """Runs each handler in the receiver's process. Links keep their order unless they lose messages."""
+
+    def __init__(self, loop: ProcessLoop, seed: int, delay_max_s: float) -> None:
+        self.loop = loop
+        self.loss = 0.0
+        """The probability that a message is lost."""
+        self.endpoints: dict[int, Endpoint] = {}
+        self.cuts: set[tuple[int, int]] = set()
+        self._random = random.Random(seed).random
+        self._delay_max_s = delay_max_s
+        self._last_arrival: dict[tuple[int, int], float] = {}
+
+    def listen(self, endpoint: "Endpoint") -> None:
+        self.endpoints[endpoint.node] = endpoint
+        for other in self.endpoints.values():
+            other.update_after(self.delay_s(), endpoint.node)
+
+    def disconnect(self, node: int, *, resets: bool) -> None:
+        """`resets`: the peers see their connections close, as after a kill but not after a power cut."""
+        self.endpoints.pop(node, None)
+        for other in self.endpoints.values():
+            is_told = resets and (node, other.node) not in self.cuts
+            other.update_after(self.delay_s() if is_told else IDLE_TIMEOUT_S, node)
+
+    def set_links(self, nodes: Collection[int], others: Collection[int], *, broken: bool) -> None:
+        """Break or repair the links between two groups of nodes, in both directions."""
+        links = {link for a in nodes for b in others if a != b for link in ((a, b), (b, a))}
+        changed = links - self.cuts if broken else links & self.cuts
+        self.cuts ^= changed
+        for node, other in sorted(changed):
+            if node in self.endpoints:
+                self.endpoints[node].update_after(IDLE_TIMEOUT_S if broken else self.delay_s(), other)
+
+    def delay_s(self) -> float:
+        return 0.0005 + self._random() * self._delay_max_s
+
+    def transmit(self, sender: "Endpoint", receiver: "Endpoint", handler: Callable, *args: object) -> None:
+        link = sender.node, receiver.node
+        if not sender.process.alive or link in self.cuts or (self.loss and self._random() < self.loss):
+            return
+        when = self.loop.now + self.delay_s()
+        if not self.loss:
+            when = max(when, self._last_arrival.get(link, 0.0))
+        self._last_arrival[link] = when
+        self.loop.call_at(when, handler, *args, context=receiver.process.context)
+
+
+class Endpoint:
+    """The network of one process. It reaches only the nodes whose addresses it was given."""
+
+    def __init__(self, hub: Hub, identity: Identity, process: Process) -> None:
+        self.identity = identity
+        self.node = identity.node_id
+        self.process = process
+        self.secrets = Secrets()
+        self.on_up: list[Callable[[int], None]] = []
+        self.on_down: list[Callable[[int], None]] = []
+        self._hub = hub
+        self._peers: dict[int, SimpleNamespace] = {}
+        self._connections: dict[int, Endpoint] = {}
+        self._calls: dict[asyncio.Future, int] = {}
+        self._handlers: dict[int, Callable] = {}
+
+    # Connections.
+
+    def update_after(self, seconds: float, node: int) -> None:
+        """Notice after `seconds` that the connection to `node` has broken or can be established."""
+        self._hub.loop.call_later(seconds, self._update, node, context=self.process.context)
+
+    def _update(self, node: int) -> None:
+        is_routed = node in self._peers and (self.node, node) not in self._hub.cuts
+        peer = self._hub.endpoints.get(node) if is_routed else None
+        if peer is self._connections.get(node):
+            return
+        if self._connections.pop(node, None) is not None:
+            for response in [response for response, callee in self._calls.items() if callee == node]:
+                _settle(response, PeerUnreachable(f"lost the connection to node {node}"))
+            for listener in self.on_down:
+                listener(node)
+        if peer is not None:
+            self._connections[node] = peer
+            for listener in self.on_up:
+                listener(node)
+
+    def set_peer(self, node: int, host: str, port: int) -> None:
+        if node not in self._peers:
+            self._peers[node] = SimpleNamespace(host=host, port=port, refused=None)
+            self.update_after(self._hub.delay_s(), node)
+
+    def remove_peer(self, node: int) -> None:
+        self._peers.pop(node, None)
+        self._update(node)
+
+    def peers(self) -> dict[int, SimpleNamespace]:
+        return dict(self._peers)
+
+    def is_up(self, node: int) -> bool:
+        return node in self._connections
+
+    def version_of(self, _node: int) -> int:
+        return VERSION_MAX
+
+    def unreachable(self, _node: int, _seconds: float) -> None:
+        """Report no connection error: every advertised address is correct."""
+
+    # Messages and calls.
+
+    def on_message(self, method: int, handler: Callable) -> None:
+        self._handlers[method] = handler
+
+    def on_request(self, method: int, handler: Callable, *, for_guests: bool = False) -> None:
+        self._handlers[method] = handler
+
+    def send(self, node: int, method: int, payload: Sequence[bytes]) -> bool:
+        peer = self._connections.get(node)
+        if peer is not None and method in peer._handlers:
+            data = memoryview(bytearray().join(payload))
+            self._hub.transmit(self, peer, peer._handlers[method], self.node, data)
+        return peer is not None
+
+    send_now = send
+
+    async def call(self, node: int, method: int, payload: Sequence[bytes], *, timeout_ms: int) -> memoryview:
+        hub = self._hub
+        if node not in self._peers:
+            raise PeerUnknown(f"no address is known for node {node}")
+        if node not in self._connections:
+            await asyncio.sleep(CONNECT_TIMEOUT_S if (self.node, node) in hub.cuts else REFUSAL_S)
+        peer = self._connections.get(node)
+        if peer is None:
+            raise PeerUnreachable(f"cannot connect to node {node}")
+        response = hub.loop.create_future()
+        self._calls[response] = node
+        request = memoryview(bytearray().join(payload))
+        hub.transmit(self, peer, lambda: hub.loop.create_task(peer._serve(self, method, request, response)))
+        # TCP loses no data without breaking the connection, so a long call does not wait for its whole timeout.
+        deadline = hub.loop.call_later(min(timeout_ms / 1000, IDLE_TIMEOUT_S), _settle, response, None)
+        try:
+            result = await response
+        finally:
+            deadline.cancel()
+            del self._calls[response]
+        if result is None:
+            kind = CallTimeout if timeout_ms / 1000 <= IDLE_TIMEOUT_S else PeerUnreachable
+            raise kind(f"node {node} did not respond")
+        if isinstance(result, Exception):
+            raise result
+        return result
+
+    async def _serve(
+        self, caller: "Endpoint", method: int, request: memoryview, response: asyncio.Future
+    ) -> None:
+        try:
+            if method not in self._handlers:
+                raise RemoteError(f"unknown method {method}")
+            result = memoryview(b"".join(await self._handlers[method](caller.node, request)))
+        except OperatingError as error:
+            result = RemoteError(str(error))
+        self._hub.transmit(self, caller, _settle, response, result)
+
+
+def _settle(response: asyncio.Future, result: object) -> None:
+    if not response.done():
+        response.set_result(result)

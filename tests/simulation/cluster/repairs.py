@@ -1,0 +1,79 @@
+"""The manual steps that the docs prescribe. Each is taken only after a fault that is documented to need it."""
+
+import asyncio
+from collections import Counter
+from typing import TYPE_CHECKING
+
+from tests.simulation.cluster.history import History
+
+if TYPE_CHECKING:
+    from tests.simulation.cluster.world import World
+
+ROUND_S = 0.5
+PATIENCE_ROUNDS = 8
+"""How long the cluster gets to recover by itself."""
+
+
+async def repair(world: "World") -> None:
+    """Act as the operator of a healed cluster, until cancelled."""
+    leaderless: Counter[History] = Counter()
+    while True:
+        world.faults.forget_refilled()
+        await _release_brokers(world)
+        for history in [each for each in world.histories.values() if not each.has_ended]:
+            leaderless[history] = 0 if history.leaders() else leaderless[history] + 1
+            metadata, gone = history.metadata, world.gone()
+            if leaderless[history] and leaderless[history] % PATIENCE_ROUNDS == 0:
+                await _recover(world, history, is_last_resort=leaderless[history] > 2 * PATIENCE_ROUNDS)
+            elif history.leaders() and is_blocked(world, history) and gone.isdisjoint(metadata.previous):
+                await world.admin.move(history, None)
+        await asyncio.sleep(ROUND_S)
+
+
+def is_blocked(world: "World", history: History) -> bool:
+    """Return whether the partition is moving to a broker that is permanently lost."""
+    return bool(history.metadata.previous and world.gone() & set(history.metadata.replicas))
+
+
+async def _release_brokers(world: "World") -> None:
+    """End maintenance, and the decommissions that cannot finish."""
+    for node, broker in world.brokers.items():
+        if broker.maintenance:
+            await world.admin.set_maintenance(node, enabled=False)
+        staying = {other for other, each in world.brokers.items() if not each.draining} - world.gone()
+        hosts = {world.shards[other].host for other in staying}
+        if broker.draining and any(
+            history.has_ended or is_blocked(world, history) or len(history.metadata.replicas) > len(hosts)
+            for history in world.faults.held_by(world.shards[node])
+        ):
+            await world.admin.set_decommission(node, enabled=False)
+
+
+async def _recover(world: "World", history: History, *, is_last_resort: bool) -> None:
+    # Files that disappeared under a running broker are replaced only while another broker leads.
+    if history.lost_while_running.keys() - world.gone():
+        for node in list(history.lost_while_running):
+            world.shards[node].kill()
+            world.shards[node].start()
+        return
+    gone = world.gone() & set(history.metadata.holders)
+    lost = gone | (history.lost_logs & set(history.metadata.holders))
+    if not (gone or (lost and (history.was_caching or not history.tolerates()))):
+        return
+    if (
+        not await world.admin.unsafe_recover(history, lost)
+        and is_last_resort
+        and _lost_majority_in_move(history)
+    ):
+        world.trace(f"{history} lost its majority during a move, and unsafe-recover does not list it")
+        world.counts["unrecoverable"] += 1
+        history.end()
+
+
+def _lost_majority_in_move(history: History) -> bool:
+    """Return whether the voters at this step of a move have no intact majority, which the controller cannot see."""
+    replicas = [history.replica(shard) for shard in history.holders()]
+    voters = [set(each.group.configuration.voters) for each in replicas if each is not None and each.group]
+    return bool(history.metadata.previous) and any(
+        2 * len(nodes & history.impaired()) >= len(nodes) > 0 for nodes in voters
+    )

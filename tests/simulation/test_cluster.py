@@ -1,0 +1,67 @@
+"""Tests that run the cluster simulation: the first seeds by default, fresh ones in `make soak`."""
+
+import os
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from tests.simulation.cluster.seeded import KINDS, simulate
+from tests.support.seeds import chunks
+
+SEEDS = range(100)
+SOAK_SEEDS = 2_000
+SOAK_CHUNK = 100
+EFFECTS = (
+    "acknowledged",
+    "brokers removed",
+    "compacted",
+    "controller snapshots",
+    "delayed wake-ups",
+    "dropped",
+    "moved",
+    "retries",
+    "segments removed",
+    "unsafe recoveries",
+)
+
+
+def run(seeds):
+    counts = Counter()
+    for seed in seeds:
+        try:
+            counts += simulate(seed).counts
+        except Exception as error:
+            error.add_note(f"replay: python -m tests.simulation.cluster {seed}")
+            raise
+    return counts
+
+
+def replay(seed, hash_seed):
+    return subprocess.run(
+        [sys.executable, "-m", "tests.simulation.cluster", str(seed)],
+        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)},
+        cwd=Path(__file__).parents[2],
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stdout
+
+
+@pytest.mark.timeout(600)
+def test_the_first_seeds_pass_and_draw_every_event():
+    counts = run(SEEDS)
+    assert [name for name in (*KINDS, *EFFECTS) if not counts[name]] == []
+
+
+def test_a_seed_determines_the_whole_trace():
+    assert replay(1, hash_seed=1) == replay(1, hash_seed=2)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("first", chunks(SOAK_SEEDS, SOAK_CHUNK))
+def test_invariants_hold_for_fresh_seeds(first):
+    assert run(range(first, first + SOAK_CHUNK))["acknowledged"]
