@@ -74,7 +74,7 @@ class SegmentState:
 
 @dataclass(slots=True, kw_only=True)
 class LogState:
-    """One log's entry in the checkpoint.
+    """One log's entry in the checkpoint. The defaults describe a log of which nothing is synced.
 
     Recovery ignores the log's frames below `floor_lsn`. `pinned_lsn` is -1 unless the log had a disk failure:
     its frames from there on are then replayed even if they are below the write-ahead log's floor.
@@ -82,16 +82,16 @@ class LogState:
 
     log_id: int
     partition: TopicPartition
-    start_offset: int
-    recovery_base: int
-    recovery_position: int
-    recovery_offset: int
-    floor_lsn: int
-    pinned_lsn: int
-    cleaned_offset: int
-    horizon_ms: int
-    epochs: list[tuple[int, int]]
-    segments: dict[int, SegmentState]
+    start_offset: int = 0
+    recovery_base: int = 0
+    recovery_position: int = -1  # before even an empty frame at position 0
+    recovery_offset: int = 0
+    floor_lsn: int = 0
+    pinned_lsn: int = -1
+    cleaned_offset: int = 0
+    horizon_ms: int = 0
+    epochs: list[tuple[int, int]] = field(default_factory=list)
+    segments: dict[int, SegmentState] = field(default_factory=dict)
     facts: dict[str, object] = field(default_factory=dict)
     """Extra JSON values by name. Those written by newer releases are preserved."""
 

@@ -42,19 +42,14 @@ def reject_newer_file(disk: Disk, path: str, magic: bytes, version: int) -> None
 
 
 def _snapshots(disk: Disk, directory: str) -> Iterator[str]:
-    for namespace, is_directory, _ in disk.list_directory(directory):
-        if not is_directory or namespace in layout.RESERVED:
-            continue
-        for topic, is_topic, _ in disk.list_directory(f"{directory}/{namespace}"):
-            if not is_topic:
+    for namespace, topic in layout.topic_directories(disk, directory):
+        for log, is_log, _ in disk.list_directory(f"{directory}/{namespace}/{topic}"):
+            if not is_log or layout.parse_log_directory(namespace, topic, log) is None:
                 continue
-            for log, is_log, _ in disk.list_directory(f"{directory}/{namespace}/{topic}"):
-                if not is_log or layout.parse_log_directory(namespace, topic, log) is None:
-                    continue
-                path = f"{directory}/{namespace}/{topic}/{log}"
-                for name, _, _ in disk.list_directory(path):
-                    if name == layout.STAGED_SNAPSHOT or layout.parse_numbered(name, "snapshot") is not None:
-                        yield f"{path}/{name}"
+            path = f"{directory}/{namespace}/{topic}/{log}"
+            for name, _, _ in disk.list_directory(path):
+                if name == layout.STAGED_SNAPSHOT or layout.parse_numbered(name, "snapshot") is not None:
+                    yield f"{path}/{name}"
 
 
 def _head(disk: Disk, path: str, count: int) -> bytes:

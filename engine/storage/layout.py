@@ -23,9 +23,14 @@ A topic named "namespace/name" lives in that namespace; others in `kafka`.
 """
 
 import re
+from collections.abc import Iterator
 from pathlib import PurePosixPath
+from typing import TYPE_CHECKING
 
 from engine.model.ids import TopicPartition
+
+if TYPE_CHECKING:
+    from engine.storage.disk import Disk
 
 LOCK = "lock"
 CHECKPOINT = "checkpoint"
@@ -103,3 +108,12 @@ def parse_log_directory(namespace: str, topic: str, name: str) -> tuple[TopicPar
         return None
     full = topic if namespace == DEFAULT_NAMESPACE else f"{namespace}/{topic}"
     return TopicPartition(full, int(match[1])), int(match[2])
+
+
+def topic_directories(disk: "Disk", directory: str) -> Iterator[tuple[str, str]]:
+    """Yield (namespace, topic) for each topic directory in a data directory."""
+    for namespace, is_directory, _ in disk.list_directory(directory):
+        if is_directory and namespace not in RESERVED:
+            for topic, is_topic, _ in disk.list_directory(f"{directory}/{namespace}"):
+                if is_topic:
+                    yield namespace, topic

@@ -73,21 +73,16 @@ def restore_misplaced(disk: Disk, directory: str, now_ms: int) -> list[str]:
 
 
 def _find_misplaced(disk: Disk, directory: str) -> Iterator[_Misplaced]:
-    for namespace, is_directory, _ in disk.list_directory(directory):
-        if not is_directory or namespace in layout.RESERVED:
-            continue
-        for topic, is_topic, _ in disk.list_directory(f"{directory}/{namespace}"):
-            if not is_topic:
+    for namespace, topic in layout.topic_directories(disk, directory):
+        for name, _, _ in disk.list_directory(f"{directory}/{namespace}/{topic}"):
+            if layout.parse_log_directory(namespace, topic, name) is None:
                 continue
-            for name, _, _ in disk.list_directory(f"{directory}/{namespace}/{topic}"):
-                if layout.parse_log_directory(namespace, topic, name) is None:
-                    continue
-                path = f"{namespace}/{topic}/{name}"
-                expected_path = _read_name(disk, f"{directory}/{path}/{FILE}")
-                if expected_path is None:
-                    write_name(disk, directory, path)
-                elif expected_path[0] != path:
-                    yield _Misplaced(path, *expected_path)
+            path = f"{namespace}/{topic}/{name}"
+            expected_path = _read_name(disk, f"{directory}/{path}/{FILE}")
+            if expected_path is None:
+                write_name(disk, directory, path)
+            elif expected_path[0] != path:
+                yield _Misplaced(path, *expected_path)
 
 
 def _read_name(disk: Disk, path: str) -> tuple[str, TopicPartition, int] | None:

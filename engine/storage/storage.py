@@ -44,7 +44,9 @@ from engine.storage.log import Log, LogContext
 from engine.storage.lost_logs import LostLogs
 from engine.storage.open_files import OpenFiles
 from engine.storage.own_name import write_name
-from engine.storage.recovery import Recovered, RecoveredLog, Recovery
+from engine.storage.recovery.apply import Recovered, Recovery
+from engine.storage.recovery.plan import LogPlan
+from engine.storage.recovery.scan import SegmentScanner
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
@@ -222,13 +224,14 @@ class Storage:
         files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
         background = Background(loop)
         try:
-            recovery = Recovery(disk, path, config, files, stamp_ms(clock))
+            recovery = Recovery(
+                disk, path, SegmentScanner(files, config.index_interval_bytes, stamp_ms(clock))
+            )
             recovered = await background.run(recovery.recover)
             storage = cls(path, config, clock, loop, disk, lock, files, background, recovered, flusher)
-            for recovered_log in recovered.logs:
-                storage._register_recovered(
-                    recovered_log, topic_config(recovered_log.partition) if topic_config else TopicConfig()
-                )
+            for plan, snapshot in recovered.logs:
+                log_config = topic_config(plan.state.partition) if topic_config else TopicConfig()
+                storage._register_recovered(plan, snapshot, log_config)
             await storage._start()
         except BaseException:
             background.stop(wait=True)
@@ -237,23 +240,26 @@ class Storage:
             raise
         return storage
 
-    def _register_recovered(self, recovered_log: RecoveredLog, config: TopicConfig) -> None:
+    def _register_recovered(self, plan: LogPlan, snapshot: Snapshot | None, config: TopicConfig) -> None:
+        state = plan.state
+        segments = plan.segments or [self._first_segment(plan.files.directory, plan.end_offset)]
+        segments[-1].next_offset = plan.end_offset
         log = Log(
             self._log_context,
-            recovered_log.log_id,
-            recovered_log.partition,
-            recovered_log.directory,
+            state.log_id,
+            state.partition,
+            plan.files.directory,
             config,
-            recovered_log.segments,
-            start_offset=recovered_log.start_offset,
-            end_offset=recovered_log.end_offset,
-            epochs=recovered_log.epochs,
+            segments,
+            start_offset=plan.start_offset,
+            end_offset=plan.end_offset,
+            epochs=plan.epochs,
         )
-        log.cleaned_offset = max(recovered_log.cleaned_offset, recovered_log.start_offset)
-        log.horizon_ms = recovered_log.horizon_ms
-        log.snapshot = recovered_log.snapshot
+        log.cleaned_offset = max(min(state.cleaned_offset, plan.end_offset), plan.start_offset)
+        log.horizon_ms = state.horizon_ms
+        log.snapshot = snapshot
         self.scrubber.recovered(log)
-        for segment in recovered_log.segments:
+        for segment in segments:
             if segment.index is not None:
                 self.context.indexes.keep(segment)
         self.logs[log.log_id] = log
@@ -400,16 +406,13 @@ class Storage:
         directory = f"{self.directory}/{name}"
         self.disk.make_directory(directory)
         write_name(self.disk, self.directory, name)
-        segment = Segment(
-            directory, 0, SegmentIndex(self.config.index_interval_bytes), stamp_ms(self.context.clock)
-        )
         log = Log(
             self._log_context,
             log_id,
             partition,
             directory,
             config,
-            [segment],
+            [self._first_segment(directory, 0)],
             start_offset=0,
             end_offset=0,
             epochs=EpochCache(),
@@ -417,6 +420,10 @@ class Storage:
         self.logs[log_id] = log
         self.changes.add(log)
         return log
+
+    def _first_segment(self, directory: str, offset: int) -> Segment:
+        index = SegmentIndex(self.config.index_interval_bytes)
+        return Segment(directory, offset, index, stamp_ms(self.context.clock))
 
     async def release_log_id(self, log_id: int) -> bool:
         """Make an id usable for a new log, and return whether a recently removed log had it. Raises `OSError`, `StorageError`.

@@ -1,0 +1,1 @@
+"""Recovery at startup, which restores every acknowledged record and drops incomplete writes."""

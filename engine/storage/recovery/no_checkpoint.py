@@ -1,0 +1,61 @@
+"""The scan and plan when both copies of the checkpoint are lost. Nothing here writes to the disk.
+
+Only the checkpoint records which frames a truncation, retention or compaction made stale, so these rules infer it.
+"""
+
+from collections.abc import Mapping, Sequence
+from itertools import zip_longest
+
+from engine.storage.checkpoint import Checkpoint, LogState
+from engine.storage.key_value import ends_log
+from engine.storage.recovery.plan import LogPlan, is_contiguous, plan_log, starting_state
+from engine.storage.recovery.scan import LogFiles, SegmentScan, SegmentScanner, WalFiles
+from engine.storage.wal_frame import KEY_VALUE_BASE
+
+CAUSE = "the checkpoint is missing"
+
+
+def infer_states(logs: Mapping[int, LogFiles], wal: WalFiles) -> dict[int, LogState]:
+    """Return states that skip the frames of compacted or deleted segments, and of earlier logs with the same id."""
+    states = {}
+    for log_id, log in logs.items():
+        state = states[log_id] = starting_state(log, Checkpoint())
+        state.recovery_base = max(log.compacted_below, min(log.sizes, default=0))
+    for header, path in wal.headers:
+        for frame in wal.frames(header, path):
+            if frame.segment_base == KEY_VALUE_BASE and frame.log_id in states and ends_log(frame.payload):
+                states[frame.log_id].floor_lsn = frame.lsn
+    return states
+
+
+def salvage(scanner: SegmentScanner, log: LogFiles, state: LogState) -> LogPlan:
+    """Scan and plan a log. Frames of truncated batches were replayed too, and a decreasing epoch reveals them."""
+    scans, epoch = [], -1
+    for base in sorted(log.sizes):
+        scan = scanner.read(log, base, epoch_min=epoch)
+        epoch = scan.epochs[-1][0] if scan.epochs else epoch
+        scans.append(scan)
+    return plan_salvage(log, state, scans)
+
+
+def plan_salvage(log: LogFiles, state: LogState, scans: Sequence[SegmentScan]) -> LogPlan:
+    """Keep every segment that may hold acknowledged records, since this may be their last copy."""
+    kept: list[SegmentScan] = []
+    warnings = []
+    for scan, following in zip_longest(scans, scans[1:]):
+        segment, is_stale = scan.segment, scan.stale_from is not None
+        if is_stale:
+            warnings.append(
+                f"{segment.path}: truncating from offset {scan.stale_from}: these batches had been truncated before"
+            )
+        # If retention deleted the first segment, the replay brings back only its last batches, after a hole.
+        if not segment.size and (is_stale or (scan.is_torn and following and not kept)):
+            continue
+        kept.append(scan)
+        # A gap may come from compaction, unless the segment can have lost its cached end.
+        was_cached = following and following.segment.base_offset in log.direct_bases
+        if was_cached and segment.base_offset >= log.compacted_below and not is_contiguous(scan, following):
+            break
+    plan = plan_log(log, state, scans, kept, clean=False)
+    plan.warnings.extend(warnings)
+    return plan
