@@ -91,3 +91,87 @@ def test_a_crash_at_any_step_of_the_start_loses_no_log(simulated_disk):
             assert (contents(recovered.logs[1]), recovered.lost.ends) == ([(0, b"kept")], {}), steps
 
     assert run_virtually(main) > 5
+
+
+def crash_and_lose(disk, *prefixes):
+    after = disk.crash(kill_only=True)
+    for path in [path for path in after.tree if path.startswith(prefixes)]:
+        after.unlink(path)
+    return after
+
+
+def test_recovery_without_a_checkpoint_skips_the_frames_of_a_discarded_log(simulated_disk):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        old = storage.create_log(1, PARTITION, TopicConfig())
+        await write(storage, old, [b"old"] * 3)
+        await storage.discard_logs({old: None})
+        await write(storage, storage.create_log(1, PARTITION, TopicConfig()), [b"new"])
+        recovered = await start(loop, crash_and_lose(disk, "/data/checkpoint"))
+        assert contents(recovered.logs[1]) == [(0, b"new")]
+
+    run_virtually(main)
+
+
+def test_recovery_without_a_checkpoint_drops_a_first_segment_that_starts_with_a_hole(simulated_disk):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        await write(storage, storage.create_log(1, PARTITION, COMPACTED), [b"has no frame"])
+        await storage.close()
+        storage = await start(loop, disk)
+        log = storage.logs[1]
+        log.set_config(COMPACTED)
+        await write(storage, log, [b"has a frame"] * 4)
+        second, written = log.segments[1].base_offset, contents(log)
+        after = crash_and_lose(disk, "/data/checkpoint", *(segment.path for segment in log.segments))
+        recovered = (await start(loop, after)).logs[1]
+        assert (recovered.start_offset, contents(recovered)) == (second, written[second:])
+
+    run_virtually(main)
+
+
+def test_a_lost_checkpoint_is_reported_and_puts_the_logs_in_doubt(simulated_disk):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        await write(storage, storage.create_log(1, PARTITION, COMPACTED), [b"kept"])
+        intact = await start(loop, disk.crash(kill_only=True))
+        assert (intact.report.checkpoint_lost, 1 in intact.lost) == (False, False)
+        recovered = await start(loop, crash_and_lose(disk, "/data/checkpoint"))
+        assert (recovered.report.checkpoint_lost, 1 in recovered.lost) == (True, True)
+
+    run_virtually(main)
+
+
+def test_a_lost_write_ahead_log_resets_the_age(simulated_disk):
+    async def main(loop):
+        disk = simulated_disk()
+        await (await start(loop, disk)).close()
+        await start(loop, disk)
+        assert (await start(loop, disk.crash(kill_only=True))).age == 3
+        recovered = await start(loop, crash_and_lose(disk, "/data/wal/"))
+        assert (recovered.report.wal_lost, recovered.age) == (True, 1)
+
+    run_virtually(main)
+
+
+def test_a_roll_during_the_replay_of_a_lost_log_saves_no_snapshot(simulated_disk):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        old = storage.create_log(1, PARTITION, COMPACTED)
+        await write(storage, old, [b"value"] * 8)
+        after = disk.crash(kill_only=True)
+        after.remove_tree(old.directory)
+        storage = await start(loop, after)
+        log = storage.create_log(1, PARTITION, COMPACTED)
+        snapshots = []
+        log.take_snapshot = lambda: snapshots.append(log.end_offset) or b""
+        await storage.lost.continue_unreplicated(log)
+        assert len(log.segments) > 1
+        assert (log.end_offset, snapshots) == (8, [])
+        await storage.close()
+
+    run_virtually(main)
