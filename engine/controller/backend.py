@@ -22,6 +22,10 @@ class LocalReplica:
     """Initial voters of the Raft group, including this broker. Empty when joining an existing group; None for
     a sole replica.
     """
+    sole_source: tuple[int, ...] = ()
+    """This broker, if an earlier release did not record the initial voters and it may be a move's only source.
+    Only a log with unreplicated records proves that it is.
+    """
     preferred: int = -1
     """Node id of the preferred leader."""
     first_offset: int = 0

@@ -49,6 +49,7 @@ def local_replicas(
             log_id=partition.log_id,
             leader_epoch=partition.leader_epoch,
             voters=_voters(partition, node_id),
+            sole_source=_sole_source(partition, node_id),
             preferred=partition.replicas[0],
             first_offset=partition.first_offset,
             archived=_archived(partition),
@@ -69,9 +70,19 @@ def _archived(partition: PartitionMetadata) -> tuple[int, int]:
 
 def _voters(partition: PartitionMetadata, node_id: int) -> tuple[int, ...] | None:
     """Return the initial voters for a replica that has nothing on disk yet; see `LocalReplica.voters`."""
-    if not partition.previous:
-        return None if partition.replicas == (node_id,) else partition.replicas
-    return partition.previous if node_id in partition.previous else ()
+    if partition.holders == (node_id,) and not partition.previous:
+        return None
+    founders = partition.initial_voters or ()
+    return founders if node_id in founders else ()
+
+
+def _sole_source(partition: PartitionMetadata, node_id: int) -> tuple[int, ...]:
+    alone = (node_id,)
+    return (
+        alone
+        if partition.initial_voters is None and alone in (partition.replicas, partition.previous)
+        else ()
+    )
 
 
 class Effects:

@@ -160,11 +160,14 @@ class LocalPartitions:
         voters = replica.voters
         is_new = False
         if self._storage is not None:
-            is_new = replica.log_id not in self._storage.logs
-            # A group's stored state outlives a lost log directory, and would not match a log written outside
-            # the group.
-            if voters is None and was_in_group(self._storage, replica.log_id):
-                voters = (replica.preferred,)
+            log = self._storage.logs.get(replica.log_id)
+            is_new = log is None
+            if was_in_group(self._storage, replica.log_id):
+                # A group's stored state outlives a lost log directory, and would not match a log written outside
+                # the group.
+                voters = (replica.preferred,) if voters is None else voters
+            elif replica.sole_source and log is not None and log.end_offset > replica.first_offset:
+                voters = replica.sole_source
         partition = await self._manager.open(
             replica.topic,
             replica.index,

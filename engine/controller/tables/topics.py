@@ -107,7 +107,13 @@ class PartitionMetadata:
     """Node ids, the preferred leader first."""
     isr: tuple[int, ...]
     previous: tuple[int, ...] = ()
-    """The replicas before the move in progress; empty while there is none."""
+    """The replicas that the move in progress leaves behind; empty while there is none. A cancellation is a move
+    back, so these may never have received a record.
+    """
+    founders: tuple[int, ...] | None = None
+    """`initial_voters`, if they must be recorded."""
+    revision: int = 0
+    """The number of changes to the assignment, which tells two moves with the same target apart."""
     forced: tuple[int, ...] = ()
     """Unsafe recovery in progress: the surviving replicas, until they are the only members of the partition's group."""
     given_up: tuple[int, ...] = ()
@@ -126,6 +132,15 @@ class PartitionMetadata:
             return self.replicas
         return tuple(dict.fromkeys(self.replicas + self.previous))
 
+    @property
+    def initial_voters(self) -> tuple[int, ...] | None:
+        """The replicas that may found the partition's Raft group: those that it was created with, or its only one.
+
+        Empty once a move has finished, which proves that the group exists. None for a move in a snapshot of an
+        earlier release, which did not record them.
+        """
+        return self.replicas if self.founders is None and not self.previous else self.founders
+
     def to_json(self) -> dict[str, Json]:
         """Encode with short keys, because a topic may have thousands of partitions."""
         body: dict[str, Json] = {
@@ -142,6 +157,10 @@ class PartitionMetadata:
             body["b"] = self.returned_end
         if self.previous:
             body["p"] = list(self.previous)
+        if self.founders is not None:
+            body["v"] = list(self.founders)
+        if self.revision:
+            body["n"] = self.revision
         if self.forced:
             body["f"] = list(self.forced)
         if self.given_up:
@@ -162,6 +181,8 @@ class PartitionMetadata:
             replicas=integers(body["r"]),
             isr=integers(body["isr"]),
             previous=integers(body.get("p", [])),
+            founders=integers(body["v"]) if "v" in body else None,
+            revision=integer(body.get("n", 0)),
             forced=integers(body.get("f", [])),
             given_up=integers(body.get("g", [])),
         )
@@ -464,12 +485,17 @@ class Topics:
         for index, replicas, previous in record.partitions:
             old = partitions[index]
             self._count_replicas(topic.name, (old,), -1)
+            founders = old.initial_voters
+            if old.previous and not previous:
+                founders = replicas if len(replicas) == 1 else ()
             partitions[index] = replace(
                 old,
                 leader=replicas[0],
                 replicas=replicas,
                 isr=replicas,
                 previous=previous,
+                founders=founders,
+                revision=old.revision + 1,
                 forced=old.forced if previous else (),
                 given_up=tuple(node for node in old.given_up if node not in {*replicas, *previous}),
             )
@@ -493,6 +519,8 @@ class Topics:
                 replicas=recovery.replicas,
                 isr=recovery.replicas,
                 previous=recovery.survivors,
+                founders=old.initial_voters if recovery.survivors else None,
+                revision=old.revision + 1,
                 forced=recovery.survivors,
                 given_up=tuple(
                     sorted({*old.given_up, *old.holders} - {*recovery.replicas, *recovery.survivors})
