@@ -448,10 +448,13 @@ class ControllerClient(ControllerQueries):
         partition: int,
         replicas: Sequence[int],
         *,
+        revision: int | None = None,
         timeout_ms: int = TIMEOUT_MS_DEFAULT,
     ) -> None:
-        """Record that a move has finished with these replicas."""
-        command = FinishMove(topic_id=topic_id, partition=partition, replicas=tuple(replicas))
+        """Record that the move of this revision of the assignment has finished with these replicas."""
+        command = FinishMove(
+            topic_id=topic_id, partition=partition, replicas=tuple(replicas), revision=revision
+        )
         await self._submit(command, timeout_ms)
 
     async def _execute(self, command: Command, timeout_ms: int) -> Decision:

@@ -8,15 +8,12 @@ import asyncio
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from dataclasses import replace
 
 from engine.base.tasks import end_tasks
-from engine.controller.balancer import reconfiguration
-from engine.controller.errors import ControllerError
+from engine.controller.balancer.moves import Moves
 from engine.controller.members.gossip import DrainReport, Gossip
 from engine.controller.runtime import Controller
-from engine.controller.tables.topics import PartitionMetadata, TopicMetadata
 from engine.model.ids import NodeId
 from engine.partition.manager import PartitionManager
 from engine.partition.partition import Partition
@@ -57,11 +54,8 @@ class ReplicaReconciler:
         self._gossip = gossip
         self._controller_partition = controller_partition
         self._task: asyncio.Task[None] | None = None
-        self._moving: set[tuple[str, int]] = set()
-        self._committed: dict[tuple[str, int], int] = {}
-        """High watermarks, at the last pass, of moving partitions that this broker leads."""
+        self._moves = Moves(controller, groups)
         self._campaign_deadlines: dict[int, float] = {}
-        self._finish_tasks: set[asyncio.Task[None]] = set()
         self.drain = DrainReport()
         """Progress of the leadership transfers while this broker is in maintenance."""
 
@@ -70,7 +64,8 @@ class ReplicaReconciler:
         self._task = asyncio.get_running_loop().create_task(self._run(), name="replica reconciler")
 
     async def close(self) -> None:
-        await end_tasks(*self._finish_tasks, self._task)
+        await end_tasks(self._task)
+        await self._moves.close()
 
     # ---- leadership
 
@@ -119,7 +114,7 @@ class ReplicaReconciler:
                 if loop.time() - refreshed_at > IN_SYNC_EVERY_S:
                     refreshed_at = loop.time()
                     self._refresh()
-                self._advance_moves()
+                self._moves.advance()
                 self._drain()
             except Exception:
                 logger.exception("reconciling this broker's replicas failed")
@@ -142,11 +137,7 @@ class ReplicaReconciler:
             partition = self._partitions.replica(*group.log.partition)
             if partition is not None and partition.group is group and partition.leads:
                 self._announce(partition)
-        self._moving = {
-            (topic.name, partition.index)
-            for topic, partition in self._controller.state.topics.moving_partitions()
-            if self._controller.node_id in partition.holders
-        }
+        self._moves.refresh()
 
     def _ignore_dead_brokers(self, partition: Partition) -> None:
         """Make the replica's group ignore the brokers that an operator declared dead in a forced recovery."""
@@ -154,63 +145,6 @@ class ReplicaReconciler:
         topic = self._controller.topics.get(name)
         if partition.group is not None and topic is not None and index < len(topic.partitions):
             partition.group.given_up = frozenset(NodeId(node) for node in topic.partitions[index].given_up)
-
-    def _advance_moves(self) -> None:
-        before, self._committed = self._committed, {}
-        for name, index in self._moving:
-            topic = self._controller.topics.get(name)
-            if topic is None or index >= len(topic.partitions):
-                continue
-            assignment = topic.partitions[index]
-            if assignment.forced:
-                self._force(name, assignment)
-            replica = self._partitions.replica(name, index)
-            if replica is not None:
-                self._ignore_dead_brokers(replica)
-            partition = self._partitions.get(name, index)
-            if not assignment.previous or partition is None or partition.group is None:
-                continue
-            self._committed[name, index] = partition.high_watermark
-            committed = before.get((name, index))
-            if reconfiguration.step(partition.group, assignment.replicas, committed=committed):
-                self._finish_move(topic, assignment)
-
-    def _force(self, name: str, assignment: PartitionMetadata) -> None:
-        """Unsafe recovery: if this replica survived, force its group's membership to the surviving replicas."""
-        replica = self._partitions.replica(name, assignment.index)
-        group = None if replica is None else replica.group
-        if group is None or group.leads or group.node not in assignment.forced:
-            return
-        if set(group.configuration.members) <= set(assignment.holders):
-            return  # the dead replicas are already removed
-        with suppress(RaftRefusal):
-            group.force_members(NodeId(node) for node in assignment.forced)
-
-    def _finish_move(self, topic: TopicMetadata, assignment: PartitionMetadata) -> None:
-        if len(self._finish_tasks) > TRANSFERS_MAX:
-            return
-        name = f"finish {topic.name}/{assignment.index}"
-        if any(task.get_name() == name for task in self._finish_tasks):
-            return
-        task = asyncio.get_running_loop().create_task(
-            self._report_finished_move(topic, assignment), name=name
-        )
-        self._finish_tasks.add(task)
-        task.add_done_callback(self._finish_tasks.discard)
-
-    async def _report_finished_move(self, topic: TopicMetadata, assignment: PartitionMetadata) -> None:
-        try:
-            await self._controller.finish_move(
-                topic.topic_id, assignment.index, assignment.replicas, timeout_ms=5_000
-            )
-            logger.info("moved %s/%d to brokers %s", topic.name, assignment.index, assignment.replicas)
-        except ControllerError as error:
-            logger.info(
-                "moved %s/%d, but the controller has not recorded it yet: %s",
-                topic.name,
-                assignment.index,
-                error,
-            )
 
     # ---- maintenance
 

@@ -139,12 +139,15 @@ def _reordered(
 
 
 def decide_finish_move(state: ClusterState, command: FinishMove) -> Decision:
-    """Complete a move. Writes nothing if the partition was deleted, is not moving, or has a different target by now."""
+    """Complete a move. Writes nothing if the partition was deleted, is not moving, or was reassigned since."""
     topic = state.topics.by_id.get(TopicId(command.topic_id))
     if topic is None or not 0 <= command.partition < len(topic.partitions):
         return Decision(records=[], refusal="there is no such partition", unknown=True)
     current = topic.partitions[command.partition]
-    if not current.previous or set(current.replicas) != set(command.replicas):
+    is_current = command.revision in (None, current.revision) and set(current.replicas) == set(
+        command.replicas
+    )
+    if not current.previous or not is_current:
         return Decision(records=[])
     return Decision(
         records=[ReplicasSet(topic_id=topic.topic_id, partitions=((current.index, current.replicas, ()),))]
