@@ -37,9 +37,18 @@ class ControllerLog:
     """
 
     def __init__(self, partition: Partition, clock: Clock, loop: asyncio.AbstractEventLoop) -> None:
-        self.partition = partition
-        self._records = RecordLog(partition, clock, loop)
+        self._clock = clock
+        self._loop = loop
         self.on_change: Callable[[], None] | None = None
+        self._use(partition)
+
+    def reopen(self, storage: "Storage") -> None:
+        """Continue on an empty log, after the old one was discarded. Raises `StorageError` or OSError."""
+        self._use(_open_partition(storage, self._clock, replicated=True, leader_epoch=0))
+
+    def _use(self, partition: Partition) -> None:
+        self.partition = partition
+        self._records = RecordLog(partition, self._clock, self._loop)
         partition.waiters.listen(self._changed)
         partition.on_leadership = self._changed
 
@@ -57,7 +66,7 @@ class ControllerLog:
 
     @property
     def committed(self) -> int:
-        return self.partition.high_watermark
+        return self.start if self.partition.failed else self.partition.high_watermark
 
     @property
     def end(self) -> int:
@@ -104,12 +113,18 @@ def open_controller_log(
     If `replicated`, the log is not served until it joins group 0 (`join_group`). `leader_epoch` applies to
     earlier appends.
     """
+    return ControllerLog(
+        _open_partition(storage, clock, replicated=replicated, leader_epoch=leader_epoch), clock, loop
+    )
+
+
+def _open_partition(storage: "Storage", clock: Clock, *, replicated: bool, leader_epoch: int) -> Partition:
     log = storage.logs.get(CONTROLLER_LOG_ID)
     if log is None:
         log = storage.create_log(CONTROLLER_LOG_ID, CONTROLLER_PARTITION, CONTROLLER_CONFIG)
     else:
         log.set_config(CONTROLLER_CONFIG)
-    partition = Partition(
+    return Partition(
         CONTROLLER_PARTITION,
         NO_TOPIC_ID,
         log,
@@ -118,7 +133,6 @@ def open_controller_log(
         clock=clock,
         replicated=replicated,
     )
-    return ControllerLog(partition, clock, loop)
 
 
 def was_in_group(storage: "Storage", log_id: int) -> bool:
@@ -127,7 +141,12 @@ def was_in_group(storage: "Storage", log_id: int) -> bool:
 
 
 async def join_group(
-    log: ControllerLog, groups: "GroupManager", *, voters: Sequence[int], learners: Sequence[int] = ()
+    log: ControllerLog,
+    groups: "GroupManager",
+    *,
+    voters: Sequence[int],
+    learners: Sequence[int] = (),
+    is_only_replica: bool = False,
 ) -> None:
     """Make the controller's partition a replica of group 0. A stored membership takes precedence over the
     given one.
@@ -142,6 +161,7 @@ async def join_group(
         partition,
         voters=tuple(NodeId(node) for node in voters),
         learners=tuple(NodeId(node) for node in learners),
+        is_only_replica=is_only_replica,
     )
     partition.join(group)
 

@@ -36,7 +36,6 @@ from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.state_copy import StateCopy
-from engine.controller.tables.topics import PartitionMetadata
 from engine.model.ids import NodeId, TopicId
 from engine.node.controller_group import ControllerGroup
 from engine.node.find_cluster import DiscoveredCluster
@@ -51,8 +50,10 @@ from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.partition.partition import Partition
 from engine.raft.driver import GroupManager
 from engine.raft.group import Group
+from engine.raft.ports import Assignment
 from engine.rpc.errors import HelloRefused, Refusal
 from engine.storage.errors import CorruptFile
+from engine.storage.log import Log
 from engine.tiered.upload.trims import Trims
 
 logger = logging.getLogger(__name__)
@@ -112,8 +113,12 @@ class Cluster:
         )
         self._raft_timing = RaftTimingUpdater(self.groups, loop, timing)
         self.partitions = PartitionManager(storage, self.clock, self.groups)
-        self._replicated = membership.founders != (membership.node_id,) or was_in_group(
-            storage, CONTROLLER_LOG_ID
+        self._replicated = (
+            membership.founders != (membership.node_id,)
+            or was_in_group(storage, CONTROLLER_LOG_ID)
+            or (
+                bool(membership.peers) and CONTROLLER_LOG_ID in storage.lost
+            )  # its Raft state may be lost too
         )
         self.log = open_controller_log(storage, self.clock, loop, replicated=self._replicated)
         backend = backend_type(self.partitions, storage)
@@ -166,8 +171,7 @@ class Cluster:
         network.on_down.append(groups.node_disconnected)
         network.on_up.append(groups.node_connected)
         partitions.is_known = self._is_known
-        self.groups.settled_replicas = self._settled_replicas
-        self.groups.joining.source_replicas = self._source_replicas
+        groups.assignment = self._assignment
         partitions.known_name = self._topic_name
         partitions.is_disabled = self._is_disabled
         partitions.raise_archive_start = self.trims.record
@@ -341,21 +345,14 @@ class Cluster:
         metadata = self.controller.topics.get(topic)
         return metadata is not None and 0 <= index < len(metadata.partitions)
 
-    def _placement(self, group: Group) -> PartitionMetadata | None:
-        name, index = group.log.partition
+    def _assignment(self, log: Log) -> Assignment | None:
+        name, index = log.partition
         topic = self.controller.topics.get(name)
-        if not self.controller.started or topic is None or index >= len(topic.partitions):
+        if topic is None or index >= len(topic.partitions) or topic.partitions[index].log_id != log.log_id:
             return None
         partition = topic.partitions[index]
-        return partition if partition.log_id == group.group_id else None
-
-    def _settled_replicas(self, group: Group) -> Collection[int] | None:
-        partition = self._placement(group)
-        return None if partition is None or partition.previous else partition.replicas
-
-    def _source_replicas(self, group: Group) -> Collection[int]:
-        partition = self._placement(group)
-        return () if partition is None else partition.previous or partition.replicas
+        term = max(self.controller.leaders.get(log.log_id).term, partition.leader_epoch - 1)
+        return Assignment(partition.replicas, partition.previous, partition.forced, term)
 
     def _is_disabled(self, topic: str, index: int) -> bool:
         metadata = self.controller.topics.get(topic)
@@ -425,5 +422,6 @@ class Cluster:
     async def close_groups(self) -> None:
         """Leave all groups, close the partitions."""
         self._raft_timing.close()
+        await self._controller_group.close()
         await self.groups.close()
         self.partitions.close()

@@ -3,11 +3,15 @@
 import asyncio
 import logging
 
+from engine.base.errors import OperatingError
+from engine.base.tasks import BackgroundTask
 from engine.controller.errors import ControllerUnavailable
 from engine.controller.local_partitions import ControllerLog, join_group
 from engine.controller.members.membership import Membership
 from engine.model.ids import NodeId
+from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
+from engine.raft.group import Group
 
 logger = logging.getLogger(__name__)
 
@@ -16,6 +20,7 @@ FIRST_LEADER_TRIES = 30
 FIRST_LEADER_PAUSE_S = 0.1
 GROUP_OF_ONE_SECONDS_MAX = 5.0
 GROUP_OF_ONE_POLL_S = 0.01
+REPLACE_RETRY_S = 1.0
 
 
 class ControllerGroup:
@@ -28,6 +33,33 @@ class ControllerGroup:
         self._changing = asyncio.Lock()
         self.stopping = False
         """Whether this broker is transferring its leaderships away and must not campaign."""
+        self._replacement = BackgroundTask(self._replace_log, "controller log replacement")
+        groups.replacements.on_request.append(self._replacement_requested)
+
+    async def close(self) -> None:
+        await self._replacement.stop()
+
+    def _replacement_requested(self, group: Group) -> None:
+        if group is self._log.partition.group:
+            self._replacement.start()
+
+    async def _replace_log(self) -> None:
+        """Replace the untrusted log by an empty one. The applied metadata stays, because it was committed."""
+        partition, groups = self._log.partition, self._groups
+        assert partition.group is not None
+        reasons = {partition.group: groups.replacements.requested[partition.group]}
+        await groups.close_group(partition.group.group_id)
+        partition.close()
+        while True:
+            try:
+                await groups.replacements.discard(reasons)
+                self._log.reopen(groups.storage)
+                await join_group(self._log, groups, voters=())
+            except (OperatingError, OSError) as error:
+                logger.warning("cannot replace the controller log, trying again: %s", error)
+                await asyncio.sleep(REPLACE_RETRY_S)
+            else:
+                return
 
     async def join(self, known: Membership) -> None:
         """Join the group, with the bootstrap brokers as members if this broker is one of them."""
@@ -36,6 +68,7 @@ class ControllerGroup:
             self._groups,
             voters=known.founders[:INITIAL_VOTERS_MAX],
             learners=known.founders[INITIAL_VOTERS_MAX:],
+            is_only_replica=not known.peers and CONTROLLER_LOG_ID in self._groups.storage.lost,
         )
 
     async def campaign_first(self) -> None:
@@ -54,7 +87,7 @@ class ControllerGroup:
             if partition.group is not None:
                 return
             logger.info("another broker is joining: the controller log becomes a Raft group")
-            await join_group(self._log, self._groups, voters=(self._node_id,))
+            await join_group(self._log, self._groups, voters=(self._node_id,), is_only_replica=True)
             group = partition.group
             if group is not None:
                 group.campaign()

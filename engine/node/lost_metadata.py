@@ -16,7 +16,7 @@ from engine.controller.members.membership import Membership
 from engine.controller.tables.state_copy import FILE_NAME
 from engine.model.ids import NO_NODE
 from engine.partition.manager import CONTROLLER_LOG_ID
-from engine.raft.durable_records import load
+from engine.raft.durable_records import LEARNING, load
 from engine.storage import layout
 from engine.storage.errors import CorruptFile
 from engine.storage.storage import Storage
@@ -61,7 +61,8 @@ def local_metadata_state(storage: Storage) -> str:
 
     The last applies to a single-broker cluster, and after `recover` until the other brokers have joined.
     """
-    if CONTROLLER_LOG_ID in storage.lost:
+    stored = load(storage.key_value.items(CONTROLLER_LOG_ID))
+    if CONTROLLER_LOG_ID in storage.lost or (stored is not None and stored.verified_at == LEARNING):
         return LOST
     return UNREPLICATED if len(_members(storage)) == 1 else INTACT
 

@@ -8,6 +8,8 @@ from engine.controller.members.gossip import Report
 from engine.node.local_parts import LocalParts
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
+from engine.raft.group import Group
+from engine.raft.integrity import Integrity
 from engine.raft.stalls import Stall
 
 DAMAGED_MAX = 128
@@ -45,7 +47,8 @@ def own_report(local: LocalParts) -> Report:
 
 def with_replication(report: Report, groups: GroupManager) -> Report:
     """Add the incomplete replicas on this broker, and the stalled followers of the partitions that it leads."""
-    incomplete = sorted(groups.refill.incomplete(), key=lambda group: group.group_id)[:REFILLING_MAX]
+    replicas = (group for group in groups.refill.incomplete() if not _is_being_added(groups, group))
+    incomplete = sorted(replicas, key=lambda group: group.group_id)[:REFILLING_MAX]
     stalls = groups.stalls.current
     return replace(
         report,
@@ -53,6 +56,18 @@ def with_replication(report: Report, groups: GroupManager) -> Report:
         unverified=[group.group_id for group in incomplete if not group.core.lost_log],
         stalled=[_describe(stall) for stall in stalls[:STALLED_MAX]],
         stalled_count=len(stalls),
+    )
+
+
+def _is_being_added(groups: GroupManager, group: Group) -> bool:
+    """Return whether the replica is learning because it is new, which is no fault."""
+    if group.core.integrity is not Integrity.LEARNING:
+        return False
+    assignment = groups.assignment(group.log)
+    if assignment is None:
+        return not group.core.is_voter
+    return bool(assignment.previous) and (group.node in assignment.replicas) != (
+        group.node in assignment.previous
     )
 
 

@@ -37,8 +37,8 @@ from engine.node.node_file import load_node_file
 from engine.node.settings import storage_config
 from engine.node.shards.plan import shard_config
 from engine.partition.manager import CONTROLLER_LOG_ID
-from engine.raft.driver import initial_state
 from engine.raft.durable_records import load
+from engine.raft.log_start import initial_state
 from engine.raft.membership import Configuration
 from engine.storage import layout
 from engine.storage.disk import Disk, HostDisk

@@ -68,7 +68,7 @@ class PartitionManager:
         self._replace_lock = asyncio.Lock()
         self._replace_task: asyncio.Task[None] | None = None
         if groups is not None:
-            groups.on_untrusted = self._replace_untrusted_soon
+            groups.replacements.on_request.append(lambda _group: self._replace_untrusted_soon())
         self._changes = 0
         self.producers = ProducerUpkeep(storage, clock, self.replica)
         self.worker = BatchWorker()
@@ -411,14 +411,14 @@ class PartitionManager:
             self._replace_task = asyncio.get_running_loop().create_task(self._replace_untrusted())
 
     async def _replace_untrusted(self) -> None:
-        """Replace the logs in `GroupManager.untrusted` with empty ones, except the controller's log, which is
+        """Replace the logs in `Replacements.requested` with empty ones, except the controller's log, which is
         not a partition.
         """
         assert self._groups is not None
         pending: dict[Log, str | None] = {}
         while True:
             await asyncio.sleep(REPLACE_RETRY_S if pending else REPLACE_DELAY_S)
-            untrusted = self._groups.untrusted.items()
+            untrusted = self._groups.replacements.requested.items()
             pending |= {
                 group.log: reason
                 for group, reason in untrusted
@@ -457,17 +457,12 @@ class PartitionManager:
                     await self._groups.close_group(old.log.log_id)
                     self._stop_serving(*old.topic_partition)
                     old.close()
-                await self._storage.discard_logs({old.log: reasons[old.log] for old, _ in replicas})
-                self._groups.new_incarnation()
+                await self._groups.replacements.discard({group: reasons[old.log] for old, group in replicas})
                 async for old, group in paced(replicas, REOPENS_PER_ITERATION):
                     log = self._storage.create_log(old.log.log_id, old.topic_partition, old.config)
                     self._storage.watch.missing.pop(old.log, None)
                     log.set_archive(old.log.archive_start, old.log.archived_offset)
-                    voters = group.configuration.voters
-                    if voters == (group.node,):
-                        # Another broker leads, so this is a past configuration in a partly copied log.
-                        voters = ()
-                    new = await self._open_with_log(log, old.topic_id, old.leader_epoch, old.config, voters)
+                    new = await self._open_with_log(log, old.topic_id, old.leader_epoch, old.config, ())
                     if new.group is not None:
                         new.group.given_up = group.given_up
             finally:

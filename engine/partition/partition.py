@@ -838,15 +838,6 @@ class Partition:
             header.attributes & batch_header.TRANSACTIONAL
         ):  # transactions are tracked even while the producer state is stale
             self.producers.record_transactional(header, batch)
-        if (
-            self._producers_stale
-            and self.group is not None
-            and self.group.core.lost_log
-            and not self.log.damage
-        ):
-            # A lost log can be truncated below committed markers, which `Transactions.truncate` cannot undo.
-            with suppress(StorageError, OSError):  # the state stays stale, and the next batch tries again
-                self.reload_producers()
 
     def group_truncated(self, end_offset: int) -> None:
         """Fail the requests that wait for truncated batches, and mark the producer state as stale.

@@ -18,6 +18,7 @@ from typing import NamedTuple
 from engine.base.errors import OperatingError
 from engine.model.ids import NodeId
 from engine.raft.entries import Mark, Position, make_position, make_run
+from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 from engine.raft.messages import (
     AppendRequest,
@@ -32,7 +33,6 @@ from engine.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
-from engine.raft.quorum import Trust
 
 VERSION = 1
 MEMBERS_MAX = 1_024
@@ -65,7 +65,8 @@ _VOTE_REQUEST_TYPE, _VOTE_RESPONSE_TYPE, _APPEND_TYPE, _APPENDED_TYPE, _RESET_TY
 _HEARTBEAT_TYPE, _HEARTBEAT_RESPONSE_TYPE, _TIMEOUT_NOW_TYPE, _TRIM_TYPE, _COMMIT_TYPE = 6, 7, 8, 9, 10
 
 _PREVOTE, _TRANSFER, _GRANTED = 1, 2, 1
-_RESTRICTED = {Trust.UNVERIFIED: 4, Trust.LOST: 8, Trust.LOST_PEER: 16}
+_RESTRICTED = {Integrity.UNVERIFIED: 4, Integrity.LEARNING: 8, Integrity.UNTRUSTED: 8, Integrity.COMPLETE: 16}
+"""Only cluster version 22 sends the last; see `Group._count_earlier_waiver`."""
 _REJECTED, _WANTS_COMMITS, _LOST_LOG = 1, 2, 4
 _QUIET, _HEARTBEAT_LOST_LOG = 1, 2
 """Releases that predate lost-log handling ignore these bits, so as leaders they still count such a follower."""

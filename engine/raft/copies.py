@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
 from engine.raft.entries import Position, Run
+from engine.raft.integrity import Integrity, Replacement
 from engine.rpc.errors import RemoteError, RpcError
 from engine.rpc.messages import ContainsRequest, EntryResponse, PurgedOffset, PurgedOffsetRequest
 from engine.rpc.methods import Method
@@ -90,7 +91,11 @@ class PurgeGuard:
         core = group.core
         matches = core.log.contains(Position(run.base_offset, marks), run.term)
         end = core.log.data_limit(marks) if matches else run.base_offset
-        if end >= run.next_offset or run.base_offset > core.log.end_offset:
+        if (
+            end >= run.next_offset
+            or run.base_offset > core.log.end_offset
+            or core.integrity is Integrity.UNTRUSTED
+        ):
             return True  # the core ignores or rejects it
         if group.leader_purged_offset is None or group.leader_purged_offset[0] != core.term:
             if group not in self._requests:
@@ -99,9 +104,7 @@ class PurgeGuard:
                 )
             return False
         if end < group.leader_purged_offset[1] and group.filled_term != core.term:
-            self._manager.replace_log(
-                group, "compaction has removed tombstones that it may never have received", keep=False
-            )
+            self._manager.replacements.request(group, Replacement.OUTDATED)
             return False
         return True
 

@@ -8,6 +8,8 @@ from engine.raft.replica cimport Replica
 cdef object _FOLLOWER
 cdef object _CANDIDATE
 cdef object _LEADER
+cdef object _COMPLETE
+cdef object _UNTRUSTED
 
 
 cdef class RaftCore(Replica):

@@ -4,6 +4,8 @@ Input: `step`, `tick`, `propose…`, `advance` and the other events. Output: `re
 callbacks.
 """
 
+from collections.abc import Iterable
+
 # The module, not its names: its .pxd binds the same calls to C when compiled.
 import engine.raft.following as following
 from engine.base.errors import InvariantError, invariant
@@ -12,6 +14,7 @@ from engine.raft import election
 from engine.raft.config import RaftConfig, RandomBelow, TickClock
 from engine.raft.entries import Position, Run
 from engine.raft.errors import ChangeRefused, NotLeader, RaftRefusal
+from engine.raft.integrity import Event, Integrity, Replacement
 from engine.raft.leading import LeaderState
 from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
@@ -37,6 +40,8 @@ CAMPAIGN_DELAY_ELECTIONS = 10
 _FOLLOWER = Role.FOLLOWER
 _CANDIDATE = Role.CANDIDATE
 _LEADER = Role.LEADER
+_COMPLETE = Integrity.COMPLETE
+_UNTRUSTED = Integrity.UNTRUSTED
 
 
 class RaftCore(Replica):
@@ -55,12 +60,9 @@ class RaftCore(Replica):
         term: int = -1,
         vote: NodeId | None = None,
         commit: Position | None = None,
-        lost_log: bool = False,
+        integrity: Integrity = Integrity.COMPLETE,
     ) -> None:
-        """Start from the state on disk. `commit`, if known, is a lower bound of the committed position.
-
-        `lost_log`: acknowledged entries, or possibly votes, are missing on disk.
-        """
+        """Start from the state on disk. `commit`, if known, is a lower bound of the committed position."""
         super().__init__(
             node,
             config=config,
@@ -70,7 +72,7 @@ class RaftCore(Replica):
             term=term,
             vote=vote,
             commit=commit,
-            lost_log=lost_log,
+            integrity=integrity,
         )
         self.leading: LeaderState | None = None
         """The leader's state; None on other replicas."""
@@ -188,20 +190,19 @@ class RaftCore(Replica):
         self.log.force(new)
         self.configuration_changed = True
         self.is_removed = False
-        self.joined_at = None
         self.become_follower(self.term, None)
         self._drop_stale_role_state()
         self.campaign()
 
-    # --- a lost log ---
+    # --- integrity ---
 
     def has_entries(self, term: int, position: Position, position_term: int) -> bool:
         """Whether this replica still has a position that it acknowledged to the leader of `term`. If not, its log is lost."""
-        if term != self.term or self.leading is not None:
+        if term != self.term or self.leading is not None or self.integrity is _UNTRUSTED:
             return False
         if position <= self.commit or self.log.contains(position, position_term):
             return True
-        if self.is_unverified:
+        if self.needs_refill:
             return True  # the loss is expected and already restricts its votes, so the leader may resend the entries
         self.lose_log()
         return False
@@ -212,13 +213,12 @@ class RaftCore(Replica):
             self.leading.confirm_entries(node)
 
     def lose_log(self) -> None:
-        """Mark the log as lost, because acknowledged entries are missing on disk. Has no effect on a leader."""
-        if self.leading is None and not self.lost_log:
-            self.lost_log = self.lost_log_changed = self.has_ready = True
+        """Stop trusting the log, because acknowledged entries are missing on disk. Has no effect on a leader."""
+        if self.leading is None and self.integrity is not _UNTRUSTED:
+            self.transition(Event.LOSS_DETECTED)
             self._refilled_at = self.led_term = None
             self.drop_vote_requests()
-            if self.role is not _FOLLOWER:
-                self.become_follower(self.term, None)
+            self.become_follower(self.term, self.leader)
             self._drop_stale_role_state()
 
     def refill(self, node: NodeId, start: int) -> Position:
@@ -232,51 +232,67 @@ class RaftCore(Replica):
         return position
 
     def refilled_at(self, term: int, position: Position) -> None:
-        """Record the leader's result of `refill`: this replica is complete once `position` is committed and
-        durable here.
+        """Record the leader's result of `refill`. Once `position` is committed, an untrusted log is redundant, and
+        any other is complete if it is durable up to there.
         """
         if self.needs_refill:
             self._refilled_at = term, position
             self._drop_stale_role_state()
 
-    def accept_loss(self) -> None:
-        """Continue with the entries that are here, by request of an operator: the missing ones are lost.
+    def waive(self, nodes: Iterable[NodeId]) -> None:
+        """Let `nodes` rely on this replica, whatever it has forgotten; `salvage` decides when that is allowed.
+
+        The waiver is kept in memory. It narrows to the first leader, and ends when the replica is complete.
+        """
+        if self.needs_refill:
+            self.waived_for = frozenset(nodes)
+
+    def accept_loss(self, members: Configuration, term: int) -> None:
+        """Continue with the entries that `members` have left, in a term after `term`: the missing ones are lost.
 
         This replica does not campaign for some time, so that a replica with a complete log can be elected first.
         """
-        if self.needs_refill:
-            self.joined_at = None
-            self.campaigns_from = self.clock.now + CAMPAIGN_DELAY_ELECTIONS * self.config.election_ticks
-            self._end_refill()
+        if not self.needs_refill:
+            return
+        self.waive(members.voters)
+        self.campaigns_from = self.clock.now + CAMPAIGN_DELAY_ELECTIONS * self.config.election_ticks
+        if self.lost_log and not self.trusts_leader():
+            # Its own configuration and term may be missing, or from the group's past.
+            self.log.force(members)
+            self.configuration_changed = True
+            self.is_removed = False
+            self._enter_term(max(term, self.term))
 
     @property
     def needs_refill(self) -> bool:
-        """Whether this replica's log is lost or unverified."""
-        return self.lost_log or self.is_unverified
+        """Whether this replica is not complete."""
+        return self.integrity is not _COMPLETE
 
     @property
     def wants_refill(self) -> bool:
         """Whether this replica must request its catch-up position from the leader (`refill`)."""
         return self.needs_refill and self._refilled_at is None and self.leader is not None
 
-    def _check_refilled(self) -> None:
-        if self._refilled_at is None:
-            return
-        term, position = self._refilled_at
+    def _check_refilled(self, term: int, position: Position) -> None:
         if term != self.term:
             self._refilled_at = None  # ask the new leader
-        elif (
-            min(self.commit, self.log.durable) >= position
-            and self.hard_state_durable == self.hard_state_number
-        ):
-            self._end_refill()
+        elif self.integrity is not _UNTRUSTED and min(self.commit, self.log.durable) >= position:
+            self._refilled_at = None
+            self.transition(Event.CAUGHT_UP)
             following.send_append_response(self, None)
 
-    def _end_refill(self) -> None:
-        self.lost_log_changed |= self.lost_log
-        self.lost_log = self.is_unverified = False
-        self.has_ready = True
-        self._refilled_at = None
+    def _step_untrusted(self, message: Message) -> None:
+        """Follow the leader without taking its entries, until the log can be replaced."""
+        if not isinstance(message, AppendRequest | Heartbeat | ResetRequest | CommitNotice):
+            return
+        self._on_leader_message(message.sender)
+        if isinstance(message, Heartbeat):
+            following.acknowledge_nothing(self, message)
+        if message.sender in self.waived_for:
+            self.replacement, self.has_ready = Replacement.WAIVED, True
+        elif self._refilled_at is not None and message.commit >= self._refilled_at[1]:
+            # A majority has committed without this replica since its loss. A leader alone may be deposed already.
+            self.replacement, self.has_ready = Replacement.REDUNDANT, True
 
     def transfer_leadership(self, target: NodeId) -> None:
         """Transfer leadership to `target`; proposals are refused until it leads or an election timeout passed. Raises a `RaftRefusal`."""
@@ -400,9 +416,9 @@ class RaftCore(Replica):
             ready.hard_state = self.hard_state
         if self.configuration_changed:
             ready.configuration = self.configuration
-        if self.lost_log_changed:
-            ready.lost_log = self.lost_log
-        self.hard_state_changed = self.configuration_changed = self.lost_log_changed = False
+        if self.replacement is not None:
+            ready.replacement, self.replacement = self.replacement, None
+        self.hard_state_changed = self.configuration_changed = False
         if self.marks:
             ready.marks = tuple(self.marks)
             self.marks.clear()
@@ -439,8 +455,8 @@ class RaftCore(Replica):
             self.has_ready = True
         if self._votes is not None and self.role in (_FOLLOWER, _LEADER):
             self._votes = None
-        if self.lost_log or self.is_unverified:
-            self._check_refilled()
+        if self._refilled_at is not None:
+            self._check_refilled(*self._refilled_at)
 
     def _advance_log(self, offset: int | None, marks: int | None) -> None:
         if self.leading is not None:
@@ -486,7 +502,7 @@ class RaftCore(Replica):
         if votes is None:
             return
         if self.role is _CANDIDATE and self.hard_state_durable == self.hard_state_number:
-            votes.count(self.node, granted=True, trust=self.trust)
+            votes.count(self.node, granted=True, trust=self.integrity_for(self.node))
         if votes.lost:
             self.become_follower(self.term, None)
         elif votes.won and votes.prevote:
@@ -498,12 +514,10 @@ class RaftCore(Replica):
         self.role = _LEADER
         self.leader = self.node
         self.led_term = self.term
-        self.is_unverified = False
+        self.transition(Event.ELECTED)
         self.election_deadline = None
         self.is_quiet = False
         self.leading = LeaderState(self)
-        if self._votes is not None:
-            self.leading.lost_peer = self._votes.lost_peer
         self._votes = None
 
     def _step_stale(self, message: Message) -> None:
@@ -520,10 +534,12 @@ class RaftCore(Replica):
             )
 
     def _step_current(self, message: Message) -> None:
-        if isinstance(message, AppendRequest):
+        if self.integrity is _UNTRUSTED:
+            self._step_untrusted(message)
+        elif isinstance(message, AppendRequest):
             self._on_leader_message(message.sender)
             following.receive(self, message)
-            if self.is_diverged:
+            if self.replacement is not None:
                 self.lose_log()
         elif isinstance(message, AppendResponse):
             if self.leading is not None:
@@ -545,7 +561,7 @@ class RaftCore(Replica):
             and self.may_campaign
             and self.role is _FOLLOWER
             and self.has_caught_up
-            and not self.is_unverified
+            and not self.needs_refill
         ):
             # An unverified replica might be unable to win, and would leave the group without a leader. One that has
             # not caught up since its start might lack synced entries, which only the current leader can detect.
@@ -557,9 +573,11 @@ class RaftCore(Replica):
         if self.role is not _FOLLOWER or self.leader != leader:
             invariant(self.leader in (None, leader), f"two leaders in term {self.term}")
             self.become_follower(self.term, leader)
-        if self.lost_log and self.vote is None:
-            # A vote given in this term may be lost too. Voting for the elected leader is safe and prevents a second vote.
-            self.set_hard_state(self.term, leader)
+        if self.integrity is not _COMPLETE:
+            self.waived_for &= {leader}
+            if self.lost_log and self.vote is None:
+                # A vote in this term may be lost too. Voting for the elected leader is safe, and prevents a second.
+                self.set_hard_state(self.term, leader)
         self.note_leader_contact()
 
     def _wake(self) -> None:

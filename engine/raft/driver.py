@@ -8,7 +8,7 @@ one frame to each peer.
 import asyncio
 import logging
 import random
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -18,27 +18,22 @@ from engine.raft.codec import CodecError, decode
 from engine.raft.config import TickClock
 from engine.raft.copies import PurgeGuard
 from engine.raft.core import RaftCore
-from engine.raft.durable_records import StoredGroup, load
-from engine.raft.entries import Mark, Position
 from engine.raft.group import Group
 from engine.raft.heartbeat import NodeLiveness
 from engine.raft.instability import InstabilityDetector
-from engine.raft.joining import JoinTracker, joined_at_start
-from engine.raft.log_end import end_before_old_data
-from engine.raft.log_start import first_batch_offset
-from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
+from engine.raft.opening import needs_rewrite, restore, stored_integrity
 from engine.raft.outbox import Outbox
-from engine.raft.ports import CONTROLLER_GROUP, DriverConfig, GroupOwner
+from engine.raft.ports import Assignment, DriverConfig, GroupOwner
 from engine.raft.recent import RecentBatches, RecentBudget
 from engine.raft.recovery import Recovery
 from engine.raft.refill import Refill
 from engine.raft.repair import Repair
+from engine.raft.replacement import Replacements
 from engine.raft.stalls import StallDetector
 from engine.raft.wakeups import Wakeups
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
-from engine.storage.errors import StorageFailed
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -69,12 +64,8 @@ class GroupManager:
         """The open groups by id, which equals the log id."""
         self.on_leader_changed: list[Callable[[Group], None]] = []
         """Called when the known leader or term of a group changed."""
-        self.settled_replicas: Callable[[Group], Collection[int] | None] = lambda _group: None
-        """Returns the controller's current replicas of a group; None during a move, or if they are not known."""
-        self.untrusted: dict[Group, str | None] = {}
-        """Groups whose logs must be replaced by empty ones, each with the reason to set the log aside, or None to delete it."""
-        self.on_untrusted: Callable[[], None] | None = None
-        """Called when `untrusted` gains a group; `PartitionManager` sets it."""
+        self.assignment: Callable[[Log], Assignment | None] = lambda _log: None
+        """Returns the controller's current record of a log's replicas, or None if it is not known."""
         self.full_nodes: frozenset[NodeId] = frozenset()
         """Other nodes that refuse clients' records because their disks are full; `PartitionManager` sets it."""
         self.stepping_down: dict[Group, int] = {}
@@ -96,7 +87,7 @@ class GroupManager:
         self.copies = PurgeGuard(self, network)
         self.stalls = StallDetector(self)
         self._instability = InstabilityDetector(self)
-        self.joining = JoinTracker()
+        self.replacements = Replacements(self)
         self._wakeups = Wakeups(self)
         raft = self.config.raft
         self.nodes = NodeLiveness(raft.election_ticks, self._node_down, self._node_up)
@@ -108,7 +99,6 @@ class GroupManager:
         """The next result of `take_changed`."""
         self._by_node: dict[NodeId, dict[Group, None]] = {}
         self._members: dict[Group, tuple[NodeId, ...]] = {}
-        self._non_voters: set[Group] = set()
         self._heartbeat_once: set[NodeId] = set()
         """Nodes that sent a frame and share no known group with this one: they get one heartbeat."""
         self._timer: asyncio.TimerHandle | None = None
@@ -156,50 +146,15 @@ class GroupManager:
         it, which overrides older members on disk. Raises `StorageError`, `CodecError` or `OSError`.
         """
         invariant(log.log_id not in self.groups, f"group {log.log_id} is open already")
-        stored = load(self.storage.key_value.items(log.log_id))
-        is_new = stored is None
-        if stored is None:
-            stored = initial_state(
-                log, Configuration(voters=tuple(sorted(voters)), learners=tuple(sorted(learners)))
-            )
-            stored.term = max(stored.term, term)
-        is_lost = log.log_id in self.storage.lost
-        members = {*stored.last_configuration.members, *(stored.members_when_lost if is_lost else ())}
-        ever_members = {*stored.configuration.members, *_members(stored.marks), *members}
-        # The marks of an older copy may predate a move, so the controller's replica list must agree with them.
-        is_alone = is_only_replica or members == {self.node} == set(voters)
-        if log.log_id == CONTROLLER_GROUP:  # its `voters` are the first ones
-            is_alone = ever_members == {self.node}
-        stored.members_when_lost = ()
-        if is_alone:
-            await self.storage.lost.continue_unreplicated(log)
-            stored = _rebuild_lost_marks(stored, log, self.node) if is_lost else stored
-        elif is_lost:
-            stored.members_when_lost = tuple(sorted(ever_members if members == {self.node} else members))
-            if log.end_offset == 0 < stored.start.offset:
-                # The owner's snapshot is lost too, and only a reset by the leader brings that state.
-                stored.forget_log()
-        if log.end_offset <= stored.start.offset > 0:
-            await self._finish_reset(log, stored.start.offset, owner)
-        view = await _build_view(stored, log)
-        is_rebuilt = is_new or self.storage.report.checkpoint_lost
-        stored.needs_copy = is_lost and not is_alone and _needs_copy(stored, log, is_rebuilt=is_rebuilt)
-        if is_alone and view.configuration.members != (self.node,):
-            # The marks of its last move were dropped with the lost data.
-            stored.set_members(Configuration(voters=(self.node,)))
-            view = _restore_view(stored, log, view.end_offset)
-        lacks_purged_offset = stored.purged_offset < 0
-        if lacks_purged_offset:  # an earlier release may have purged whatever it compacted
-            stored.purged_offset = log.cleaned_offset if log.cleaned_offset > log.local_start_offset else 0
-        is_unverified = stored.verified_at not in (None, self.storage.crashes)
-        stops_caching = stored.verified_at is not None and not (
-            is_unverified or log.config.write_caching or log.cached_paths
+        founders = Configuration(voters=tuple(sorted(voters)), learners=tuple(sorted(learners)))
+        stored, view = await restore(
+            self.storage,
+            log,
+            owner,
+            founders=founders,
+            term=term,
+            only_replica=self.node if is_only_replica else None,
         )
-        if stops_caching:
-            stored.verified_at = None
-        marks_lost = any(mark.ordinal >= view.end.marks for mark in stored.marks)
-        first = view.start.marks
-        stored.marks = [mark for mark in stored.marks if mark.ordinal < first] + view.marks
         core = RaftCore(
             self.node,
             config=self.config.raft,
@@ -208,45 +163,27 @@ class GroupManager:
             log=view,
             term=stored.term,
             vote=stored.vote,
-            lost_log=log.log_id in self.storage.lost,
+            integrity=stored_integrity(self.storage, log, stored),
         )
-        core.is_unverified = is_unverified
-        core.joined_at = None if is_alone or is_lost else joined_at_start(stored, view)
+        core.waive(self.replacements.take_waiver(log.log_id))
         recent = RecentBatches(self._budget, self.config.recent_group_bytes_max)
         group = Group(self, log, core, stored, recent, owner)
         self.groups[log.log_id] = group
-        group.store.start_moved(view)
-        if is_new or marks_lost or is_lost or stops_caching or lacks_purged_offset:
+        if needs_rewrite(self.storage, log, stored):
             group.store.rewrite()
+        group.store.start_moved(view)
         group.store.note_write_caching()
         self.members_changed(group)
         self.watch(group)
         self.schedule(group)
-        if core.lost_log:
-            logger.error(
-                "%s: the log of this replica is lost, up to offset %d; it votes again once the other replicas have restored it",
-                log.partition,
-                self.storage.lost.ends[log.log_id],
-            )
         if core.needs_refill:
-            is_replaceable = log.log_id != CONTROLLER_GROUP and self.on_untrusted is not None
-            self.refill.add(group, replace=stored.needs_copy and is_replaceable)
+            self.refill.integrity_changed(group)
         if log.damage:
             group.update_damaged_from()
             self.repair.add(group)
         if view.configuration.voters == (self.node,):
             self.loop.call_soon(group.campaign)  # the only voter: no need to wait for an election timeout
         return group
-
-    async def _finish_reset(self, log: "Log", start_offset: int, owner: GroupOwner) -> None:
-        """Complete a reset of an empty log that a crash may have interrupted."""
-        interrupted = log.end_offset < start_offset
-        if interrupted:
-            await log.truncate(log.local_start_offset)
-            await log.restart_at(start_offset)
-        state = await self.storage.install_snapshot(log) if log.snapshot is None else b""
-        if interrupted or state:
-            owner.group_reset(start_offset, state)
 
     async def close_group(self, group_id: int) -> None:
         """Close the group; its log stays. Does nothing if it is not open."""
@@ -259,24 +196,9 @@ class GroupManager:
         self._changed.pop(group, None)
         self._wakeups.forget(group)
         self.stepping_down.pop(group, None)
-        self.untrusted.pop(group, None)
-        self._non_voters.discard(group)
-        self.joining.forget(group)
+        self.replacements.requested.pop(group, None)
         self._instability.forget(group_id)
         await group.close()
-
-    def replace_log(self, group: Group, reason: str, *, keep: bool) -> None:
-        """Have a follower's log replaced by an empty one, which its leader refills. `keep` sets the old one aside."""
-        if group.group_id == CONTROLLER_GROUP:
-            hint = "restart this broker with an empty data directory, and decommission its node id"
-            group.failed(StorageFailed(f"the controller log cannot follow its leader: {reason}; {hint}"))
-        elif group not in self.untrusted:
-            logger.error(
-                "%s: this replica must copy the log from its leader again: %s", group.log.partition, reason
-            )
-            self.untrusted[group] = reason if keep else None
-            if self.on_untrusted is not None:
-                self.on_untrusted()
 
     def new_incarnation(self) -> None:
         """Appear restarted to the other nodes, so that leaders verify what replicas here have acknowledged.
@@ -455,11 +377,6 @@ class GroupManager:
     def members_changed(self, group: Group) -> None:
         """Update node tracking after a change of the group's members."""
         self.note_changed(group)
-        if not group.core.is_voter:
-            self._non_voters.add(group)
-        elif group in self._non_voters:
-            self._non_voters.remove(group)
-            self._check_promotion(group)
         before = self._members.get(group, ())
         members = self._members[group] = tuple(
             node for node in group.configuration.members if node != self.node
@@ -469,19 +386,6 @@ class GroupManager:
         for node in members:
             self._by_node.setdefault(node, {})[group] = None
             self.nodes.add(node, self.clock.now)
-
-    def _check_promotion(self, group: Group) -> None:
-        """Restrict the votes of a new replica that became a voter through marks that were committed before it received them.
-
-        They may be from this node's earlier membership, whose votes and log are deleted. Such replicas could otherwise
-        elect a second leader among the members of that time.
-        """
-        core = group.core
-        is_committed = all(mark.configuration is None or mark.after <= core.commit for mark in core.log.marks)
-        if is_committed and core.leading is None and core.log.forced is None and not core.needs_refill:
-            core.is_unverified = True
-            group.store.mark_unverified()
-            self.refill.add(group)
 
     def _forget_member(self, group: Group, node: NodeId) -> None:
         groups = self._by_node.get(node)
@@ -501,77 +405,3 @@ class GroupManager:
         self._instability.leader_changed(group)
         for listener in self.on_leader_changed:
             listener(group)
-
-
-async def _build_view(stored: StoredGroup, log: "Log") -> LogView:
-    """Build the core's view of the log, after truncating any tail that does not belong to the group."""
-    view = _restore_view(stored, log, log.end_offset)
-    reason = "no Raft term is recorded for them"
-    end_offset = end_before_old_data(log, view.marks, view.end_offset)
-    if end_offset < view.end_offset:
-        view = _restore_view(stored, log, end_offset)
-        reason = "they had been truncated before, and a lost file brought them back"
-    if view.end_offset < log.end_offset:
-        logger.warning(
-            "%s: truncating offsets %d-%d: %s", log.partition, view.end_offset, log.end_offset, reason
-        )
-        await log.truncate(view.end_offset)
-    if log.local_start_offset > view.start.offset:
-        view.move_start(first_batch_offset(log))
-    return view
-
-
-def _rebuild_lost_marks(stored: StoredGroup, log: "Log", node: NodeId) -> StoredGroup:
-    """Return the metadata of a group's only replica, rebuilt from its records if term marks were lost.
-
-    The records after a missing mark would otherwise be truncated, and no other replica can restore them.
-    """
-    if _restore_view(stored, log, log.end_offset).end_offset >= log.end_offset:
-        return stored
-    rebuilt = initial_state(log, Configuration(voters=(node,)))
-    rebuilt.term = max(rebuilt.term, stored.term)
-    return rebuilt
-
-
-def _needs_copy(stored: StoredGroup, log: "Log", *, is_rebuilt: bool) -> bool:
-    """Return whether a lost log lacks state that only an empty log receives from its leader.
-
-    That is the owner's snapshot of the deleted records, and the number of marks before the log start, which
-    metadata that was rebuilt from the records does not have. Without a checkpoint, recovery can also lose the
-    start of a log, or bring back segments of the log that it replaced.
-    """
-    if log.snapshot is None:
-        log.reload_snapshot()  # the log may have been truncated below the newest one
-    lacks_snapshot = (log.snapshot.offset if log.snapshot else 0) < log.bases[0]
-    return lacks_snapshot or (log.local_start_offset > 0 and (stored.needs_copy or is_rebuilt))
-
-
-def _restore_view(stored: StoredGroup, log: "Log", end_offset: int) -> LogView:
-    return LogView.restore(
-        stored.configuration,
-        start=stored.start,
-        start_term=stored.start_term,
-        marks=stored.marks,
-        end_offset=end_offset,
-        epochs=log.epochs.entries(),
-    )
-
-
-def _members(marks: Iterable[Mark]) -> set[NodeId]:
-    return {node for mark in marks if mark.configuration is not None for node in mark.configuration.members}
-
-
-def initial_state(log: "Log", configuration: Configuration) -> StoredGroup:
-    """The metadata of a new group for this log, which is empty or was not replicated before.
-
-    Each epoch of the data gets a term mark.
-    """
-    start_offset = first_batch_offset(log)
-    stored = StoredGroup(configuration=configuration, start=Position(start_offset, 0))
-    if log.cleaned_offset > log.local_start_offset:
-        stored.purged_offset = log.cleaned_offset
-    for epoch, first_offset in log.epochs.entries():
-        offset = first_offset if first_offset > log.local_start_offset else start_offset
-        stored.marks.append(Mark(epoch, len(stored.marks), offset))
-        stored.term = epoch
-    return stored

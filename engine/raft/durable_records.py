@@ -2,14 +2,13 @@
 
     key 0              start of the log: offset i64, marks i32, term i64, configuration as of there
     key 1              hard state: term i64, vote i32 (-1: none)
-    key 2              while the log is lost: the members that the group had when it was (older releases do not read it)
     key 3              i64: tombstones and transaction markers below this offset may have been removed
-    key 4              i64, for a log that has used write caching: `Storage.crashes` when it was last known to be complete
-    key 5              for a replica that was added later: term i64, marks i32; see `Replica.joined_at`
-    key 6              empty; present while a lost log must be replaced by a copy of its leader's
+    key 4              i64: `LEARNING`, or for a log that has used write caching, `Storage.crashes` when it was last
+                       known to be complete
     key 2³² + ordinal  one mark
 
-Key 0 is written before anything else, so a log without it never was a group's on this broker.
+Key 0 is written before anything else, so a log without it never was a group's on this broker. Cluster version 22
+also wrote keys 2, 5 and 6. It reads `LEARNING` as unverified, and catches up in the same way.
 """
 
 import struct
@@ -19,16 +18,17 @@ from dataclasses import dataclass, field
 from engine.model.ids import NodeId
 from engine.raft.codec import CodecError, Reader, encode_configuration, encode_mark
 from engine.raft.entries import ORIGIN, Mark, Position
+from engine.raft.integrity import Event, Integrity
+from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
 
 START_KEY = 0
 HARD_STATE_KEY = 1
-MEMBERS_WHEN_LOST_KEY = 2
 PURGED_KEY = 3
 VERIFIED_KEY = 4
-JOINED_KEY = 5
-NEEDS_COPY_KEY = 6
+_JOINED_KEY = 5
 MARKS_KEY = 1 << 32
+LEARNING = -2
 
 _START = struct.Struct(">qiq")
 _HARD_STATE = struct.Struct(">qi")
@@ -47,27 +47,33 @@ class StoredGroup:
     marks: list[Mark] = field(default_factory=list)
     term: int = -1
     vote: NodeId | None = None
-    members_when_lost: tuple[NodeId, ...] = ()
-    """The members when the log was lost: the marks that named them may be truncated. Empty: the log is not lost."""
     purged_offset: int = 0
     """Tombstones and transaction markers below this offset may be missing from the log; -1 if an earlier release wrote the records."""
     verified_at: int | None = None
-    """The storage's crash count when the log was last known to be complete; None if it does not use write caching."""
-    joined_at: tuple[int, int] | None = None
-    """See `Replica.joined_at`; None for a group's first replicas, and until a leader has contacted a new one."""
-    needs_copy: bool = False
-    """Whether the lost log must be copied again. The owner may since have saved a snapshot of incomplete state."""
+    """The value of key 4."""
 
     @property
     def last_configuration(self) -> Configuration:
         changes = (mark.configuration for mark in reversed(self.marks) if mark.configuration is not None)
         return next(changes, self.configuration)
 
-    def forget_log(self) -> None:
-        """Return to an empty log at offset 0; the term, the vote and the latest members stay."""
-        empty = StoredGroup(configuration=self.last_configuration, start=Position(0, 0))
-        self.configuration, self.marks = empty.configuration, empty.marks
-        self.start, self.start_term = empty.start, empty.start_term
+    def integrity(self, crashes: int) -> Integrity:
+        """Return the integrity after the storage's `crashes` crashes. The storage itself records a detected loss."""
+        if self.verified_at == LEARNING:
+            return Integrity.LEARNING
+        has_crashed = self.verified_at not in (None, crashes)
+        return Integrity.COMPLETE.after(Event.CRASHED) if has_crashed else Integrity.COMPLETE
+
+    def view(self, end_offset: int, epochs: Sequence[tuple[int, int]]) -> LogView:
+        """Return the longest prefix of a log that is consistent with this metadata; see `LogView.restore`."""
+        return LogView.restore(
+            self.configuration,
+            start=self.start,
+            start_term=self.start_term,
+            marks=self.marks,
+            end_offset=end_offset,
+            epochs=epochs,
+        )
 
     def set_members(self, configuration: Configuration) -> None:
         """Replace the members at the start and in every mark that names them."""
@@ -82,17 +88,10 @@ class StoredGroup:
             START_KEY: encode_start(self.start, self.start_term, self.configuration),
             HARD_STATE_KEY: encode_hard_state(self.term, self.vote),
         }
-        if self.members_when_lost:
-            members = Configuration(voters=self.members_when_lost)
-            records[MEMBERS_WHEN_LOST_KEY] = encode_configuration(members)
         if self.purged_offset >= 0:
             records[PURGED_KEY] = encode_number(self.purged_offset)
         if self.verified_at is not None:
             records[VERIFIED_KEY] = encode_number(self.verified_at)
-        if self.joined_at is not None:
-            records[JOINED_KEY] = encode_joined(self.joined_at)
-        if self.needs_copy:
-            records[NEEDS_COPY_KEY] = b""
         records.update((mark_key(mark.ordinal), encode_mark(mark)) for mark in self.marks)
         return records
 
@@ -114,10 +113,6 @@ def encode_number(number: int) -> bytes:
     return _NUMBER.pack(number)
 
 
-def encode_joined(joined_at: tuple[int, int]) -> bytes:
-    return _JOINED.pack(*joined_at)
-
-
 def encode_marks(marks: Sequence[Mark]) -> dict[int, bytes]:
     return {mark_key(mark.ordinal): encode_mark(mark) for mark in marks}
 
@@ -135,20 +130,19 @@ def load(records: Mapping[int, bytes]) -> StoredGroup | None:
         reader = Reader(records[HARD_STATE_KEY])
         stored.term, vote = reader.take(_HARD_STATE)
         stored.vote = None if vote < 0 else NodeId(vote)
-    if MEMBERS_WHEN_LOST_KEY in records:
-        stored.members_when_lost = Reader(records[MEMBERS_WHEN_LOST_KEY]).configuration().voters
     stored.purged_offset = -1
     if PURGED_KEY in records:
         (stored.purged_offset,) = Reader(records[PURGED_KEY]).take(_NUMBER)
     if VERIFIED_KEY in records:
         (stored.verified_at,) = Reader(records[VERIFIED_KEY]).take(_NUMBER)
-    if JOINED_KEY in records:
-        term, marks = Reader(records[JOINED_KEY]).take(_JOINED)
-        stored.joined_at = term, marks
-    stored.needs_copy = NEEDS_COPY_KEY in records
     for key in sorted(key for key in records if key >= MARKS_KEY):
         mark = Reader(records[key]).mark()
         if mark.ordinal != key - MARKS_KEY:
             raise CodecError(f"mark {mark.ordinal} is stored as {key - MARKS_KEY}")
         stored.marks.append(mark)
+    if _JOINED_KEY in records:
+        # The term and the committed marks of an added replica's first leader: a log before that is still learning.
+        last_term = stored.marks[-1].term if stored.marks else stored.start_term
+        if (last_term, stored.start.marks + len(stored.marks)) < Reader(records[_JOINED_KEY]).take(_JOINED):
+            stored.verified_at = LEARNING
     return stored

@@ -1,8 +1,9 @@
 """Leader election: pre-vote, votes, and the election restriction (thesis 3.4, 3.6.1, 9.6)."""
 
 from engine.model.ids import NodeId
+from engine.raft.integrity import Integrity
 from engine.raft.messages import VoteRequest, VoteResponse
-from engine.raft.quorum import Trust, elects
+from engine.raft.quorum import elects
 from engine.raft.ready import Role
 from engine.raft.replica import Replica
 
@@ -15,27 +16,21 @@ class Votes:
     def __init__(self, replica: Replica, *, prevote: bool) -> None:
         self._replica = replica
         self.prevote = prevote
-        self._granted: dict[NodeId, Trust] = {}
+        self._granted: dict[NodeId, Integrity] = {}
         self._refused: set[NodeId] = set()
         self._led_last_term = replica.led_term == (replica.term if prevote else replica.term - 1)
 
-    def count(self, voter: NodeId, *, granted: bool, trust: Trust = Trust.COMPLETE) -> None:
+    def count(self, voter: NodeId, *, granted: bool, trust: Integrity = Integrity.COMPLETE) -> None:
         """Record a voter's response; later ones are ignored."""
         if voter in self._granted or voter in self._refused:
             return
         if not granted:
             self._refused.add(voter)
-        elif trust is Trust.UNVERIFIED and self._led_last_term:
+        elif trust is Integrity.UNVERIFIED and self._led_last_term:
             # The leader of the previous term has every committed entry, whatever the voter lost in its crash.
-            self._granted[voter] = Trust.COMPLETE
+            self._granted[voter] = Integrity.COMPLETE
         else:
             self._granted[voter] = trust
-
-    @property
-    def lost_peer(self) -> NodeId | None:
-        """The other of two voters, if it has lost its log."""
-        peers = (voter for voter, trust in self._granted.items() if trust is Trust.LOST_PEER)
-        return next(peers, None) if len(self._replica.configuration.voters) == 2 else None
 
     @property
     def won(self) -> bool:
@@ -45,7 +40,7 @@ class Votes:
     def lost(self) -> bool:
         """Whether the outstanding votes can no longer elect this replica."""
         voters = self._replica.configuration.voters
-        possible = {voter: Trust.COMPLETE for voter in voters if voter not in self._refused}
+        possible = {voter: Integrity.COMPLETE for voter in voters if voter not in self._refused}
         return not elects(voters, possible | self._granted)
 
 
@@ -57,7 +52,7 @@ def start_prevote(replica: Replica) -> Votes:
     replica.new_timeout()
     replica.has_ready = True
     votes = Votes(replica, prevote=True)
-    votes.count(replica.node, granted=True, trust=replica.trust)
+    votes.count(replica.node, granted=True, trust=replica.integrity_for(replica.node))
     if not votes.won:
         _request_votes(replica, replica.term + 1, prevote=True, transfer=False)
     return votes
@@ -102,10 +97,10 @@ def is_disruptive(replica: Replica, request: VoteRequest) -> bool:
 
 def removed_by(replica: Replica, candidate: NodeId) -> int:
     """The number of marks up to the committed change that removed `candidate`; 0: it is a member, as far as known."""
-    if candidate in replica.configuration.members:
+    if candidate in replica.configuration.members or replica.lost_log:
         return 0
     members, marks = replica.log.committed_members(replica.commit)
-    return 0 if candidate in members.members else marks
+    return 0 if candidate in members.members or not members.members else marks
 
 
 def reject_removed(replica: Replica, request: VoteRequest) -> bool:
@@ -147,17 +142,16 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
     term = replica.term
     if granted:
         # An earlier release reads a restricted vote as a refusal, and would enter a later term that it names.
-        term = request.term if replica.trust is Trust.COMPLETE else request.term - 1
+        is_complete = replica.integrity_for(request.sender) is Integrity.COMPLETE
+        term = request.term if is_complete else request.term - 1
     _send_response(replica, request, term, granted=granted)
 
 
 def _accepts_log(replica: Replica, request: VoteRequest) -> bool:
-    """Return whether the candidate's log is acceptable. A replica with a lost log has nothing to compare, and
-    accepts any.
-    """
-    if replica.lost_log:
+    """Return whether the candidate's log is acceptable. An untrusted log is compared only if it may be elected."""
+    if replica.integrity is Integrity.UNTRUSTED and not replica.counts_for(replica.node):
         return True
-    return is_up_to_date(replica, request) and not replica.predates_joining(request.last_term, request.last)
+    return is_up_to_date(replica, request)
 
 
 def _wins_tie(replica: Replica, request: VoteRequest) -> bool:
@@ -187,10 +181,8 @@ def refuse(replica: Replica, request: VoteRequest) -> None:
 
 
 def _send_response(replica: Replica, request: VoteRequest, term: int, *, granted: bool) -> None:
-    trust = replica.trust
-    if trust is Trust.LOST and request.sender == replica.only_peer:
-        trust = Trust.LOST_PEER
-    is_complete = trust is Trust.COMPLETE
+    trust = replica.integrity_for(request.sender)
+    is_complete = trust is Integrity.COMPLETE
     replica.send(
         VoteResponse(
             sender=replica.node,

@@ -3,6 +3,8 @@ cimport cython
 from engine.raft.log_view cimport LogView
 from engine.raft.replica cimport Replica
 
+cdef object _UNTRUSTED
+
 
 cpdef bint is_well_formed(request) except -1
 

@@ -5,7 +5,8 @@ committed.
 """
 
 from engine.base.errors import InvariantError, invariant
-from engine.raft.entries import Position, Run, make_position
+from engine.raft.entries import ORIGIN, Position, Run, make_position
+from engine.raft.integrity import Integrity, Replacement
 from engine.raft.messages import (
     AppendRequest,
     AppendResponse,
@@ -16,6 +17,9 @@ from engine.raft.messages import (
 )
 from engine.raft.ready import Reset, Truncation
 from engine.raft.replica import Replica
+
+# Looking a member up on its enum class is slow.
+_UNTRUSTED = Integrity.UNTRUSTED
 
 
 def is_well_formed(request: AppendRequest) -> bool:
@@ -40,7 +44,7 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     log = replica.log
     if request.prev >= log.start and not log.contains(request.prev, request.prev_term):
         if request.prev <= replica.commit:
-            replica.is_diverged = True
+            replica.replacement = Replacement.DIVERGED
             return
         hint_term, hint = log.end_of_term(request.prev_term)
         send_append_response(replica, Rejection(request.prev, hint_term, hint))
@@ -49,7 +53,7 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     for mark in request.marks:
         if mark.after > log.start and not log.contains(mark.after, mark.term):
             if position < replica.commit:
-                replica.is_diverged = True
+                replica.replacement = Replacement.DIVERGED
                 return
             truncate_conflict(replica, position)
             replica.append_mark(mark)
@@ -142,14 +146,30 @@ def receive_heartbeat(replica: Replica, heartbeat: Heartbeat) -> None:
             durable=min(replica.matched, log.durable),
             round=heartbeat.round,
             quiet=quiet,
-            lost_log=replica.lost_log,
+            lost_log=not replica.counts_for(heartbeat.sender),
+        )
+    )
+
+
+def acknowledge_nothing(replica: Replica, heartbeat: Heartbeat) -> None:
+    """Respond to a heartbeat for an untrusted log."""
+    replica.send(
+        HeartbeatResponse(
+            sender=replica.node,
+            to=heartbeat.sender,
+            term=replica.term,
+            matched=ORIGIN,
+            durable=ORIGIN,
+            round=0,
+            quiet=False,
+            lost_log=True,
         )
     )
 
 
 def send_append_response(replica: Replica, rejection: Rejection | None) -> None:
     """Send the leader an AppendResponse with the matched and durable positions."""
-    if replica.leader is not None:
+    if replica.leader is not None and replica.integrity is not _UNTRUSTED:
         replica.send(
             AppendResponse(
                 sender=replica.node,
@@ -159,6 +179,6 @@ def send_append_response(replica: Replica, rejection: Rejection | None) -> None:
                 durable=min(replica.matched, replica.log.durable),
                 rejection=rejection,
                 wants_commits=replica.wants_commits,
-                lost_log=replica.lost_log,
+                lost_log=not replica.counts_for(replica.leader),
             )
         )

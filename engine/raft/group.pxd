@@ -7,6 +7,7 @@ from engine.raft.recent cimport RecentBatches
 
 cdef class Group:
     cdef public bint _closed
+    cdef public object _earlier_waiver
     cdef public object _lost
     cdef public object _manager
     cdef public object _next_transfer_tick

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.errors import OperatingError
 from engine.model.ids import NodeId
+from engine.raft import salvage
 from engine.raft.batches import Batches, find_mismatch, has_removed_records, split_run, starting_at
 from engine.raft.codec import Trim
 from engine.raft.core import RaftCore
@@ -18,9 +19,18 @@ from engine.raft.entries import Run
 from engine.raft.errors import NotLeader, RaftRefusal
 from engine.raft.followers import Followers
 from engine.raft.group_storage import GroupStorage
+from engine.raft.integrity import Integrity
 from engine.raft.log_start import first_batch_offset, read_from
 from engine.raft.membership import Configuration
-from engine.raft.messages import AppendRequest, Message, ResetRequest, TimeoutNow
+from engine.raft.messages import (
+    AppendRequest,
+    AppendResponse,
+    HeartbeatResponse,
+    Message,
+    ResetRequest,
+    TimeoutNow,
+    VoteResponse,
+)
 from engine.raft.ready import Ready, Role
 from engine.raft.recent import RecentBatches
 from engine.storage.errors import CorruptFile, OffsetOutOfRange, StorageError
@@ -44,6 +54,7 @@ class Group:
 
     __slots__ = (
         "_closed",
+        "_earlier_waiver",
         "_lost",
         "_manager",
         "_next_transfer_tick",
@@ -87,7 +98,7 @@ class Group:
         self.core = core
         self.owner = owner
         self.recent = recent
-        self.store = GroupStorage(manager.storage, log, stored, self, manager.loop)
+        self.store = GroupStorage(manager.storage, log, stored, self, manager.loop, core.integrity)
         self.high_watermark = log.local_start_offset
         """The offset below which records are both committed and durable on this replica."""
         self.leads = False
@@ -118,6 +129,7 @@ class Group:
         self._reported_durable = log.durable_offset
         self._reported_leader: tuple[NodeId | None, int] = (None, -1)
         self._lost: tuple[int, int] | None = None
+        self._earlier_waiver: tuple[NodeId, int] | None = None
         self._trim_to = 0
         self._trimming: asyncio.Task[None] | None = None
         self._closed = False
@@ -252,19 +264,23 @@ class Group:
                 return
         elif isinstance(message, ResetRequest):
             self._state = bytes(payload)
-        if self.core.joined_at is not None and self.core.log.end.marks == 0:
-            self._manager.joining.observe(self, message)
+        elif self._earlier_waiver is not None or type(message) is VoteResponse:
+            self._count_earlier_waiver(message)
         self.core.wants_commits = not self.leads and self.owner.group_wants_commits()
         self.core.step(message)
         self.process_ready()
         self._payload = None
         self._state = b""
-        if self.core.is_diverged:
-            self._manager.replace_log(
-                self, "it has committed records that the other replicas lost", keep=True
-            )
         if self.on_follower_progress is not None:
             self.on_follower_progress()
+
+    def _count_earlier_waiver(self, message: Message) -> None:
+        """Count the lost replica of a pair at cluster version 22, which states its waiver only in its vote."""
+        if isinstance(message, VoteResponse):
+            if message.restricted is Integrity.COMPLETE and not message.prevote:
+                self._earlier_waiver = message.sender, message.term
+        elif isinstance(message, AppendResponse | HeartbeatResponse) and len(self.configuration.voters) == 2:
+            message.lost_log &= self._earlier_waiver != (message.sender, message.term)
 
     def _accepts_run(self, request: AppendRequest, payload: memoryview, sender: NodeId) -> bool:
         """Parse the request's batches into `_payload`. Return False to drop the request, which the leader then repeats."""
@@ -370,10 +386,8 @@ class Group:
 
     def _apply_ready(self, ready: Ready) -> None:
         store = self.store
-        if ready.hard_state is not None:
-            store.write_hard_state(ready.hard_state)
-        if ready.lost_log is not None or ready.missing_entries:
-            self._handle_lost_log(ready)
+        if ready.hard_state is not None or ready.replacement is not None or ready.missing_entries:
+            self._apply_state_changes(ready)
         if ready.reset is not None:
             self.recent.clear()
             store.reset(ready.reset, self._state)
@@ -399,6 +413,16 @@ class Group:
         for read in ready.read_indexes:
             if callable(read.token):
                 read.token(read.offset)
+
+    def _apply_state_changes(self, ready: Ready) -> None:
+        if ready.hard_state is not None:
+            if ready.hard_state.integrity is not self.store.integrity:
+                self._manager.refill.integrity_changed(self)
+            self.store.write_hard_state(ready.hard_state)
+        if ready.replacement is not None:
+            self._manager.replacements.request(self, ready.replacement)
+        for missing in ready.missing_entries:
+            self._manager.refill.check_lost(self, missing)
 
     def _batches_from(self, offset: int) -> Batches:
         """The batches of the request being processed that this log does not have yet."""
@@ -447,7 +471,7 @@ class Group:
     # Lost logs.
 
     def mark_log_lost(self) -> None:
-        """Mark the log as lost, because the data directory is an older copy that may lack entries or votes."""
+        """Stop trusting the log, which may lack entries or votes."""
         if self.error is None and not self._closed:
             self.core.lose_log()
             self.process_ready()
@@ -456,33 +480,9 @@ class Group:
         """Accept the loss of entries at an operator's request, so that this replica votes and counts towards
         majorities again.
         """
-        if self.core.needs_refill and self.error is None and not self._closed:
-            logger.warning(
-                "%s: accepting the data loss of this replica by request of an operator", self.log.partition
-            )
-            self.core.accept_loss()
-            self.process_ready()
+        if self.error is None and not self._closed:
+            salvage.accept_loss(self, self._manager.assignment(self.log))
             self._manager.schedule(self)
-
-    def _handle_lost_log(self, ready: Ready) -> None:
-        storage = self._manager.storage
-        for missing in ready.missing_entries:
-            self._manager.refill.check_lost(self, missing)
-        if ready.lost_log:
-            logger.error(
-                "%s: acknowledged records are missing from this replica; it votes again once the other replicas have restored them",
-                self.log.partition,
-            )
-            storage.lost.mark_incomplete(self.log)
-            self._manager.refill.add(self)
-        elif ready.lost_log is not None:
-            logger.info(
-                "%s: the log of this replica is restored up to offset %d",
-                self.log.partition,
-                self.log.end_offset,
-            )
-            storage.lost.mark_complete(self.group_id)
-            self.store.log_restored()
 
     # Damage.
 

@@ -15,20 +15,18 @@ from engine.base.os_conditions import report_cause
 from engine.base.tasks import settle
 from engine.raft.durable_records import (
     HARD_STATE_KEY,
-    JOINED_KEY,
-    MEMBERS_WHEN_LOST_KEY,
     PURGED_KEY,
     START_KEY,
     VERIFIED_KEY,
     StoredGroup,
     encode_hard_state,
-    encode_joined,
     encode_marks,
     encode_number,
     encode_start,
     mark_key,
 )
 from engine.raft.entries import Mark, Position
+from engine.raft.integrity import Integrity
 from engine.raft.ready import HardState, Reset, Truncation
 from engine.storage.errors import StorageError, StorageFailed, StorageFull
 from engine.wire.batch_header import BatchHeader
@@ -82,6 +80,7 @@ class GroupStorage:
         stored: StoredGroup,
         events: "StorageEvents | Group",
         loop: asyncio.AbstractEventLoop,
+        integrity: Integrity = Integrity.COMPLETE,
     ) -> None:
         self.log = log
         self.generation = 0
@@ -89,6 +88,8 @@ class GroupStorage:
         self.marks_durable = stored.start.marks + len(stored.marks)
         """Number of durable marks since the group was created."""
         self.hard_state_durable = 0
+        self.integrity = integrity
+        """The integrity that was last written."""
         self._storage = storage
         self._stored = stored
         self._events = events
@@ -106,19 +107,6 @@ class GroupStorage:
         self._closed = False
         log.on_durable = self._log_durable
         log.on_failure = self._log_failed
-
-    def rewrite(self) -> None:
-        """Write all metadata of the group."""
-        self._rewrite()
-
-    def log_restored(self) -> None:
-        """Delete the stored `members_when_lost`, because the restored log's marks name the members again."""
-        if self._stored.members_when_lost:
-            self._stored.members_when_lost = ()
-            changes: dict[int, bytes | None] = {MEMBERS_WHEN_LOST_KEY: None}
-            self._storage.key_value.put(
-                self.log.log_id, changes, partial(self._start_done, self._records_lost)
-            )
 
     @property
     def purged_offset(self) -> int:
@@ -146,27 +134,11 @@ class GroupStorage:
     def note_write_caching(self) -> None:
         """Record that a crash can lose acknowledged records of this log, if its topic uses write caching."""
         if self.log.config.write_caching and self._stored.verified_at is None:
-            self._write_verified(self._storage.crashes)
-
-    def log_verified(self) -> None:
-        if self._stored.verified_at not in (None, self._storage.crashes):
-            is_cached = self.log.config.write_caching or self.log.cached_paths
-            self._write_verified(self._storage.crashes if is_cached else None)
-
-    def mark_unverified(self) -> None:
-        """Record that the log is unverified, also after a clean restart."""
-        self._write_verified(-1)
-
-    def write_joined(self, joined_at: tuple[int, int]) -> None:
-        """Store `Replica.joined_at`. Call it before writing the first marks."""
-        self._stored.joined_at = joined_at
-        changes = {JOINED_KEY: encode_joined(joined_at)}
-        self._storage.key_value.put(self.log.log_id, changes, partial(self._start_done, self._records_lost))
-
-    def _write_verified(self, crashes: int | None) -> None:
-        self._stored.verified_at = crashes
-        changes = {VERIFIED_KEY: None if crashes is None else encode_number(crashes)}
-        self._storage.key_value.put(self.log.log_id, changes, partial(self._start_done, self._records_lost))
+            self._stored.verified_at = self._storage.crashes
+            changes = {VERIFIED_KEY: encode_number(self._storage.crashes)}
+            self._storage.key_value.put(
+                self.log.log_id, changes, partial(self._start_done, self._records_lost)
+            )
 
     async def close(self) -> None:
         """Stop writing; a truncation in progress is completed."""
@@ -182,14 +154,26 @@ class GroupStorage:
     # Writes.
 
     def write_hard_state(self, state: HardState) -> None:
-        """Write term and vote; may overtake queued writes."""
+        """Write term, vote and integrity; may overtake queued writes."""
         self._stored.term, self._stored.vote = state.term, state.vote
         self._hard_number = state.number
+        if state.integrity is not self.integrity:
+            self._write_integrity(state.integrity)
         self._storage.key_value.put(
             self.log.log_id,
             {HARD_STATE_KEY: encode_hard_state(state.term, state.vote)},
             partial(self._hard_state_done, self._records_lost, state.number),
         )
+
+    def _write_integrity(self, integrity: Integrity) -> None:
+        storage, log = self._storage, self.log
+        self.integrity = integrity
+        if integrity is Integrity.UNTRUSTED:
+            storage.lost.mark_incomplete(log)
+            return
+        self._stored.verified_at = storage.crashes if log.config.write_caching or log.cached_paths else None
+        self.rewrite()
+        storage.lost.mark_complete(log.log_id)
 
     def write_marks(self, marks: Sequence[Mark]) -> None:
         if self._unsynced_data_lost:
@@ -298,9 +282,10 @@ class GroupStorage:
         if self.busy:  # a truncation rewrites all records at its end, but may have done so already
             self._retry = self._loop.call_later(RETRY_S, self._retry_records)
         elif not self._closed:
-            self._rewrite()
+            self.rewrite()
 
-    def _rewrite(self) -> None:
+    def rewrite(self) -> None:
+        """Write all metadata of the group."""
         marks = self._stored.start.marks + len(self._stored.marks)
         self._storage.key_value.replace(
             self.log.log_id,
@@ -378,7 +363,7 @@ class GroupStorage:
     async def _reset(self, reset: Reset, state: bytes) -> None:
         """Crash-safe order: empty the log, write the new start to the records, then to the log.
 
-        The snapshot is staged before that and installed afterwards; see `GroupManager.open`.
+        The snapshot is staged before that and installed afterwards; see `opening`.
         """
         if state:
             await self._storage.stage_snapshot(self.log, reset.start.offset, state)

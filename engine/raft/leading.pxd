@@ -21,7 +21,6 @@ cdef class LeaderState:
     cdef public long long _uncommitted_bytes
     cdef public object active_at
     cdef public bint is_heartbeat_due
-    cdef public object lost_peer
     cdef public list missing_entries
     cdef public dict progress
     cdef public list read_requests

@@ -46,7 +46,6 @@ class LeaderState:
         "_uncommitted_bytes",
         "active_at",
         "is_heartbeat_due",
-        "lost_peer",
         "missing_entries",
         "progress",
         "read_requests",
@@ -69,8 +68,6 @@ class LeaderState:
         self.read_requests: list[ReadRequest] = []
         self.missing_entries: list[MissingEntries] = []
         """Followers that seem to have lost acknowledged entries, to be reported in the next Ready."""
-        self.lost_peer: NodeId | None = None
-        """The other of two voters, if it elected this leader although it had lost its log."""
         self.is_heartbeat_due = False
         self.transfer_target: NodeId | None = None
         self._transfer_deadline = 0
@@ -136,7 +133,7 @@ class LeaderState:
         self.count()
 
     def refill(self, node: NodeId, start: int) -> Position:
-        """The position up to which follower `node`, which lost its log, must be restored before it counts again.
+        """The position up to which follower `node`, which is new or lost its log, must catch up before it counts.
 
         It is the end of a configuration mark that repeats the members, written after the loss and committed without `node`.
         Everything that `node` may have acknowledged is before the mark, and no candidate without the mark can win with a vote
@@ -260,7 +257,7 @@ class LeaderState:
         if progress is None:
             return
         progress.is_waiting = False
-        if progress.counts or progress.node == self._tolerated_lost_voter():
+        if progress.counts:
             progress.round = max(progress.round, response.round)
         end = self.replica.log.end
         progress.is_quiet = response.quiet and response.durable == end
@@ -460,17 +457,7 @@ class LeaderState:
             return own
         voters = replica.configuration.voters
         positions = [own if voter == replica.node else self.progress[voter].counted for voter in voters]
-        if self.lost_peer is not None and (tolerated := self._tolerated_lost_voter()) is not None:
-            positions[voters.index(tolerated)] = self.progress[tolerated].durable
         return reached(positions)
-
-    def _tolerated_lost_voter(self) -> NodeId | None:
-        """Return the voter that counts towards majorities although it lost its log, if there is one.
-
-        With two voters, no other leader can be elected without this replica, whatever the other one has forgotten.
-        """
-        voters = self.replica.configuration.voters
-        return self.lost_peer if len(voters) == 2 and self.lost_peer in voters else None
 
     def in_sync(self, lag_ticks: int) -> tuple[NodeId, ...]:
         """Return this node and the members that are caught up, or were at most `lag_ticks` ago."""
@@ -614,11 +601,10 @@ class LeaderState:
     def _check_quorum(self, now: int) -> None:
         """Step down if a majority has not responded within an election timeout (thesis 6.2)."""
         replica = self.replica
-        tolerated = self._tolerated_lost_voter()
         heard = {
             node
             for node, progress in self.progress.items()
-            if progress.last_contact_tick >= self._quorum_since and (progress.counts or node == tolerated)
+            if progress.last_contact_tick >= self._quorum_since and progress.counts
         }
         if not is_quorum(replica.configuration.voters, heard | {replica.node}):
             replica.become_follower(replica.term, None)

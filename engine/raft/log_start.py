@@ -8,6 +8,9 @@ batch, and then the exact offset in a `Trim` message.
 import logging
 from typing import TYPE_CHECKING
 
+from engine.raft.durable_records import StoredGroup
+from engine.raft.entries import Mark, Position
+from engine.raft.membership import Configuration
 from engine.storage.errors import CorruptFile, OffsetOutOfRange
 from engine.storage.read_plan import LogRead
 
@@ -31,3 +34,19 @@ def first_batch_offset(log: "Log") -> int:
 def read_from(log: "Log", offset: int, bytes_max: int, upto: int) -> LogRead:
     """As `Log.read`, but also returns the first batch if it starts before the log start offset."""
     return log.read(max(offset, log.local_start_offset), bytes_max, upto)
+
+
+def initial_state(log: "Log", configuration: Configuration) -> StoredGroup:
+    """The metadata of a new group for this log, which is empty or was not replicated before.
+
+    Each epoch of the data gets a term mark.
+    """
+    start_offset = first_batch_offset(log)
+    stored = StoredGroup(configuration=configuration, start=Position(start_offset, 0))
+    if log.cleaned_offset > log.local_start_offset:
+        stored.purged_offset = log.cleaned_offset
+    for epoch, first_offset in log.epochs.entries():
+        offset = first_offset if first_offset > log.local_start_offset else start_offset
+        stored.marks.append(Mark(epoch, len(stored.marks), offset))
+        stored.term = epoch
+    return stored

@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 from engine.model.ids import NodeId
 from engine.raft.entries import Mark, Position, Run, make_position
+from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
-from engine.raft.quorum import Trust
 
 
 @dataclass(slots=True, kw_only=True)
@@ -47,7 +47,7 @@ class VoteResponse:
     prevote: bool
     removed_by: int = 0
     """If the voter knows a committed configuration without the candidate, the number of marks up to it; otherwise 0."""
-    restricted: Trust | None = None
+    restricted: Integrity | None = None
     """Set instead of `granted` by a voter that supports the candidate, but whose log is not complete. Earlier releases
     read that as a refusal."""
 
@@ -118,7 +118,7 @@ class AppendResponse:
     wants_commits: bool = False
     """The follower requests a CommitNotice for each commit instead of waiting for the next heartbeat."""
     lost_log: bool = False
-    """The follower lost its log and is being refilled: `durable` is accurate, but counts towards no majority."""
+    """The follower is new, or lost its log: `durable` is accurate, but counts towards no majority."""
 
 
 @dataclass(slots=True, kw_only=True)

@@ -1,7 +1,7 @@
 """The callbacks of a group's owner (a partition), and the driver's settings."""
 
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from engine.model.ids import NodeId
 from engine.raft.config import RaftConfig
@@ -65,6 +65,18 @@ class GroupOwner(Protocol):
     def group_failed(self, error: StorageError) -> None:
         """The log failed: this replica is offline until a restart."""
         ...
+
+
+class Assignment(NamedTuple):
+    """The controller's record of a group's replicas."""
+
+    replicas: tuple[int, ...]
+    previous: tuple[int, ...] = ()
+    """The other side of a move in progress."""
+    survivors: tuple[int, ...] = ()
+    """The replicas that continue in a forced recovery."""
+    term: int = -1
+    """The latest term that clients may know."""
 
 
 MIB = 1 << 20

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from engine.model.ids import NodeId
 from engine.raft.entries import Mark, Position, Run
+from engine.raft.integrity import Integrity, Replacement
 from engine.raft.membership import Configuration
 from engine.raft.messages import Heartbeat, Message
 
@@ -20,12 +21,13 @@ class Role(Enum):
 
 
 class HardState(NamedTuple):
-    """The persistent state besides the log: term and vote."""
+    """The persistent state besides the log: term, vote and integrity."""
 
     term: int
     vote: NodeId | None
     number: int = 0
     """Counts changes within a process; `advance(hard_state=number)` says that this one is durable. Not stored."""
+    integrity: Integrity = Integrity.COMPLETE
 
 
 class Truncation(NamedTuple):
@@ -103,8 +105,8 @@ class Ready:
     """The new members, possibly not committed yet."""
     leadership: Leadership | None = None
     read_indexes: tuple[ReadIndex, ...] = ()
-    lost_log: bool | None = None
-    """True: this replica lost its log (store this durably until False); False: it is restored; None: unchanged."""
+    replacement: Replacement | None = None
+    """Replace the untrusted log by an empty one, and start a new core on that."""
     missing_entries: tuple[MissingEntries, ...] = ()
     """Followers that seem to have lost entries that they acknowledged as durable. Query each
     (`RaftCore.has_entries`), and call `confirm_entries` if it has them.

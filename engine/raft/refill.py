@@ -1,19 +1,21 @@
-"""Restores replicas that lost their logs: determines when they are complete again.
+"""Admits replicas that are new, lost their logs or are unverified (ADR 16).
 
-A replica that lost its log neither votes nor counts towards a majority (`RaftCore.lost_log`). Its leader replicates the log to
-it as usual and writes a mark for it (`Method.RECOVERY_END`). Once that mark is committed and durable on the replica, it is a full
-member again. A write-cached log that is unverified after a crash (`Replica.is_unverified`) is verified the same way.
+Such a replica has its leader write a mark for it (`Method.RECOVERY_END`). The core takes the next step once that mark is
+committed; see `RaftCore.refilled_at`.
 
 A leader may also find that a follower's log ends before a position that the follower acknowledged. It asks the follower
 whether the entry is missing (`Method.HAS_ENTRY`) before the log is treated as lost.
 """
 
 import asyncio
+import logging
 from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
+from engine.raft import salvage
 from engine.raft.entries import Position
 from engine.raft.errors import RaftRefusal
+from engine.raft.integrity import Integrity
 from engine.raft.ready import MissingEntries
 from engine.rpc.errors import RpcError
 from engine.rpc.messages import EntryResponse, HasEntryRequest, LostLog, RecoveryEnd, RecoveryRequest
@@ -23,6 +25,8 @@ from engine.rpc.network import Network
 if TYPE_CHECKING:
     from engine.raft.driver import GroupManager
     from engine.raft.group import Group
+
+logger = logging.getLogger("engine.raft")
 
 INTERVAL_S = 0.2
 """The delay between two rounds of requests."""
@@ -38,16 +42,26 @@ class Refill:
         self._manager = manager
         self._network = network
         self._lost: dict[int, None] = {}
-        self._without_snapshot: set[Group] = set()
         self._task: asyncio.Task[None] | None = None
         self._checks: dict[tuple[int, NodeId], asyncio.Task[None]] = {}
         Method.RECOVERY_END.serve(network, self._handle_recovery_ends)
         Method.HAS_ENTRY.serve(network, self._handle_has_entry)
 
-    def add(self, group: "Group", *, replace: bool = False) -> None:
-        """Restore this group's replica."""
-        if replace:  # only an empty log receives the leader's snapshot
-            self._without_snapshot.add(group)
+    def integrity_changed(self, group: "Group") -> None:
+        """Track a replica that was opened incomplete, or whose integrity has changed."""
+        log, integrity = group.log, group.core.integrity
+        if integrity is Integrity.COMPLETE:
+            logger.info(
+                "%s: the log of this replica is restored up to offset %d", log.partition, log.end_offset
+            )
+            return
+        if integrity is Integrity.UNTRUSTED:
+            logger.error(
+                "%s: the log of this replica is lost, up to offset %d; it votes again once the other replicas have "
+                "restored it",
+                log.partition,
+                self._manager.storage.lost.ends.get(log.log_id, log.end_offset),
+            )
         self._lost[group.group_id] = None
         if self._task is None or self._task.done():
             self._task = self._manager.loop.create_task(self._run())
@@ -62,7 +76,7 @@ class Refill:
     # --- the replica that lost its log
 
     def incomplete(self) -> list["Group"]:
-        """Groups whose logs here are lost or unverified."""
+        """Return the groups whose replicas here are not complete."""
         groups = self._manager.groups
         return [
             groups[group_id]
@@ -74,21 +88,13 @@ class Refill:
         while self._lost:
             await asyncio.sleep(INTERVAL_S)
             incomplete = self.incomplete()
-            for group_id in self._lost.keys() - {group.group_id for group in incomplete}:
-                if (complete := self._manager.groups.get(group_id)) is not None:
-                    complete.store.log_verified()
             self._lost = dict.fromkeys(group.group_id for group in incomplete)
-            self._without_snapshot.intersection_update(incomplete)
             by_leader: dict[NodeId, list[Group]] = {}
             for group in incomplete:
-                replicas = set(self._manager.settled_replicas(group) or ())
-                is_pair = len(replicas) == 2 and group.node in replicas
-                group.core.only_peer = NodeId(min(replicas - {group.node})) if is_pair else None
-                if not group.core.wants_refill or group.leader is None or group.error is not None:
+                if group.error is not None:
                     continue
-                if group in self._without_snapshot:
-                    self._manager.replace_log(group, "the state of its deleted records is lost", keep=True)
-                else:
+                salvage.follow_assignment(group, self._manager.assignment(group.log))
+                if group.core.wants_refill and group.leader is not None:
                     by_leader.setdefault(group.leader, []).append(group)
             await asyncio.gather(
                 *(
@@ -107,7 +113,7 @@ class Refill:
         except RpcError:
             return  # retried in the next round
         for (group, term), end in zip(requested, ends, strict=False):
-            if end.known and group.error is None:
+            if end.known and group.error is None and self._manager.groups.get(group.group_id) is group:
                 group.core.refilled_at(term, Position(end.offset, end.marks))
                 group.process_ready()
 

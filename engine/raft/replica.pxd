@@ -1,5 +1,7 @@
 from engine.raft.log_view cimport LogView
 
+cdef object _COMPLETE
+
 
 cdef class Replica:
     cdef public list _held
@@ -17,30 +19,29 @@ cdef class Replica:
     cdef public bint has_ready
     cdef public object last_contact_tick
     cdef public list heartbeats
-    cdef public bint is_diverged
+    cdef public object integrity
     cdef public bint is_quiet
     cdef public bint is_removed
-    cdef public bint is_unverified
     cdef public object leader
     cdef public object led_term
-    cdef public object joined_at
     cdef public LogView log
-    cdef public bint lost_log
-    cdef public bint lost_log_changed
     cdef public list marks
     cdef public object matched
     cdef public list messages
     cdef public object node
-    cdef public object only_peer
     cdef public object random_below
     cdef public list read_indexes
+    cdef public object replacement
     cdef public object reset
     cdef public object role
     cdef public object run
     cdef public object term
     cdef public object truncation
     cdef public object vote
+    cdef public frozenset waived_for
     cdef public bint wants_commits
+
+    cpdef bint counts_for(self, node) except -1
 
     cpdef note_leader_contact(self)
 

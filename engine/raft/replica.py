@@ -4,14 +4,18 @@ from engine.base.errors import InvariantError, invariant
 from engine.model.ids import NodeId
 from engine.raft.config import RaftConfig, RandomBelow, TickClock
 from engine.raft.entries import Mark, Position, Run
+from engine.raft.integrity import Event, Integrity, Replacement
 from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
 from engine.raft.messages import Heartbeat, Message, VoteRequest
-from engine.raft.quorum import Trust
 from engine.raft.ready import HardState, ReadIndex, Reset, Role, Truncation
 
 HELD_MAX = 256
 """Messages held until the hard state is durable; beyond that the oldest are dropped."""
+NO_NODES: frozenset[NodeId] = frozenset()
+
+# Looking a member up on its enum class is slow.
+_COMPLETE = Integrity.COMPLETE
 
 
 class Replica:
@@ -32,30 +36,27 @@ class Replica:
         "has_caught_up",
         "has_ready",
         "heartbeats",
-        "is_diverged",
+        "integrity",
         "is_quiet",
         "is_removed",
-        "is_unverified",
-        "joined_at",
         "last_contact_tick",
         "leader",
         "led_term",
         "log",
-        "lost_log",
-        "lost_log_changed",
         "marks",
         "matched",
         "messages",
         "node",
-        "only_peer",
         "random_below",
         "read_indexes",
+        "replacement",
         "reset",
         "role",
         "run",
         "term",
         "truncation",
         "vote",
+        "waived_for",
         "wants_commits",
     )
 
@@ -70,7 +71,7 @@ class Replica:
         term: int = -1,
         vote: NodeId | None = None,
         commit: Position | None = None,
-        lost_log: bool = False,
+        integrity: Integrity = Integrity.COMPLETE,
     ) -> None:
         self.node = node
         self.config = config
@@ -93,20 +94,10 @@ class Replica:
         """The group is idle and no timer runs: the driver reports when the leader's node is down."""
         self.is_removed = False
         """A voter reported that this replica was removed from the group. It does not campaign until a leader contacts it."""
-        self.lost_log = lost_log
-        """Acknowledged entries, or votes, are missing on disk. Until it is restored, this replica does not campaign, and
-        no majority relies on it; see `RaftCore.refill`."""
-        self.only_peer: NodeId | None = None
-        """While the log is lost: the other replica, if the controller lists exactly two and is not moving them. Set by the driver."""
-        self.is_unverified = False
-        """A crash may have lost the end of the write-cached log. Until it has caught up, this replica's votes
-        are restricted.
-        """
-        self.joined_at: tuple[int, int] | None = None
-        """For a replica that was added to an existing group: the term of its first leader, and the number of marks that
-        were committed then. Set by the driver; see `predates_joining`."""
-        self.is_diverged = False
-        """The leader's log conflicts with entries that are committed here. The driver must replace this log."""
+        self.integrity = integrity
+        """Changed only by `transition`."""
+        self.waived_for = NO_NODES
+        """The candidates and leaders that may rely on this replica although it is not complete; see `RaftCore.waive`."""
         self.led_term: int | None = None
         """The latest term that this replica led, if its log has lost nothing since."""
         self.campaigns_from = 0
@@ -120,7 +111,7 @@ class Replica:
         # For the next Ready:
         self.hard_state_changed = self.has_ready = self.term != term
         self.configuration_changed = False
-        self.lost_log_changed = False
+        self.replacement: Replacement | None = None
         self.reset: Reset | None = None
         self.truncation: Truncation | None = None
         self.marks: list[Mark] = []
@@ -144,11 +135,24 @@ class Replica:
         return self.node in self.log.configuration.voters
 
     @property
-    def trust(self) -> Trust:
-        """How far elections can rely on this replica's log."""
-        if self.lost_log:
-            return Trust.LOST
-        return Trust.UNVERIFIED if self.is_unverified else Trust.COMPLETE
+    def lost_log(self) -> bool:
+        """Whether this replica may lack votes and synced entries of its node."""
+        return self.integrity in (Integrity.LEARNING, Integrity.UNTRUSTED)
+
+    def integrity_for(self, candidate: NodeId) -> Integrity:
+        """Return how far `candidate` can rely on this replica's vote."""
+        return _COMPLETE if candidate in self.waived_for else self.integrity
+
+    def counts_for(self, node: NodeId) -> bool:
+        """Return whether this replica counts towards the majorities of `node` as the leader."""
+        return self.integrity is _COMPLETE or not self.lost_log or node in self.waived_for
+
+    def transition(self, event: Event) -> None:
+        """Apply `event` to the integrity. Messages are held until a change is durable."""
+        integrity = self.integrity.after(event)
+        if integrity is not self.integrity:
+            self.integrity, self.waived_for = integrity, NO_NODES
+            self.set_hard_state(self.term, self.vote)
 
     @property
     def may_campaign(self) -> bool:
@@ -156,18 +160,9 @@ class Replica:
 
         If only the removed voter has the change in its log, no other replica can be elected (thesis 4.2.2).
         """
-        if self.is_removed or self.lost_log or self.clock.now < self.campaigns_from:
-            return False
-        if self.predates_joining(self.log.last_term, self.log.end):
+        if self.is_removed or not self.counts_for(self.node) or self.clock.now < self.campaigns_from:
             return False
         return self.is_voter or self.node in self.log.configuration_before(self.commit).voters
-
-    def predates_joining(self, last_term: int, end: Position) -> bool:
-        """Return whether a log with this end is older than this replica's membership.
-
-        If such a log names this node as a voter, it refers to an earlier replica, whose entries and votes were deleted.
-        """
-        return self.joined_at is not None and (last_term, end.marks) < self.joined_at
 
     def become_follower(self, term: int, leader: NodeId | None) -> None:
         """Follow `leader` (None: unknown) in `term`, which is not older than the current one."""
@@ -197,7 +192,7 @@ class Replica:
 
     @property
     def hard_state(self) -> HardState:
-        return HardState(self.term, self.vote, self.hard_state_number)
+        return HardState(self.term, self.vote, self.hard_state_number, self.integrity)
 
     # --- time ---
 

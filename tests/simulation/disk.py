@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from engine.model.ids import NodeId
 from engine.raft.entries import ORIGIN, Mark, Position
+from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 
 
@@ -59,8 +60,7 @@ class Image:
     start_hash: int = 0
     marks: list[Mark] = field(default_factory=list)
     batches: list[Batch] = field(default_factory=list)
-    lost_log: bool = False
-    """Whether the disk lost its log and the replica has not been refilled yet."""
+    integrity: Integrity = Integrity.COMPLETE
 
     def copy(self) -> "Image":
         return replace(self, marks=list(self.marks), batches=list(self.batches))
@@ -78,16 +78,10 @@ class HardStateWrite(NamedTuple):
     number: int
     term: int
     vote: NodeId | None
+    integrity: Integrity
 
     def apply(self, image: Image) -> None:
-        image.term, image.vote = self.term, self.vote
-
-
-class LostLogWrite(NamedTuple):
-    lost_log: bool
-
-    def apply(self, image: Image) -> None:
-        image.lost_log = self.lost_log
+        image.term, image.vote, image.integrity = self.term, self.vote, self.integrity
 
 
 class MarkWrite(NamedTuple):
@@ -133,7 +127,7 @@ class StartWrite(NamedTuple):
         image.batches = [batch for batch in image.batches if batch.next_offset > self.start.offset]
 
 
-Write = HardStateWrite | LostLogWrite | MarkWrite | DataWrite | TruncateWrite | StartWrite
+Write = HardStateWrite | MarkWrite | DataWrite | TruncateWrite | StartWrite
 
 
 class Disk:
@@ -183,9 +177,9 @@ class Disk:
                     write.apply(self.durable)
         self._restart()
 
-    def lose_log(self, left: Image) -> None:
+    def lose_log(self, left: Image, integrity=Integrity.UNTRUSTED) -> None:
         """Simulate a deleted log or a replaced disk, leaving only `left`."""
-        left.lost_log = True
+        left.integrity = integrity
         self.durable = left
         self._restart()
 

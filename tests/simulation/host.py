@@ -10,6 +10,7 @@ from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
 from engine.raft.entries import Position, Run
 from engine.raft.errors import RaftRefusal
+from engine.raft.integrity import Integrity, Replacement
 from engine.raft.log_view import LogView
 from engine.raft.messages import AppendRequest, VoteRequest, VoteResponse
 from engine.raft.ready import MissingEntries, Ready, Role
@@ -22,7 +23,6 @@ from tests.simulation.disk import (
     Disk,
     HardStateWrite,
     Image,
-    LostLogWrite,
     MarkWrite,
     StartWrite,
     TruncateWrite,
@@ -103,11 +103,8 @@ class Host:
             log=log,
             term=image.term,
             vote=image.vote,
-            lost_log=image.lost_log,
+            integrity=image.integrity,
         )
-        voters = image.configuration.voters
-        if len(voters) == 2 and self.node in voters and not (self.world.change or self.world.early_change):
-            (self.core.only_peer,) = set(voters) - {self.node}
         self.core.wants_commits = self.node in self.world.waiting
         self.world.terms.check_term(self.node, self.core.term)
         self.heard = {}
@@ -155,10 +152,21 @@ class Host:
             self.core.tick()
         self.drain()
 
+        voters = self.disk.durable.configuration.voters
+        if len(voters) == 2 and self.node in voters and not (self.world.change or self.world.early_change):
+            self.core.waive(set(voters) - {self.node})
         if self.core.wants_refill and self.clock.now % REFILL_TICKS == 0:
             self.world.call(self, self.core.leader, self._handle_refill_request)
 
     # --- refilling a lost log: a model of `engine.raft.refill` ---
+
+    def _replace_log(self, core: RaftCore) -> None:
+        if core is self.core:
+            self.crash()
+            self.disk.lose_log(
+                Image(self.disk.durable.configuration, core.term, core.vote), Integrity.LEARNING
+            )
+            self.start()
 
     @staticmethod
     def _handle_refill_request(leader: "Host", requester: "Host") -> Callable[[], None] | None:
@@ -215,7 +223,7 @@ class Host:
         self.stepped = envelope.message
         self.core.step(envelope.message)
         require(
-            not self.core.is_diverged,
+            self.core.replacement is not Replacement.DIVERGED,
             f"node {self.node}: {envelope.message} conflicts with committed entries",
         )
         self.drain()
@@ -311,7 +319,10 @@ class Host:
     def _apply_ready(self, ready: Ready) -> None:
         core, disk, world = self.core, self.disk, self.world
         if ready.hard_state is not None:
-            disk.write(HardStateWrite(ready.hard_state.number, ready.hard_state.term, ready.hard_state.vote))
+            state = ready.hard_state
+            if state.integrity is Integrity.COMPLETE is not disk.volatile.integrity:
+                world.count("refilled")
+            disk.write(HardStateWrite(state.number, state.term, state.vote, state.integrity))
         if ready.reset is not None:
             start, term, configuration, generation = ready.reset
             require(start > self.verified, f"node {self.node} resets to {start}, committed {self.verified}")
@@ -320,10 +331,8 @@ class Host:
             self.chain = Chain(start, prefix)
             self.verified = start
             self.waiting.clear()
-        if ready.lost_log is not None:
-            disk.write(LostLogWrite(ready.lost_log))
-            if not ready.lost_log:
-                world.count("refilled")
+        if ready.replacement is not None:
+            world.later(1, self._replace_log, core)
         for missing in ready.missing_entries:
             world.call(self, missing.node, partial(self._handle_has_entry, core.term, missing))
         if ready.truncation is not None:
@@ -371,7 +380,8 @@ class Host:
         if not response.prevote:
             self.world.elections.votes(self.node, response.term, response.to)
         request, log = self.stepped, self.core.log
-        if isinstance(request, VoteRequest) and request.sender == response.to:
+        is_trusted = self.core.integrity is not Integrity.UNTRUSTED
+        if is_trusted and isinstance(request, VoteRequest) and request.sender == response.to:
             require(
                 (request.last_term, request.last) >= (log.last_term, log.end),
                 f"node {self.node} votes for node {response.to}, which has less",

@@ -12,6 +12,7 @@ from engine.raft import election, following, quorum
 from engine.raft.core import RaftCore
 from engine.raft.entries import ORIGIN, Mark
 from engine.raft.errors import ChangeRefused
+from engine.raft.integrity import Integrity
 from engine.raft.leading import LeaderState
 from engine.raft.log_view import LogView
 from engine.raft.membership import check_change
@@ -350,7 +351,7 @@ def _truncate_possibly_committed_entries() -> AbstractContextManager[object]:
 
 
 def _ignore_lost_log() -> AbstractContextManager[object]:
-    def init(self, *arguments, lost_log, **named):
+    def init(self, *arguments, integrity, **named):
         real(self, *arguments, **named)
 
     real = Replica.__init__
@@ -360,7 +361,7 @@ def _ignore_lost_log() -> AbstractContextManager[object]:
 def _vote_without_a_log() -> AbstractContextManager[object]:
     def with_a_log(real):
         def respond(replica, request):
-            with patch.object(replica, "lost_log", new=False):
+            with patch.object(replica, "integrity", new=Integrity.COMPLETE):
                 real(replica, request)
 
         return respond

@@ -14,6 +14,7 @@ from random import Random
 from engine.model.ids import NodeId
 from engine.raft.config import RaftConfig
 from engine.raft.errors import RaftRefusal
+from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 from engine.raft.ready import Role
 from tests.simulation.checkers import (
@@ -476,7 +477,11 @@ class World:
         many logs are lost already.
         """
         voters = next(iter(self.hosts.values())).disk.durable.configuration.voters
-        lost = {other.node for other in self.hosts.values() if other.disk.durable.lost_log} | {host.node}
+        lost = {
+            other.node
+            for other in self.hosts.values()
+            if other.disk.durable.integrity is not Integrity.COMPLETE
+        } | {host.node}
         if host.node not in voters or len(lost & set(voters)) > (
             1 if len(voters) == 2 else (len(voters) - 1) // 2
         ):

@@ -7,7 +7,8 @@ from functools import cache, partial
 from engine.admin.services.state import BrokerView, PartitionView
 from engine.model.ids import NodeId
 from engine.model.topic_name import INTERNAL_TOPICS
-from engine.raft.quorum import Trust, elects, majority
+from engine.raft.integrity import Integrity
+from engine.raft.quorum import elects, majority
 
 
 class Reason(StrEnum):
@@ -38,9 +39,10 @@ def can_elect(
 
     is_settled: no move is in progress, so the lost replica of a pair may vote for the other.
     """
-    trust = dict.fromkeys(unverified, Trust.UNVERIFIED)
-    trust |= dict.fromkeys(lost, Trust.LOST_PEER if is_settled else Trust.LOST)
-    support = {NodeId(node): trust.get(node, Trust.COMPLETE) for node in up}
+    trust = dict.fromkeys(unverified, Integrity.UNVERIFIED)
+    is_waived = is_settled and len(voters) == 2 and len(lost) == 1
+    trust |= dict.fromkeys(lost, Integrity.COMPLETE if is_waived else Integrity.UNTRUSTED)
+    support = {NodeId(node): trust.get(node, Integrity.COMPLETE) for node in up}
     return elects([NodeId(node) for node in voters], support)
 
 

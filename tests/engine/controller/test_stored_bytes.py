@@ -33,6 +33,8 @@ FIXED_VALUES = {
 }
 """Values, by field name, that cannot be derived from the field's type."""
 STORED_SEPARATELY = {(PartitionMetadata, "disabled"), (PartitionMetadata, "archive")}
+ADDED_LATER = {(PartitionMetadata, "founders"), (PartitionMetadata, "revision")}
+"""Fields that keep their defaults in the examples, so that the recorded bytes stay those of earlier releases."""
 is_full = pytest.mark.parametrize("full", [False, True], ids=["minimal", "full"])
 
 
@@ -68,7 +70,8 @@ def example(kind, full, omitted=()):
             **{
                 name: FIXED_VALUES[name] if name in FIXED_VALUES else build(hints[name])
                 for name, parameter in inspect.signature(hint).parameters.items()
-                if (full or parameter.default is parameter.empty) and (hint, name) not in omitted
+                if (full or parameter.default is parameter.empty)
+                and (hint, name) not in {*omitted, *ADDED_LATER}
             }
         )
 
@@ -123,6 +126,14 @@ def test_mistyped_record_fields_are_rejected(kind):
 )
 def test_other_forms_of_a_record_are_read(text, rewritten):
     assert CODEC.encode(CODEC.decode(*key_and_value(text))) == key_and_value(rewritten)
+
+
+def test_founders_and_revision_are_stored_under_their_own_keys():
+    partition = PartitionMetadata(
+        index=0, log_id=1, leader=2, replicas=(2,), isr=(2,), founders=(), revision=3
+    )
+    body = {"i": 0, "log": 1, "l": 2, "e": 0, "r": [2], "isr": [2], "v": [], "n": 3}
+    assert (partition.to_json(), PartitionMetadata.from_json(body)) == (body, partition)
 
 
 def test_snapshot_bytes_are_unchanged():

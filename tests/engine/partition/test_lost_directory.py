@@ -29,7 +29,8 @@ def test_a_replica_is_refilled_and_nothing_acknowledged_is_lost(with_cluster, ot
             await lagging.start()
             await victim.start()  # these two form a majority that has none of the records
             await leader.start()
-        await until(lambda: not victim.partition.group.core.lost_log, "refilled")
+        await until(lambda: victim.current.group and not victim.current.group.core.lost_log, "refilled")
+        victim.partition = victim.current
         first = await cluster.leader()
         assert {node.partition.end_offset for node in cluster.nodes} == {50}
         assert 1 not in victim.storage.lost

@@ -200,6 +200,7 @@ def test_members_can_be_added_promoted_and_removed(in_memory, waiting):
         first.group().change_members(first.group().configuration.adding_learner(2))
         await waiting(lambda: second.owners[1].high_watermark == 20, "the learner to catch up")
         await waiting(lambda: second.group().configuration == Configuration(voters=(1,), learners=(2,)))
+        await waiting(lambda: 2 in first.group().followers.holding(20), "the learner's admission")
         first.group().change_members(first.group().configuration.adding_voter(2))
         await waiting(lambda: second.group().configuration.voters == (1, 2))
         await waiting(lambda: first.group().core.commit == first.group().core.log.end)
@@ -382,41 +383,41 @@ def test_config_is_checked():
     assert DriverConfig().raft.heartbeat_ticks < DriverConfig().raft.election_ticks
 
 
-def test_membership_of_a_lost_log_survives_restarts(in_memory, waiting):
+def test_a_missing_directory_that_returns_after_restarts_is_used_again(in_memory, waiting):
     """The group grows from one voter to three. Without the log's marks, its stored state lists only the first."""
 
     async def scenario(world):
         first, *others = await world.start(1, 2, 3)
         await first.open(voters=(1,))
         await world.leader()
-        end = first.append(b"a", b"b", b"c")
+        first.append(b"a", b"b", b"c")
         for node in others:
             await node.open(voters=())
-            first.group().change_members(first.group().configuration.adding_learner(node.node_id))
-            await waiting(lambda node=node: node.owners[1].high_watermark == end, "the learner to catch up")
-            first.group().change_members(first.group().configuration.adding_voter(node.node_id))
-            await waiting(lambda: first.group().core.commit == first.group().core.log.end)
+        await waiting(lambda: step(first.group(), (1, 2, 3)), "the move")
+        first.group().transfer_leadership(2)
+        end = (await world.leader(among=others)).append(b"d")
+        await waiting(lambda: first.owners[1].high_watermark == end)
         directory = first.group().log.directory
         for node in (first, *others):
             await node.stop()
-        shutil.rmtree(directory)
+        shutil.move(directory, world.directory / "unmounted")
         for _ in range(3):  # the other nodes are down
             await first.start()
             await first.open(voters=(1, 2, 3))
             assert 1 in first.storage.lost
             assert first.group().log.end_offset == 0
             await first.stop()
-        for node in (*others, first):
-            await node.start()
-            await node.open()
-        await waiting(lambda: 1 not in first.storage.lost, "the log to be refilled")
-        assert first.values() == [(0, b"a"), (1, b"b"), (2, b"c")]
-        await waiting(lambda: 2 not in first.storage.key_value.items(1))
+        shutil.rmtree(directory)
+        shutil.move(world.directory / "unmounted", directory)
+        await first.start()
+        group = await first.open()
+        assert (group.core.needs_refill, group.log.end_offset) == (False, end)
+        assert group.configuration.voters == (1, 2, 3)
 
     in_memory(scenario)
 
 
-def test_a_learner_that_lost_its_log_is_promoted_only_once_it_is_restored(in_memory, waiting):
+def test_a_learner_is_promoted_only_once_it_is_admitted(in_memory, waiting):
     """Until then it counts towards no majority, so two voters could never commit its refill mark."""
 
     async def scenario(world):
@@ -425,7 +426,6 @@ def test_a_learner_that_lost_its_log_is_promoted_only_once_it_is_restored(in_mem
         await world.leader()
         end = first.append(b"a")
         learner = await second.open(voters=())
-        learner.mark_log_lost()
         await second.manager.refill.close()  # delay its request for the refill mark
         leader.change_members(leader.configuration.adding_learner(2))
         await waiting(lambda: leader.followers.durable_offset_of(2) == end, "the learner to catch up")
@@ -433,7 +433,7 @@ def test_a_learner_that_lost_its_log_is_promoted_only_once_it_is_restored(in_mem
         assert not step(leader, (1, 2))
         assert leader.configuration.voters == (1,)
 
-        second.manager.refill.add(learner)
+        second.manager.refill.integrity_changed(learner)
         await waiting(lambda: step(leader, (1, 2)), "the promotion")
         end = first.append(b"b")
         await waiting(lambda: leader.high_watermark == end, "a commit by both")

@@ -11,9 +11,10 @@ from engine.raft import codec
 from engine.raft.batches import find_mismatch, split, starting_at
 from engine.raft.core import RaftCore
 from engine.raft.entries import Position, Run
+from engine.raft.integrity import Integrity
 from engine.raft.log_view import LogView
 from engine.raft.messages import AppendRequest, VoteRequest, VoteResponse
-from engine.raft.quorum import Trust, elects
+from engine.raft.quorum import elects
 from engine.raft.ready import Role
 from engine.wire.batch_header import parse_header
 from engine.wire.empty_batches import empty_batches
@@ -21,13 +22,13 @@ from engine.wire.records import build_batch
 from tests.engine.raft.group import CONFIG, Group, log_of
 
 TERM = 3
-LOST = (Trust.LOST, Trust.LOST_PEER)
-RESTRICTED = (Trust.UNVERIFIED, *LOST)
+LOST = (Integrity.LEARNING, Integrity.UNTRUSTED)
+RESTRICTED = (Integrity.UNVERIFIED, *LOST)
 
 
 def restart(group, number, trust, log=None):
     """Restart a replica with `log`. A lost replica forgets its term and vote, and by default its whole log."""
-    node, is_lost = group.nodes[number], trust is Trust.LOST
+    node, is_lost = group.nodes[number], trust in LOST
     node.core = RaftCore(
         NodeId(number),
         config=CONFIG,
@@ -36,9 +37,8 @@ def restart(group, number, trust, log=None):
         log=log or (LogView(group.configuration) if is_lost else node.core.log),
         term=-1 if is_lost else node.core.term,
         vote=None if is_lost else node.core.vote,
-        lost_log=is_lost,
+        integrity=trust,
     )
-    node.core.is_unverified = trust is Trust.UNVERIFIED
     for other in group.nodes:
         if other != number:
             group[other].peer_down(NodeId(number))
@@ -99,7 +99,7 @@ def refill(group, leader, number):
 def outcomes(count):
     """Yield (voters, support) for every combination of absent, complete, unverified and lost voters."""
     voters = [NodeId(number) for number in range(count)]
-    for states in product((None, *Trust), repeat=count):
+    for states in product((None, *Integrity), repeat=count):
         yield voters, {voter: trust for voter, trust in zip(voters, states, strict=True) if trust is not None}
 
 
@@ -119,7 +119,9 @@ def test_an_electorate_has_a_reliable_member_of_every_majority(count):
 def test_a_complete_majority_or_all_voters_without_a_lost_log_elect(count):
     for voters, support in outcomes(count):
         states = list(support.values())
-        if 2 * states.count(Trust.COMPLETE) > count or (len(states) == count and not set(LOST) & set(states)):
+        if 2 * states.count(Integrity.COMPLETE) > count or (
+            len(states) == count and not set(LOST) & set(states)
+        ):
             assert elects(voters, support), support
 
 
@@ -128,11 +130,11 @@ def test_a_complete_vote_never_undoes_an_election(count):
     """`Votes.lost` relies on this when it assumes that outstanding votes are complete."""
     for voters, support in outcomes(count):
         if elects(voters, support):
-            assert all(elects(voters, support | {voter: Trust.COMPLETE}) for voter in voters), support
+            assert all(elects(voters, support | {voter: Integrity.COMPLETE}) for voter in voters), support
 
 
 def test_votes_of_non_voters_are_ignored():
-    assert not elects([1, 2, 3], dict.fromkeys((1, 4, 5), Trust.COMPLETE))
+    assert not elects([1, 2, 3], dict.fromkeys((1, 4, 5), Integrity.COMPLETE))
 
 
 # --- restricted votes
@@ -141,8 +143,7 @@ def test_votes_of_non_voters_are_ignored():
 def vote_of(trust, *, prevote):
     """Return the response of a voter in term 0 to an up-to-date candidate for term 5."""
     group = replicated()
-    voter = restart(group, 2, Trust.LOST if trust in LOST else trust)
-    voter.only_peer = 3 if trust is Trust.LOST_PEER else None
+    voter = restart(group, 2, trust)
     log = group[3].log
     voter.step(
         VoteRequest(
@@ -154,10 +155,10 @@ def vote_of(trust, *, prevote):
 
 
 @pytest.mark.parametrize("prevote", [False, True])
-@pytest.mark.parametrize("trust", Trust)
+@pytest.mark.parametrize("trust", [Integrity.COMPLETE, Integrity.UNVERIFIED, Integrity.LEARNING])
 def test_a_vote_keeps_its_restriction_on_the_wire(trust, prevote):
     response = vote_of(trust, prevote=prevote)
-    assert response.restricted is (None if trust is Trust.COMPLETE else trust)
+    assert response.restricted is (None if trust is Integrity.COMPLETE else trust)
     frame = struct.pack(codec._FRAME.format, codec.VERSION, 1, 1) + codec.encode(7, response)
     _, messages = codec.decode(memoryview(frame), response.sender, response.to)
     assert [received[:2] for received in messages] == [(7, response)]
@@ -179,35 +180,35 @@ def test_an_earlier_release_reads_a_restricted_vote_as_a_refusal_in_its_own_term
 
 def test_the_complete_one_of_two_voters_is_elected_and_refills_the_other():
     group = replicated((1, 2))
-    lost = restart(group, 1, Trust.LOST)
+    lost = restart(group, 1, Integrity.LEARNING)
     run(group)
     assert leaders(group) == []
-    lost.only_peer = 2
+    lost.waive([2])
     run(group)
     assert leaders(group) == [2]
     commit(group, 2)
     refill(group, 2, 1)
-    assert lost.trust is Trust.COMPLETE
+    assert lost.integrity is Integrity.COMPLETE
     assert lost.commit == group[2].log.end
     assert lost.end_offset == 10
 
 
 def test_two_lost_voters_elect_no_leader():
     group = replicated((1, 2))
-    restart(group, 1, Trust.LOST).only_peer = 2
-    restart(group, 2, Trust.LOST).only_peer = 1
+    restart(group, 1, Integrity.LEARNING).waive([2])
+    restart(group, 2, Integrity.LEARNING).waive([1])
     run(group)
     assert leaders(group) == []
 
 
 def test_four_voters_recover_from_one_lost_log():
     group = replicated((1, 2, 3, 4))
-    lost = restart(group, 1, Trust.LOST)
+    lost = restart(group, 1, Integrity.LEARNING)
     run(group)
     (leader,) = leaders(group)
     commit(group, leader)
     refill(group, leader, 1)
-    assert (lost.trust, lost.commit.offset) == (Trust.COMPLETE, 10)
+    assert (lost.integrity, lost.commit.offset) == (Integrity.COMPLETE, 10)
 
 
 def test_two_lost_voters_of_four_do_not_elect_a_lagging_one():
@@ -216,8 +217,8 @@ def test_two_lost_voters_of_four_do_not_elect_a_lagging_one():
     group.isolate(4)
     commit(group, 1)
     group.isolate(1)
-    restart(group, 2, Trust.LOST)
-    restart(group, 3, Trust.LOST)
+    restart(group, 2, Integrity.LEARNING)
+    restart(group, 3, Integrity.LEARNING)
     run(group)
     assert leaders(group) == []
 
@@ -225,8 +226,8 @@ def test_two_lost_voters_of_four_do_not_elect_a_lagging_one():
 def test_two_lost_voters_of_four_do_not_commit_with_the_leader_alone():
     group = replicated((1, 2, 3, 4))
     group.isolate(4)
-    restart(group, 2, Trust.LOST)
-    restart(group, 3, Trust.LOST)
+    restart(group, 2, Integrity.LEARNING)
+    restart(group, 3, Integrity.LEARNING)
     group.propose(1, 5)
     run(group, 6)
     assert group[2].end_offset == group[3].end_offset == 10
@@ -280,7 +281,7 @@ def test_a_lost_log_during_a_membership_change_elects_no_leader_without_committe
         commit(group, intact)
     assert group[intact].end_offset == group[lost].end_offset == 10
     group.isolate(intact)
-    restart(group, lost, Trust.LOST)
+    restart(group, lost, Integrity.LEARNING)
     run(group)
     assert [number for number in leaders(group) if group[number].end_offset < 10] == []
 
@@ -298,7 +299,7 @@ def test_an_unverified_voter_does_not_elect_a_lagging_one():
     group.isolate(3)
     commit(group, 1)
     group.isolate(1)
-    restart(group, 2, Trust.UNVERIFIED, truncated(group, 0))
+    restart(group, 2, Integrity.UNVERIFIED, truncated(group, 0))
     run(group)
     assert leaders(group) == []
     group.heal()
@@ -311,17 +312,17 @@ def test_after_a_power_cut_everywhere_the_longest_log_wins_once_all_voters_are_b
     group = replicated()
     group.isolate(longest)
     for number in group.nodes:
-        restart(group, number, Trust.UNVERIFIED, truncated(group, 5 if number == longest else number))
+        restart(group, number, Integrity.UNVERIFIED, truncated(group, 5 if number == longest else number))
     run(group)
     assert leaders(group) == []
     group.heal()
     run(group)
     assert leaders(group) == [longest]
-    assert group[longest].trust is Trust.COMPLETE
+    assert group[longest].integrity is Integrity.COMPLETE
     for number in group.nodes.keys() - {longest}:
-        assert group[number].trust is Trust.UNVERIFIED
+        assert group[number].integrity is Integrity.UNVERIFIED
         refill(group, longest, number)
-        assert (group[number].trust, group[number].commit.offset) == (Trust.COMPLETE, 5)
+        assert (group[number].integrity, group[number].commit.offset) == (Integrity.COMPLETE, 5)
 
 
 @pytest.mark.parametrize(("loses_tail", "expected"), [(False, [1]), (True, [])])
@@ -338,7 +339,7 @@ def test_the_previous_leader_is_elected_by_an_unverified_voter_unless_it_lost_da
     group.deliver()
     assert leaders(group) == []
     group.isolate(3)
-    restart(group, 2, Trust.UNVERIFIED, truncated(group, 2))
+    restart(group, 2, Integrity.UNVERIFIED, truncated(group, 2))
     run(group)
     assert leaders(group) == expected
 
@@ -346,7 +347,7 @@ def test_the_previous_leader_is_elected_by_an_unverified_voter_unless_it_lost_da
 def test_a_transfer_to_an_unverified_voter_leaves_a_leader():
     group = replicated()
     group.isolate(3)
-    restart(group, 2, Trust.UNVERIFIED)
+    restart(group, 2, Integrity.UNVERIFIED)
     run(group, 4)
     group[1].transfer_leadership(NodeId(2))
     group.drain(1)
@@ -361,12 +362,12 @@ def test_a_follower_whose_committed_entries_conflict_is_diverged_and_keeps_them(
     group = replicated()
     group.isolate(3)
     for number in (1, 2):
-        restart(group, number, Trust.LOST, truncated(group, 2)).accept_loss()
+        restart(group, number, Integrity.LEARNING, truncated(group, 2)).accept_loss(group.configuration, -1)
     run(group, 200)
     (leader,) = leaders(group)
     group.heal()
     run(group, 6)
-    assert group[3].is_diverged
+    assert group[3].integrity is Integrity.UNTRUSTED
     assert group[3].log.end == group[3].commit == Position(5, 1)
     assert group[leader].leading.progress[3].durable <= Position(2, 1)
 
@@ -382,7 +383,7 @@ def test_uncommitted_conflicts_and_repeated_requests_are_no_divergence():
     group.wire += [message for message in group.delivered if isinstance(message, AppendRequest)]
     group.deliver()
     assert group[1].commit == group[2].log.end
-    assert not any(group[number].is_diverged for number in group.nodes)
+    assert not any(group[number].lost_log for number in group.nodes)
 
 
 # --- batches of a compacted log

@@ -1,10 +1,16 @@
 """Votes of a replica that is added to an existing group."""
 
+import struct
+
 import pytest
 
 from engine.controller.balancer.reconfiguration import step
-from engine.raft.entries import Position
+from engine.raft.durable_records import StoredGroup, load
+from engine.raft.entries import Mark, Position
+from engine.raft.integrity import Integrity
+from engine.raft.membership import Configuration
 from engine.raft.messages import VoteRequest
+from engine.raft.ports import Assignment
 
 
 def grants_prevote(group, candidate, last_term, last):
@@ -29,15 +35,15 @@ async def lead_with_learner(world, waiting):
     return first, second, leader
 
 
-def test_an_empty_replica_votes_only_for_the_latest_log_of_a_majority_of_the_sources(in_memory):
+def test_an_empty_replica_does_not_vote_even_if_it_is_later_opened_as_a_founder(in_memory):
     async def scenario(world):
         (node,) = await world.start(4)
-        node.manager.joining.source_replicas = lambda _group: (1, 2, 3)
-        group = await node.open(voters=())
-        assert not grants_prevote(group, 1, 0, Position(22, 3))
-        assert not grants_prevote(group, 5, 0, Position(22, 3))
-        assert grants_prevote(group, 2, 1, Position(45, 8))
-        assert not grants_prevote(group, 1, 0, Position(22, 3))
+        for voters in ((), (4,)):
+            group = await node.open(voters=voters)
+            assert not grants_prevote(group, 1, 0, Position(22, 3))
+            assert not group.core.may_campaign
+            await node.stop()
+            await node.start()
 
     in_memory(scenario)
 
@@ -54,27 +60,16 @@ def test_a_learner_of_an_empty_partition_is_not_promoted_before_it_responds(in_m
     in_memory(scenario)
 
 
-@pytest.mark.parametrize("was_contacted", [True, False])
-def test_a_move_completes_if_the_leader_restarts_right_after_the_promotion(
-    with_world, waiting, was_contacted
-):
-    """A leader of an earlier release also promotes a replica that it has not contacted."""
-
+def test_a_move_completes_if_both_replicas_crash_right_after_the_promotion(with_world, waiting):
     async def scenario(world):
         first, second, leader = await lead_with_learner(world, waiting)
-        if was_contacted:
-            joined_at = leader.term, leader.core.commit.marks
-            await second.open(voters=())
-            await waiting(lambda: leader.followers.has_marks(2))
-        await second.stop()
+        await second.open(voters=())
+        await waiting(lambda: leader.followers.has_marks(2) and 2 in leader.followers.holding(0))
+        await second.kill()
         leader.change_members(leader.configuration.adding_voter(2))
         await first.stop()
-
         await second.start()
-        second.manager.joining.source_replicas = lambda _group: (1,)
-        learner = await second.open(voters=())
-        if was_contacted:
-            assert learner.core.joined_at == joined_at
+        await second.open(voters=())
         await first.start()
         leader = await first.open(voters=(1,))
         assert leader.configuration.voters == (1, 2)
@@ -83,12 +78,20 @@ def test_a_move_completes_if_the_leader_restarts_right_after_the_promotion(
     with_world(scenario)
 
 
-def test_a_forced_reconfiguration_lets_an_empty_replica_campaign(in_memory, waiting):
+def test_a_forced_recovery_lets_an_empty_replica_lead_in_a_new_term(in_memory, waiting):
     async def scenario(world):
         (node,) = await world.start(2)
+        node.manager.assignment = lambda _log: Assignment((2,), (2,), survivors=(2,), term=6)
         group = await node.open(voters=())
-        group.force_members([2])
         await waiting(lambda: group.leads)
-        assert group.core.may_campaign
+        assert (group.term, group.configuration.voters) == (7, (2,))
 
     in_memory(scenario)
+
+
+@pytest.mark.parametrize(("marks", "expected"), [(2, Integrity.LEARNING), (3, Integrity.COMPLETE)])
+def test_a_replica_added_by_cluster_version_22_learns_until_it_has_its_first_leaders_marks(marks, expected):
+    stored = StoredGroup(
+        configuration=Configuration(voters=(2,)), marks=[Mark(4, at, 0) for at in range(marks)]
+    )
+    assert load(stored.records() | {5: struct.pack(">qi", 4, 3)}).integrity(0) is expected

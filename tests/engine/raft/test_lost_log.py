@@ -8,12 +8,13 @@ from engine.model.ids import NodeId
 from engine.raft.core import RaftCore
 from engine.raft.entries import ORIGIN, Mark, Position, Run
 from engine.raft.errors import ChangeRefused, NotLeader
+from engine.raft.integrity import Integrity, Replacement
 from engine.raft.log_view import LogView
 from engine.raft.ready import Role
 from tests.engine.raft.group import CONFIG, Group
 
 
-def lose(group, number, *, term=-1, log=None):
+def lose(group, number, *, term=-1, log=None, integrity=Integrity.LEARNING):
     """Restart the replica with an empty disk, or with `log`."""
     node = group.nodes[number]
     node.clock.now = 0
@@ -25,7 +26,7 @@ def lose(group, number, *, term=-1, log=None):
         random_below=lambda limit: 0,
         log=log or LogView(group.configuration),
         term=term,
-        lost_log=True,
+        integrity=integrity,
     )
     for other in group.nodes.values():
         if other is not node:
@@ -98,7 +99,8 @@ def test_lost_replica_is_restored_after_its_refill_mark():
         group.tick(1, 2)
         group.deliver()
     assert not lost.lost_log
-    assert [ready.lost_log for ready in group.nodes[3].readies if ready.lost_log is not None] == [False]
+    stored = [ready.hard_state for ready in group.nodes[3].readies if ready.hard_state is not None]
+    assert [state.integrity for state in stored[-2:]] == [Integrity.LEARNING, Integrity.COMPLETE]
     assert lost.vote == 1  # whatever it had voted in this term, it votes for nobody else
     assert group[1].leading.in_sync(1000) == (1, 2, 3)
     with pytest.raises(NotLeader):
@@ -118,8 +120,7 @@ def test_refill_position_from_an_older_term_is_ignored():
 
 def test_leader_detects_a_follower_that_silently_lost_entries():
     group = group_with_lagging_follower()
-    lost = lose(group, 3, term=group[1].term)
-    lost.lost_log = False  # restored from an older disk image, so it cannot detect the loss
+    lost = lose(group, 3, term=group[1].term, integrity=Integrity.COMPLETE)  # from a recent disk snapshot
     group.heal()
     for _ in range(5):
         group.tick(1, 2)
@@ -144,14 +145,60 @@ def test_follower_counts_again_once_its_entries_are_confirmed():
     assert progress.counts
 
 
-def test_accept_loss_clears_the_flag_but_delays_campaigning():
+def test_accept_loss_lets_the_replica_count_but_delays_campaigning():
     group = group_with_lagging_follower()
     lost = lose(group, 3)
-    lost.accept_loss()
-    assert not lost.lost_log
+    lost.accept_loss(group.configuration, 7)
+    assert lost.counts_for(2)
+    assert lost.term == 7
     assert not lost.may_campaign
     group.nodes[3].clock.now += 10 * CONFIG.election_ticks
     assert lost.may_campaign
+
+
+def replacements(group, number):
+    return {ready.replacement for ready in group.nodes[number].readies} - {None}
+
+
+def test_untrusted_log_is_kept_until_a_majority_commits_without_it():
+    group = group_with_lagging_follower()
+    lost = lose(group, 3, log=group[3].log, integrity=Integrity.UNTRUSTED)
+    end = lost.log.end
+    settle(group, 1)
+    lost.refilled_at(lost.term, group[1].refill(NodeId(3), 77))
+    group.drain(1)
+    settle(group, 2)
+    assert (lost.leader, replacements(group, 3)) == (1, set())
+    group.heal()
+    settle(group, 5)
+    assert replacements(group, 3) == {Replacement.REDUNDANT}
+    assert (lost.log.end, lost.integrity) == (end, Integrity.UNTRUSTED)
+
+
+def test_learner_does_not_count_before_its_admission_is_durable():
+    group = group_with_lagging_follower()
+    lost = lose(group, 3)
+    group.heal()
+    settle(group, 5)
+    position = group[1].refill(NodeId(3), 77)
+    group.drain(1)
+    settle(group, 3)
+    group.nodes[3].syncs = False
+    lost.refilled_at(lost.term, position)
+    settle(group, 2)
+    assert not group[1].leading.progress[3].counts
+    group.nodes[3].sync()
+    settle(group, 1)
+    assert group[1].leading.progress[3].counts
+
+
+def test_waiver_narrows_to_the_first_leader():
+    """Two partial copies must not elect each other while the replica that refills them restarts."""
+    group = group_with_lagging_follower()
+    lost = lose(group, 3)
+    lost.accept_loss(group.configuration, -1)
+    settle(group, 1)
+    assert [lost.counts_for(node) for node in (1, 2, 3)] == [True, False, False]
 
 
 def restored_from_data(group, number):

@@ -15,6 +15,7 @@ PURE = [
     "entries",
     "errors",
     "following",
+    "integrity",
     "leading",
     "log_view",
     "membership",

@@ -29,10 +29,9 @@ async def with_old_end(world, waiting, *, away_records=3):
 
 def test_reappearing_stale_tail_is_truncated_again(in_memory, waiting, caplog):
     async def scenario(world):
-        leader, offline, end = await with_old_end(world, waiting)
-        await offline.open()
-        await waiting(lambda: offline.owners[1].high_watermark == end, "catching up")
-        assert offline.values() == leader.values()
+        leader, offline, _ = await with_old_end(world, waiting)
+        offline.storage.lost.mark_suspect([1])
+        assert (await offline.open()).log.end_offset == 1
         assert leader.manager.damaged_reads == 0
         assert leader.group().log.damage == ()
 

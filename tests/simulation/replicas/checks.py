@@ -96,9 +96,7 @@ class Checks:
             return
         if partition.log.damage:
             raise Violation(f"false damage: {host} reports {partition.log.damage[0]} on an intact disk")
-        awaits_copy = (
-            host.group is not None and host.group.core.lost_log and host.group.store._stored.needs_copy
-        )
+        awaits_copy = host.group is not None and host.group.core.lost_log
         if partition.log_start_offset and not (world.was_deleting or world.lost_only_replica or awaits_copy):
             raise Violation(f"log start: {host} starts at {partition.log_start_offset} without retention")
         max_bytes = world.random.choice((1, 300, 1 << 20))
@@ -216,5 +214,5 @@ def _describe(host: Host) -> str:
     core = group.core
     return (
         f"{host}: {core.role.value} in term {core.term}, commit {tuple(core.commit)}, end {tuple(core.log.end)}, "
-        f"voters {core.configuration.voters}, log {core.trust.value}"
+        f"voters {core.configuration.voters}, log {core.integrity.value}"
     )

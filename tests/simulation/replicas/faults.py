@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from engine.partition.errors import PartitionError
 from engine.raft.errors import RaftRefusal
-from engine.raft.quorum import Trust
 from engine.storage.checkpoint import read_checkpoint
 from tests.simulation.replicas.disk import HostDisk
 from tests.simulation.replicas.host import DATA, LOG_DIRECTORY, Host
@@ -71,12 +70,6 @@ class Faults:
             if host.storage is not None and host.storage.watch.missing:
                 host.kill()
                 host.start()
-        await asyncio.sleep(OPERATOR_DELAY_S)
-        # One of two logs is lost and the other is unverified: `unsafe-recover`.
-        hosts = {host.group.core.trust: host for host in self._holders() if host.group is not None}
-        if len(self._holders()) == 2 and hosts.keys() == {Trust.LOST, Trust.UNVERIFIED}:
-            host = hosts[Trust.UNVERIFIED]
-            host.process.run(host.group.accept_loss)
 
     def _holders(self) -> list[Host]:
         return [self._world.hosts[node] for node in sorted(self._world.assignment.holders)]

@@ -15,6 +15,7 @@ from engine.controller.local_partitions import LocalPartitions
 from engine.model.topic_config import TopicConfig
 from engine.partition.manager import PartitionManager
 from engine.partition.partition import Partition
+from engine.raft import ports
 from engine.raft.driver import GroupManager
 from engine.raft.group import Group
 from engine.storage.storage import Storage
@@ -148,8 +149,7 @@ class Host:
         )
         network.on_down.append(groups.node_disconnected)
         groups.on_leader_changed.append(world.checks.leader_changed)
-        groups.settled_replicas = self._settled_replicas
-        groups.joining.source_replicas = self._source_replicas
+        groups.assignment = self._assignment
         groups.start()
         partitions = self.partitions = PartitionManager(storage, world.clock, groups)
         partitions.on_leadership.append(world.checks.leadership_changed)
@@ -167,13 +167,9 @@ class Host:
         await storage.close()
         self.kill()
 
-    def _settled_replicas(self, _group: Group) -> tuple[int, ...] | None:
+    def _assignment(self, _log):
         assignment = self.world.assignments[self.applied - 1]
-        return assignment.replicas if self.applied and not assignment.previous else None
-
-    def _source_replicas(self, _group: Group) -> tuple[int, ...]:
-        assignment = self.world.assignments[self.applied - 1]
-        return (assignment.previous or assignment.replicas) if self.applied else ()
+        return ports.Assignment(assignment.replicas, assignment.previous) if self.applied else None
 
     async def _register(self, storage: Storage) -> None:
         """Detect an older copy of the data directory, as `Cluster._older_copy` does."""

@@ -81,6 +81,11 @@ class Node:
         self.manager.on_leadership.append(lambda partition: self.led.append(partition.leads))
         self.partition = await self.open()
 
+    @property
+    def current(self):
+        """The partition that is open now, which differs from `partition` after its log was replaced."""
+        return self.manager.replica("t", 0)
+
     async def open(self, voters=(1, 2, 3), topic="t", log_id=1, config=None):
         return await self.manager.open(
             topic,
