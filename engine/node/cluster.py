@@ -36,6 +36,7 @@ from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.state_copy import StateCopy
+from engine.controller.tables.versions import TRIM_MARKS
 from engine.model.ids import NodeId, TopicId
 from engine.node.controller_group import ControllerGroup
 from engine.node.find_cluster import DiscoveredCluster
@@ -172,6 +173,7 @@ class Cluster:
         network.on_up.append(groups.node_connected)
         partitions.is_known = self._is_known
         groups.assignment = self._assignment
+        partitions.has_trim_marks = lambda: controller.state.features.has(TRIM_MARKS)
         partitions.known_name = self._topic_name
         partitions.is_disabled = self._is_disabled
         partitions.raise_archive_start = self.trims.record

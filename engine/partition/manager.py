@@ -18,10 +18,13 @@ from engine.partition.cloud_partition import CloudPartition
 from engine.partition.errors import PartitionError
 from engine.partition.min_insync import MinInsyncWaiters
 from engine.partition.partition import READ_COMMITTED, READ_UNCOMMITTED, Partition
+from engine.partition.produce_pause import ProducePause
 from engine.partition.producer_upkeep import ProducerUpkeep
 from engine.partition.read_replica_log import ReadReplicaLog
 from engine.partition.recovery import restore_producers
 from engine.partition.timestamps import ListedOffset
+from engine.raft.errors import RaftRefusal
+from engine.raft.trims import replicate_trim
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, protected_share
 from engine.wire.error_codes import ErrorCode
 
@@ -73,6 +76,9 @@ class PartitionManager:
         self.producers = ProducerUpkeep(storage, clock, self.replica)
         self.worker = BatchWorker()
         """The thread that decompresses and compresses batches."""
+        self.pause = ProducePause()
+        self.has_trim_marks: Callable[[], bool] = lambda: True
+        """Returns whether all brokers can read trim marks."""
         self.on_leadership: list[Callable[[Partition], None]] = []
         """Called when a replica begins or ceases to lead (`Partition.leads`)."""
         self.is_known: Callable[[str, int], bool] | None = None
@@ -555,8 +561,17 @@ class PartitionManager:
     # Partitions whose older records are in object storage.
 
     async def delete_records(self, partition: Partition, before_offset: int) -> int:
-        """Delete the records below an offset, both locally and in object storage. Raises `PartitionError`."""
-        offset = partition.high_watermark if before_offset == -1 else before_offset
+        """Delete the records below an offset, on all replicas and in object storage. Raises `PartitionError`."""
+        offset = partition.check_trim(before_offset)
+        if partition.group is not None and self.has_trim_marks():
+            try:
+                await replicate_trim(partition.group, offset, self.pause.paused())
+            except RaftRefusal as refusal:
+                raise PartitionError(ErrorCode.NOT_LEADER_OR_FOLLOWER, str(refusal)) from refusal
+            except TimeoutError:
+                raise PartitionError(
+                    ErrorCode.REQUEST_TIMED_OUT, "too few replicas confirmed the trim"
+                ) from None
         start = await partition.delete_records(offset)
         if self.raise_archive_start is not None:
             try:

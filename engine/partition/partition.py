@@ -670,11 +670,9 @@ class Partition:
             return latest, self.log.end_offset
         return self.log.epoch_end_offset(epoch)
 
-    async def delete_records(self, before_offset: int) -> int:
-        """Durably delete the records below `before_offset` (-1: the high watermark), and return the new log
-        start offset.
-
-        Raises `PartitionError` OFFSET_OUT_OF_RANGE, POLICY_VIOLATION or KAFKA_STORAGE_ERROR.
+    def check_trim(self, before_offset: int) -> int:
+        """Validate a request to delete the records below `before_offset` (-1: the high watermark), and return that
+        offset. Raises `PartitionError` OFFSET_OUT_OF_RANGE or POLICY_VIOLATION.
         """
         if before_offset == -1:
             before_offset = self.high_watermark
@@ -687,7 +685,11 @@ class Partition:
             raise PartitionError(
                 ErrorCode.POLICY_VIOLATION, "records can be deleted only if cleanup.policy includes delete"
             )
-        await self.trim_prefix(before_offset)
+        return before_offset
+
+    async def delete_records(self, before_offset: int) -> int:
+        """Durably delete this replica's records below an offset, and return its log start. Raises `PartitionError`."""
+        await self.trim_prefix(self.check_trim(before_offset))
         return self.log.start_offset
 
     async def trim_prefix(self, offset: int) -> None:

@@ -52,7 +52,7 @@ _REJECTION = struct.Struct(">qiqqi")
 _COMMIT = struct.Struct(">qqi")
 _HEARTBEAT = struct.Struct(">qqiqB")
 _HEARTBEAT_RESPONSE = struct.Struct(">qqiqiqB")
-_TERM = struct.Struct(">q")
+_TERM = _OFFSET = struct.Struct(">q")
 _TRIM = struct.Struct(">qq")
 _CONFIGURATION = struct.Struct(">HH")
 _LENGTH = struct.Struct(">I")
@@ -64,6 +64,8 @@ _WHOLE_APPENDED = struct.Struct(_HEAD.format + _APPENDED.format[1:])
 _VOTE_REQUEST_TYPE, _VOTE_RESPONSE_TYPE, _APPEND_TYPE, _APPENDED_TYPE, _RESET_TYPE = 1, 2, 3, 4, 5
 _HEARTBEAT_TYPE, _HEARTBEAT_RESPONSE_TYPE, _TIMEOUT_NOW_TYPE, _TRIM_TYPE, _COMMIT_TYPE = 6, 7, 8, 9, 10
 
+_TRIM_MARK = 2
+"""The kind of a trim mark, since cluster version 23; 0 is a term mark, and 1 a configuration mark."""
 _PREVOTE, _TRANSFER, _GRANTED = 1, 2, 1
 _RESTRICTED = {Integrity.UNVERIFIED: 4, Integrity.LEARNING: 8, Integrity.UNTRUSTED: 8, Integrity.COMPLETE: 16}
 """Only cluster version 22 sends the last; see `Group._count_earlier_waiver`."""
@@ -196,7 +198,9 @@ def encode_configuration(configuration: Configuration) -> bytes:
 
 
 def encode_mark(mark: Mark) -> bytes:
-    """Encode a mark, including its configuration if it has one."""
+    """Encode a mark, including its configuration or trim offset."""
+    if mark.trim_offset:
+        return _MARK.pack(mark.term, mark.ordinal, mark.offset, _TRIM_MARK) + _OFFSET.pack(mark.trim_offset)
     head = _MARK.pack(mark.term, mark.ordinal, mark.offset, mark.configuration is not None)
     return head if mark.configuration is None else head + encode_configuration(mark.configuration)
 
@@ -244,10 +248,12 @@ class Reader:
         )
 
     def mark(self) -> Mark:
-        term, ordinal, offset, has_configuration = self.take(_MARK)
+        term, ordinal, offset, kind = self.take(_MARK)
         if min(ordinal, offset) < 0:
             raise CodecError("negative offset or ordinal of a mark")
-        return Mark(term, ordinal, offset, self.configuration() if has_configuration else None)
+        if kind == _TRIM_MARK:
+            return Mark(term, ordinal, offset, trim_offset=self.take(_OFFSET)[0])
+        return Mark(term, ordinal, offset, self.configuration() if kind else None)
 
 
 def decode(data: memoryview, sender: NodeId, to: NodeId) -> tuple[int, Iterator[Received]]:

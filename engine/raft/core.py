@@ -172,6 +172,10 @@ class RaftCore(Replica):
         self._require_leader().propose_configuration(new)
         self._drop_stale_role_state()
 
+    def propose_trim(self, offset: int) -> Position:
+        """Propose to delete the committed records below `offset`; return the position to commit. Raises a `RaftRefusal`."""
+        return self._require_leader().propose_trim(offset)
+
     def force_configuration(self, new: Configuration) -> None:
         """Continue with the voters of `new` only: the other members are permanently lost. Raises `ChangeRefused`.
 

@@ -1,7 +1,7 @@
 """The entries of a Raft log: runs of record batches, and marks that take no Kafka offset (ADR 6).
 
 A **run** represents one or more whole record batches of one term; the core never sees their bytes. A **mark**
-is a control entry that starts a term or changes the members. It precedes the data at its offset:
+is a control entry that starts a term, changes the members or trims the log. It precedes the data at its offset:
 
     offset    0          10         10         25
     log       [T1] data  data       [T2] [C]   data        T: term mark, C: configuration mark
@@ -31,8 +31,8 @@ class Position(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """A control entry that takes no offset. It changes the members if it has a `configuration`, and otherwise
-    starts its term.
+    """A control entry that takes no offset. It changes the members if it has a `configuration`, deletes records if
+    it has a `trim_offset`, and otherwise starts its term.
     """
 
     term: int
@@ -41,6 +41,8 @@ class Mark(NamedTuple):
     offset: int
     """The offset of the data that follows the mark."""
     configuration: Configuration | None = None
+    trim_offset: int = 0
+    """The records below this offset are deleted."""
 
     @property
     def before(self) -> Position:

@@ -5,7 +5,9 @@ Events go into the core; each Ready that the core returns is processed field by 
 
 import asyncio
 import logging
+from bisect import bisect_right
 from collections.abc import Callable, Iterable
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from engine.base.errors import OperatingError
@@ -15,7 +17,7 @@ from engine.raft.batches import Batches, find_mismatch, has_removed_records, spl
 from engine.raft.codec import Trim
 from engine.raft.core import RaftCore
 from engine.raft.durable_records import StoredGroup
-from engine.raft.entries import Run
+from engine.raft.entries import Position, Run
 from engine.raft.errors import NotLeader, RaftRefusal
 from engine.raft.followers import Followers
 from engine.raft.group_storage import GroupStorage
@@ -162,12 +164,9 @@ class Group:
 
     def term_at(self, offset: int) -> int:
         """The term of the data at `offset`, which is in the log."""
-        term = self.core.log.start_term
-        for mark in self.core.log.marks:
-            if mark.offset > offset:
-                break
-            term = mark.term
-        return term
+        log = self.core.log
+        count = bisect_right(log.marks, offset, key=attrgetter("offset"))
+        return log.marks[count - 1].term if count else log.start_term
 
     def refusal(self, size: int) -> RaftRefusal | None:
         """The reason why `size` bytes cannot be appended now, or None."""
@@ -195,6 +194,15 @@ class Group:
         self._require_leader()
         self.core.propose_configuration(configuration)
         self.process_ready()
+
+    def propose_trim(self, offset: int) -> Position:
+        """Append a trim mark; see `trims`. Raises `RaftRefusal`."""
+        if not self.leads or self._lost is not None:
+            raise NotLeader(None)
+        end = self.core.propose_trim(offset)
+        self.process_ready()
+        self._manager.schedule(self)
+        return end
 
     def force_members(self, voters: Iterable[NodeId]) -> None:
         """Continue with these voters only; see `RaftCore.force_configuration`. Raises `ChangeRefused`.
@@ -596,6 +604,9 @@ class Group:
     def _start_leading(self, before: int) -> None:
         if self.high_watermark >= before and not self.store.busy:
             self.leads = True
+            trimmed = self.core.log.trimmed_offset(self.core.commit)
+            if trimmed > self.log.start_offset:
+                self.log.delete_before(trimmed)
             self._send_trim()
             self.owner.group_became_leader(self.core.term)
             if self.log.damage and not self.unrecoverable:

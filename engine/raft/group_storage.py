@@ -186,8 +186,10 @@ class GroupStorage:
             if self.log.config.write_caching or self.log.cached_paths
             else None
         )
-        # A restart drops marks whose preceding data is missing, and must not return to earlier members that way.
-        needs_sync = members is not None and any(mark.configuration not in (None, members) for mark in marks)
+        # A restart drops marks whose preceding data is missing, and must not undo a membership change or a trim.
+        needs_sync = members is not None and any(
+            mark.trim_offset or mark.configuration not in (None, members) for mark in marks
+        )
         self._stored.marks.extend(marks)
         self._storage.key_value.put(
             self.log.log_id,

@@ -93,7 +93,7 @@ class LeaderState:
         if self.transfer_target is not None:
             return TransferInProgress(self.transfer_target)
         if self.replica.log.has_unsynced_change:
-            return TooMuchInFlight("a membership change is not durable yet")
+            return TooMuchInFlight("a membership change or trim is not durable yet")
         limit = self.replica.config.uncommitted_bytes_max
         if self._uncommitted_bytes and self._uncommitted_bytes + size > limit:
             return TooMuchInFlight(f"{self._uncommitted_bytes} bytes are uncommitted; the limit is {limit}")
@@ -131,6 +131,17 @@ class LeaderState:
         self._update_followers(before, new_are_empty=True)
         self.wake()
         self.count()
+
+    def propose_trim(self, offset: int) -> Position:
+        """Append a mark that deletes the committed records below `offset`, and return its end."""
+        if self.transfer_target is not None:
+            raise TransferInProgress(self.transfer_target)
+        replica = self.replica
+        end = replica.log.end
+        offset = max(offset, replica.log.trimmed_offset(end))
+        replica.append_mark(Mark(replica.term, end.marks, end.offset, trim_offset=offset))
+        self.wake()
+        return replica.log.end
 
     def refill(self, node: NodeId, start: int) -> Position:
         """The position up to which follower `node`, which is new or lost its log, must catch up before it counts.
@@ -346,7 +357,7 @@ class LeaderState:
         """
         log = self.replica.log
         offset, limit = next_position.offset, log.data_limit(marks)
-        if limit <= offset or log.changes_members(progress.durable.marks, marks):
+        if limit <= offset or log.has_change(progress.durable.marks, marks):
             return None
         loaded, progress.loaded = progress.loaded, None
         if loaded is not None and loaded.base_offset == offset and loaded.next_offset <= limit:

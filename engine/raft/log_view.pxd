@@ -23,7 +23,7 @@ cdef class LogView:
     @cython.locals(at=Py_ssize_t)
     cpdef data_limit(self, marks)
 
-    cpdef bint changes_members(self, after, upto) except -1
+    cpdef bint has_change(self, after, upto) except -1
 
     @cython.locals(at=Py_ssize_t, stop=Py_ssize_t)
     cpdef marks_from(self, position, marks_max)

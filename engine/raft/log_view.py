@@ -10,8 +10,8 @@ from engine.raft.entries import ORIGIN, Mark, Position, Run, make_position
 from engine.raft.membership import Configuration
 
 
-def _has_configuration(marks: Sequence[Mark]) -> bool:
-    return any(mark.configuration is not None for mark in marks)
+def _has_change(marks: Sequence[Mark]) -> bool:
+    return any(mark.configuration is not None or mark.trim_offset for mark in marks)
 
 
 class LogView:
@@ -169,18 +169,25 @@ class LogView:
                 return mark.configuration, mark.ordinal + 1
         return self.start_configuration, self.start.marks
 
-    def changes_members(self, after: int, upto: int) -> bool:
-        """Whether one of the marks with ordinals [after, upto) changes the members."""
+    def trimmed_offset(self, commit: Position) -> int:
+        """Return the offset below which the marks up to `commit` delete records. Trims never decrease along a log."""
+        trims = (
+            mark.trim_offset for mark in reversed(self.marks) if mark.trim_offset and mark.after <= commit
+        )
+        return next(trims, 0)
+
+    def has_change(self, after: int, upto: int) -> bool:
+        """Whether one of the marks with ordinals [after, upto) changes the members or trims the log."""
         if after >= upto:
             return False
         first = self.start.marks
-        return _has_configuration(self.marks[max(after - first, 0) : upto - first])
+        return _has_change(self.marks[max(after - first, 0) : upto - first])
 
     @property
     def has_unsynced_change(self) -> bool:
-        """Whether a configuration mark is not durable yet."""
+        """Whether a configuration or trim mark is not durable yet."""
         end = self.start.marks + len(self.marks)
-        return self._durable_marks < end and self.changes_members(self._durable_marks, end)
+        return self._durable_marks < end and self.has_change(self._durable_marks, end)
 
     def marks_from(self, position: Position, marks_max: int) -> tuple[Mark, ...]:
         """The marks directly at `position`, at most `marks_max`."""

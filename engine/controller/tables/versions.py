@@ -30,6 +30,7 @@ Until then an upgrade can be rolled back.
 | 22 | ACLs for the Schema Registry and its subjects | registry_acls |
 | 22 | the subject configs normalize, alias and compatibilityGroup | registry_configs |
 | 22 | every topic config of Apache Kafka 4.4, and placement.racks | kafka_topic_configs |
+| 23 | trims as entries of the Raft log | trim_marks |
 """
 
 from collections.abc import Iterable
@@ -53,7 +54,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=22)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=23)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
@@ -81,6 +82,7 @@ RESTORE_PLANS = "restore_plans"
 REGISTRY_ACLS = "registry_acls"
 REGISTRY_CONFIGS = "registry_configs"
 KAFKA_TOPIC_CONFIGS = "kafka_topic_configs"
+TRIM_MARKS = "trim_marks"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -107,6 +109,7 @@ FEATURES = {
     REGISTRY_ACLS: 22,
     REGISTRY_CONFIGS: 22,
     KAFKA_TOPIC_CONFIGS: 22,
+    TRIM_MARKS: 23,
 }
 """Feature → the version that introduced it."""
 

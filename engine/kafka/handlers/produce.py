@@ -433,6 +433,11 @@ def _append_later(produce: _Produce, request: wire_produce.ProduceRequest, _chec
 
 def _append(produce: _Produce, request: wire_produce.ProduceRequest, topics: "_Topics") -> None:
     """Append the batches, and respond once they are committed."""
+    held = produce.call.services.partitions.pause.held
+    if held is not None:
+        produce.was_queued = True
+        held.append(partial(_append_later, produce, request, None))
+        return
     produce.append_all(request, topics)
     is_acks_all = produce.acks == -1
     produce.respond_or_wait(
