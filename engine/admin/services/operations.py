@@ -250,6 +250,8 @@ class ClusterOperations:
                 views.append(LostMajorityView(*CONTROLLER_PARTITION, 0, voters, dead_members))
         for lost in lost_majority(self.controller.state, dead, lost_logs):
             metadata = lost.partition
+            if metadata.previous and leader_of(self.controller, metadata) >= 0:
+                continue  # the voters at this step of its move have a majority
             views.append(
                 LostMajorityView(
                     KAFKA_NAMESPACE, lost.topic.name, metadata.index, metadata.log_id, lost.members, lost.dead
@@ -268,15 +270,17 @@ class ClusterOperations:
         lost_logs = {node: self._lost_logs(node) - log_ids for node, log_ids in unverified.items()}
         for topic in self.controller.topics.values():
             for metadata in topic.partitions:
-                members = metadata.forced or metadata.previous or metadata.replicas
+                members = metadata.holders
                 dead_members = tuple(node for node in members if node in dead)
                 if not dead_members or metadata.disabled or leader_of(self.controller, metadata) >= 0:
                     continue
                 survivors = [node for node in members if node not in dead]
                 lost = [node for node in survivors if metadata.log_id in lost_logs.get(node, ())]
                 unverified_nodes = [node for node in survivors if metadata.log_id in unverified.get(node, ())]
-                if can_elect(members, up=survivors, lost=lost) and not can_elect(
-                    members, up=survivors, lost=lost, unverified=unverified_nodes
+                # The voters of a moving partition are not known here.
+                if (metadata.previous and unverified_nodes) or (
+                    can_elect(members, up=survivors, lost=lost)
+                    and not can_elect(members, up=survivors, lost=lost, unverified=unverified_nodes)
                 ):
                     yield LostMajorityView(
                         KAFKA_NAMESPACE, topic.name, metadata.index, metadata.log_id, members, dead_members
@@ -351,13 +355,18 @@ class ClusterOperations:
         """
         topics = self.controller.topics
         log_ids = {}
+        incomplete = {node: set(held) for node, held in incomplete.items()}
         for partition_key in partitions:
             namespace, name, index = partition_key
             topic = topics.get(name) if namespace == KAFKA_NAMESPACE else None
             if partition_key == CONTROLLER_PARTITION:
                 log_ids[partition_key] = CONTROLLER_LOG_ID
             elif topic is not None and 0 <= index < len(topic.partitions):
-                log_ids[partition_key] = topic.partitions[index].log_id
+                metadata = topic.partitions[index]
+                log_ids[partition_key] = metadata.log_id
+                # The replicas that a move adds are incomplete without being reported, and their votes may be needed.
+                for node in filter(self.gossip.alive, metadata.holders if metadata.previous else ()):
+                    incomplete.setdefault(node, set()).add(metadata.log_id)
         failures = {}
         for node, held in incomplete.items():
             lost = held & set(log_ids.values())

@@ -29,7 +29,7 @@ class Lost:
     topic: TopicMetadata
     partition: PartitionMetadata
     members: tuple[int, ...]
-    """The replicas that count for the majority. Targets of an unfinished move do not: they lack some of its data."""
+    """The replicas that may be voters: during a move, those of both sides."""
     dead: tuple[int, ...]
     survivors: tuple[int, ...]
     """The surviving replicas; empty: its data is lost."""
@@ -38,7 +38,7 @@ class Lost:
 def lost_majority(
     state: ClusterState, dead: Collection[int], lost_logs: Mapping[int, Collection[int]] = NO_LOST_LOGS
 ) -> Iterator[Lost]:
-    """Yield every partition that cannot elect a leader without one of the `dead` brokers.
+    """Yield every partition that may be unable to elect a leader without one of the `dead` brokers.
 
     `lost_logs` maps brokers that are up to the ids of the logs that they lost; they count as dead only for
     those partitions.
@@ -54,12 +54,13 @@ def lost_majority(
 
 
 def _lost(topic: TopicMetadata, partition: PartitionMetadata, dead: Collection[int]) -> Lost | None:
-    # During a move the group may still have its old members.
-    members = partition.forced or partition.previous or partition.replicas
-    survivors = tuple(node for node in members if node not in dead)
-    if 2 * len(survivors) > len(members):
-        return None
+    # Only the group knows how far a move has come. It never has fewer voters than the smaller side.
+    members = partition.holders
+    voters_min = min(len(partition.replicas), len(partition.previous or partition.replicas))
     dead_members = tuple(node for node in members if node in dead)
+    if 2 * len(dead_members) < voters_min:
+        return None
+    survivors = tuple(node for node in members if node not in dead)
     return Lost(topic=topic, partition=partition, members=members, dead=dead_members, survivors=survivors)
 
 
@@ -91,6 +92,7 @@ class _Planner:
     def __init__(self, state: ClusterState, command: ForceRecovery) -> None:
         self._state = state
         self._dead = set(command.dead)
+        self._alive = set(command.alive)
         self._replica_counts = dict(state.topics.replicas_by_node)
         self._next_log_id = state.topics.next_log_id
         self._candidates: dict[int, Candidate] = {
@@ -119,6 +121,12 @@ class _Planner:
                 ErrorCode.INVALID_REQUEST,
                 "the partition has not lost the majority of its replicas: it recovers without this",
             )
+        if partition.previous and (down := sorted(set(lost.survivors) - self._alive)):
+            raise TopicChangeRefused(
+                ErrorCode.INVALID_REQUEST,
+                f"the partition is being moved, and broker {down[0]} may have its only complete replica: start that "
+                "broker, or add it to --from-nodes if it is permanently lost",
+            )
         target = self._target(topic, lost.survivors, len(partition.replicas))
         if not target:
             raise TopicChangeRefused(
@@ -139,7 +147,7 @@ class _Planner:
 
     def _target(self, topic: TopicMetadata, survivors: tuple[int, ...], count: int) -> tuple[int, ...]:
         allowed = allowed_nodes(self._state, topic.configs, self._destinations)
-        chosen = list(survivors)
+        chosen = list(survivors[:count])
         while len(chosen) < count:
             remaining = [self._candidates[node] for node in chosen if node in self._candidates]
             candidates = [

@@ -113,12 +113,25 @@ def test_lost_majority_lists_partitions_without_a_quorum(brokers):
     assert list(lost_majority(state, {0})) == []
 
 
-def test_targets_of_an_unfinished_move_are_not_survivors(brokers):
-    """The move's targets had not copied the only replica when it died."""
+def test_targets_of_an_unfinished_move_are_survivors(brokers):
+    """They may have copied all of the only replica before it died."""
     state = with_topic(brokers, 3, [(2,)])
     execute_and_verify(state, MoveReplicas(moves=(ReplicaMove(topic="t", partition=0, replicas=(2, 0, 1)),)))
     (lost,) = lost_majority(state, {2})
-    assert (lost.members, lost.dead, lost.survivors) == ((2,), (2,), ())
+    assert (lost.members, lost.dead, lost.survivors) == ((2, 0, 1), (2,), (0, 1))
+
+
+def test_recovery_of_a_cancelled_move_keeps_the_source_and_waits_for_it(brokers):
+    state = with_topic(brokers, 3, [(2,)])
+    for replicas in ((1,), None):
+        execute_and_verify(
+            state, MoveReplicas(moves=(ReplicaMove(topic="t", partition=0, replicas=replicas),))
+        )
+    force(state, 0, dead=(1,), alive=(0,))
+    assert partitions(state)[0].forced == ()
+    force(state, 0, dead=(1,), alive=(0, 2))
+    (partition,) = partitions(state)
+    assert (partition.log_id, partition.forced, partition.replicas) == (1, (2,), (2,))
 
 
 def test_recovery_keeps_survivors_and_restores_the_replica_count(brokers):
@@ -187,10 +200,10 @@ def test_recovery_avoids_decommissioning_brokers(brokers):
     assert partitions(state)[0].replicas == (1, 3)
 
 
-def test_second_recovery_after_the_survivor_dies_restarts_empty(brokers):
+def test_second_recovery_after_the_survivor_dies_keeps_what_was_copied(brokers):
     state = with_topic(brokers, 5, [(2, 3, 4)])
     force(state, 0, dead=(3, 4), alive=(0, 1, 2))
     force(state, 0, dead=(2,), alive=(0, 1))
     (partition,) = partitions(state)
     assert set(partition.replicas) <= {0, 1}
-    assert partition.log_id == 2, "nobody is known to have all of it"
+    assert (partition.log_id, partition.forced) == (1, (0, 1))
