@@ -12,14 +12,15 @@ members and keep them. Three rules ensure that, even if the move is cancelled or
 import asyncio
 import logging
 from contextlib import suppress
-from functools import partial
 
-from engine.base.tasks import BackgroundTask, TaskSet, settle
+from engine.base.tasks import BackgroundTask, TaskSet
 from engine.controller.balancer import reconfiguration
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import PartitionMetadata, TopicMetadata
 from engine.model.ids import NodeId
+from engine.partition.leadership import is_confirmed_leader
+from engine.partition.manager import PartitionManager
 from engine.raft.driver import GroupManager
 from engine.raft.errors import RaftRefusal
 from engine.raft.group import Group
@@ -34,8 +35,9 @@ TIMEOUT_MS = 5_000
 class Moves:
     """The moving partitions that have a replica on this broker. Event loop thread only."""
 
-    def __init__(self, controller: Controller, groups: GroupManager) -> None:
+    def __init__(self, controller: Controller, partitions: PartitionManager, groups: GroupManager) -> None:
         self._controller = controller
+        self._partitions = partitions
         self._groups = groups
         self._moving: list[tuple[str, int]] = []
         self._committed: dict[Group, int] = {}
@@ -106,7 +108,10 @@ class Moves:
     ) -> None:
         name = f"{topic.name}/{assignment.index}"
         try:
-            if await _confirm_leadership(group):
+            partition = self._partitions.replica(topic.name, assignment.index)
+            async with asyncio.timeout(TIMEOUT_MS / 1000):
+                is_leader = partition is not None and await is_confirmed_leader(partition)
+            if is_leader:
                 await self._controller.finish_move(
                     topic.topic_id,
                     assignment.index,
@@ -115,19 +120,10 @@ class Moves:
                     timeout_ms=TIMEOUT_MS,
                 )
                 logger.info("moved %s to brokers %s", name, assignment.replicas)
-        except ControllerError as error:
+        except (ControllerError, TimeoutError) as error:
             logger.info("moved %s, but the controller has not recorded it yet: %s", name, error)
         finally:
             self._reporting.remove(group)
-
-
-async def _confirm_leadership(group: Group) -> bool:
-    offset: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
-    with suppress(RaftRefusal, TimeoutError):
-        group.read_index(partial(settle, offset))
-        async with asyncio.timeout(TIMEOUT_MS / 1000):
-            return await offset is not None
-    return False
 
 
 def _force(group: Group, assignment: PartitionMetadata) -> None:

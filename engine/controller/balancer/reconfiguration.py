@@ -78,9 +78,8 @@ def step(
         return False
     try:
         if group.node not in next_config.voters:
-            successor = next(
-                (node for node in caught_up if node in next_config.voters and node in current.voters), None
-            )
+            successors = [node for node in caught_up if node in next_config.voters]
+            successor = max(successors, key=lambda node: node in voters, default=None)
             if successor is not None:
                 group.transfer_leadership(NodeId(successor))
             return False

@@ -7,7 +7,7 @@ leaderships away during maintenance or decommissioning, and gossips the in-sync 
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 
 from engine.base.tasks import end_tasks
@@ -54,7 +54,7 @@ class ReplicaReconciler:
         self._gossip = gossip
         self._controller_partition = controller_partition
         self._task: asyncio.Task[None] | None = None
-        self._moves = Moves(controller, groups)
+        self._moves = Moves(controller, partitions, groups)
         self._campaign_deadlines: dict[int, float] = {}
         self.drain = DrainReport()
         """Progress of the leadership transfers while this broker is in maintenance."""
@@ -163,10 +163,14 @@ class ReplicaReconciler:
 
     def _successors(self, group: Group) -> list[NodeId]:
         """Return the other voters that are in sync, or nearly so, and eligible to lead the group."""
+        voters: Collection[int] = group.configuration.voters
+        assignment = self._groups.assignment(group.log)
+        if assignment is not None and set(assignment.replicas) < set(voters):
+            voters = assignment.replicas  # the others are being removed, and would hand the leadership back
         return [
             node
             for node in group.followers.holding(group.high_watermark - SUCCESSOR_LAG_MAX)
-            if node != group.node and node in group.configuration.voters and self._may_lead(node)
+            if node != group.node and node in voters and self._may_lead(node)
         ]
 
     def _may_lead(self, node_id: int) -> bool:
