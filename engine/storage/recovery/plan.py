@@ -145,11 +145,13 @@ def plan_lost_logs(
 
     for state, end in ((plan.state, plan.end_offset) for plan in plans):
         listed = checkpoint.logs.get(state.log_id, state)
-        if 0 < lost.get(state.log_id, 0) <= end and listed.recovery_offset == 0:  # not written while missing
+        if cause:
+            mark(state.log_id, state.recovery_offset)
+        elif (
+            0 < lost.get(state.log_id, 0) <= end and listed.recovery_offset == 0
+        ):  # not written while missing
             del lost[state.log_id]
             warnings.append(f"{state.partition}: its directory was restored with all records")
-        elif cause:
-            mark(state.log_id, state.recovery_offset)
     for log_id, tail in replayed.tails.items():
         mark(log_id, tail.end)
     for log_id, state in checkpoint.logs.items():
