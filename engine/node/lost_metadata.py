@@ -62,7 +62,7 @@ def local_metadata_state(storage: Storage) -> str:
     The last applies to a single-broker cluster, and after `recover` until the other brokers have joined.
     """
     stored = load(storage.key_value.items(CONTROLLER_LOG_ID))
-    if CONTROLLER_LOG_ID in storage.lost or (stored is not None and stored.verified_at == LEARNING):
+    if CONTROLLER_LOG_ID in storage.lost or (stored is not None and stored.verified_at in LEARNING):
         return LOST
     return UNREPLICATED if len(_members(storage)) == 1 else INTACT
 

@@ -9,7 +9,6 @@ from engine.node.local_parts import LocalParts
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
 from engine.raft.group import Group
-from engine.raft.integrity import Integrity
 from engine.raft.stalls import Stall
 
 DAMAGED_MAX = 128
@@ -60,8 +59,8 @@ def with_replication(report: Report, groups: GroupManager) -> Report:
 
 
 def _is_being_added(groups: GroupManager, group: Group) -> bool:
-    """Return whether the replica is learning because it is new, which is no fault."""
-    if group.core.integrity is not Integrity.LEARNING:
+    """Return whether the replica is new, and not yet expected to vote."""
+    if not group.store.is_added:
         return False
     assignment = groups.assignment(group.log)
     if assignment is None:

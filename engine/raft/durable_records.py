@@ -28,7 +28,8 @@ PURGED_KEY = 3
 VERIFIED_KEY = 4
 _JOINED_KEY = 5
 MARKS_KEY = 1 << 32
-LEARNING = -2
+LEARNING = ADDED, REPLACED = -2, -3
+"""The values of key 4 for a learning log. Health reports only one that replaced another as a fault."""
 
 _START = struct.Struct(">qiq")
 _HARD_STATE = struct.Struct(">qi")
@@ -59,7 +60,7 @@ class StoredGroup:
 
     def integrity(self, crashes: int) -> Integrity:
         """Return the integrity after the storage's `crashes` crashes. The storage itself records a detected loss."""
-        if self.verified_at == LEARNING:
+        if self.verified_at in LEARNING:
             return Integrity.LEARNING
         has_crashed = self.verified_at not in (None, crashes)
         return Integrity.COMPLETE.after(Event.CRASHED) if has_crashed else Integrity.COMPLETE
@@ -144,5 +145,5 @@ def load(records: Mapping[int, bytes]) -> StoredGroup | None:
         # The term and the committed marks of an added replica's first leader: a log before that is still learning.
         last_term = stored.marks[-1].term if stored.marks else stored.start_term
         if (last_term, stored.start.marks + len(stored.marks)) < Reader(records[_JOINED_KEY]).take(_JOINED):
-            stored.verified_at = LEARNING
+            stored.verified_at = ADDED
     return stored

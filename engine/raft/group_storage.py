@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from engine.base.os_conditions import report_cause
 from engine.base.tasks import settle
 from engine.raft.durable_records import (
+    ADDED,
     HARD_STATE_KEY,
     PURGED_KEY,
     START_KEY,
@@ -112,6 +113,11 @@ class GroupStorage:
     def purged_offset(self) -> int:
         """Tombstones and transaction markers below this offset may be missing from the log."""
         return self._stored.purged_offset
+
+    @property
+    def is_added(self) -> bool:
+        """Whether this replica is learning because it is new."""
+        return self.integrity is Integrity.LEARNING and self._stored.verified_at == ADDED
 
     async def raise_purged_offset(self, offset: int) -> bool:
         """Raise `purged_offset`, and return whether it is durable."""

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
 from engine.raft import salvage
-from engine.raft.durable_records import LEARNING, START_KEY, StoredGroup, load
+from engine.raft.durable_records import ADDED, LEARNING, START_KEY, StoredGroup, load
 from engine.raft.integrity import Event, Integrity
 from engine.raft.log_start import first_batch_offset, initial_state
 from engine.raft.log_view import LogView
@@ -80,10 +80,10 @@ async def _load_or_found(storage: "Storage", log: "Log", founders: Configuration
         if log.end_offset > log.local_start_offset and not founders.members:
             storage.lost.mark_incomplete(log)  # the remains of an earlier replica
             await storage.checkpointer.run()
-    if not stored.last_configuration.members and stored.verified_at != LEARNING:
+    if not stored.last_configuration.members and stored.verified_at not in LEARNING:
         # Cluster version 22 also stored a founder without members, after a cancelled move.
         stored.configuration = founders
-        stored.verified_at = stored.verified_at if founders.members else LEARNING
+        stored.verified_at = stored.verified_at if founders.members else ADDED
     return stored
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.tasks import settle
 from engine.model.ids import NodeId
-from engine.raft.durable_records import LEARNING, StoredGroup
+from engine.raft.durable_records import REPLACED, StoredGroup
 from engine.raft.integrity import Integrity, Replacement
 from engine.raft.membership import Configuration
 from engine.raft.ports import CONTROLLER_GROUP
@@ -82,7 +82,7 @@ class Replacements:
                 configuration=Configuration(voters=()),
                 term=group.term,
                 vote=group.core.vote,
-                verified_at=LEARNING,
+                verified_at=REPLACED,
             )
             writes.append(self._manager.loop.create_future())
             storage.key_value.replace(group.group_id, empty.records(), partial(settle, writes[-1]))

@@ -64,7 +64,7 @@ async def continue_alone(storage: "Storage", log: "Log", stored: StoredGroup, no
     alone = Configuration(voters=(node,))
     if stored.view(log.end_offset, log.epochs.entries()).configuration != alone:
         stored.set_members(alone)  # the marks of its last move were lost
-    if stored.verified_at == LEARNING:
+    if stored.verified_at in LEARNING:
         stored.verified_at = None
     return stored
 

@@ -7,19 +7,13 @@ from engine.controller.members.gossip import Report, _report
 from engine.model.ids import TopicPartition
 from engine.node.own_report import CAUSE_LENGTH_MAX, STALLED_MAX, with_replication
 from engine.partition.manager import CONTROLLER_LOG_ID
-from engine.raft.integrity import Integrity
 from engine.raft.stalls import Stall
 
 
 def report(stalls=(), lost=(), unverified=()):
+    store = SimpleNamespace(is_added=False)
     incomplete = [
-        SimpleNamespace(
-            group_id=log_id,
-            core=SimpleNamespace(
-                lost_log=log_id in lost,
-                integrity=Integrity.UNTRUSTED if log_id in lost else Integrity.UNVERIFIED,
-            ),
-        )
+        SimpleNamespace(group_id=log_id, core=SimpleNamespace(lost_log=log_id in lost), store=store)
         for log_id in (*lost, *unverified)
     ]
     groups = SimpleNamespace(
