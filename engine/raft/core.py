@@ -34,7 +34,7 @@ from engine.raft.ready import Leadership, Ready, Role
 from engine.raft.replica import Replica
 
 CAMPAIGN_DELAY_ELECTIONS = 10
-"""Election timeouts for which a replica does not campaign after an operator accepted its data loss."""
+"""Election timeouts for which an empty replica does not campaign after its data loss was accepted; others wait half."""
 
 # Looking a member up on its enum class is slow.
 _FOLLOWER = Role.FOLLOWER
@@ -254,12 +254,16 @@ class RaftCore(Replica):
     def accept_loss(self, members: Configuration, term: int) -> None:
         """Continue with the entries that `members` have left, in a term after `term`: the missing ones are lost.
 
-        This replica does not campaign for some time, so that a replica with a complete log can be elected first.
+        This replica does not campaign for some time, so that a complete log is elected first, and an empty one last.
         """
         if not self.needs_refill:
             return
+        if self.node not in self.waived_for:  # a repeated request must not postpone the election
+            elections = (
+                CAMPAIGN_DELAY_ELECTIONS if self.log.end_offset == 0 else CAMPAIGN_DELAY_ELECTIONS // 2
+            )
+            self.campaigns_from = self.clock.now + elections * self.config.election_ticks
         self.waive(members.voters)
-        self.campaigns_from = self.clock.now + CAMPAIGN_DELAY_ELECTIONS * self.config.election_ticks
         if self.lost_log and not self.trusts_leader():
             # Its own configuration and term may be missing, or from the group's past.
             self.log.force(members)
