@@ -6,6 +6,7 @@ here.
 """
 
 import asyncio
+from collections.abc import Callable
 from typing import Protocol
 
 from engine.controller.applier import Applier
@@ -59,14 +60,16 @@ class LeaderRoute:
         """This broker's id, once it is known."""
         self.remote: Remote | None = None
         """The transport to other brokers; None without any."""
+        self.is_unreachable: Callable[[int], bool] = lambda _node_id: False
+        """Whether connections to a broker have failed for `LEADERLESS_S`."""
         self._leaderless_since: float | None = None
 
     @property
     def is_leaderless(self) -> bool:
-        """Whether this broker has known no leader for longer than an election takes."""
+        """Whether this broker has known no leader that it can call for longer than an election takes."""
         if self._log.leading or self._log.leader >= 0:
             self._leaderless_since = None
-            return False
+            return self.is_unreachable(self._log.leader)
         now = asyncio.get_running_loop().time()
         if self._leaderless_since is None:
             self._leaderless_since = now

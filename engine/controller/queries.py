@@ -50,7 +50,9 @@ class ControllerQueries:
         self.leaders = Leaders(self.touch)
         """The last known leader of each Raft group."""
         self.alive: Callable[[int], bool] = lambda node_id: node_id in self.brokers
-        """Whether a broker is up."""
+        """Whether a broker is up and in contact with this one. For what clients can reach, see `is_running`."""
+        self.is_relayed: Callable[[int], bool] = lambda _node_id: False
+        """Whether a broker's gossip arrives through another broker."""
         self._last_epochs: dict[str, tuple[int, ...]] = {}
         """The source of `Limits.last_epochs`; not persisted."""
         self._applier.on_topics_deleted.append(self._note_last_epochs)
@@ -89,6 +91,10 @@ class ControllerQueries:
     def touch(self) -> None:
         """Invalidate cached Metadata responses."""
         self.epoch += 1
+
+    def is_running(self, node_id: int) -> bool:
+        """Return whether a broker is up, even if its link to this one is broken."""
+        return self.alive(node_id) or self.is_relayed(node_id)
 
     def leader_of(self, partition: PartitionMetadata) -> Leader:
         """Return the partition's leader; `NO_LEADER` if unknown, or if it is this broker and the partition is not open."""

@@ -22,6 +22,7 @@ from engine.controller.command_codec import (
 from engine.controller.decisions.commands import Command, RegisterBroker
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
+from engine.controller.leader_route import LEADERLESS_S
 from engine.rpc.errors import CallTimeout, MalformedMessage, PeerUnreachable, RpcError
 from engine.rpc.messages import CommandRequest, CommandResponse
 from engine.rpc.methods import Method
@@ -61,6 +62,9 @@ class RemoteController:
     def serve(self, controller: "Controller") -> None:
         """Register the RPC handlers, which pass commands to `controller`."""
         self._controller = controller
+        controller.route.is_unreachable = lambda node: (
+            self._network.unreachable(node, LEADERLESS_S) is not None
+        )
         Method.SUBMIT_COMMAND.serve(self._network, self._submit)
         Method.FORWARD_COMMAND.serve(self._network, self._forward)
         Method.REGISTER_BROKER.serve(self._network, self._register)

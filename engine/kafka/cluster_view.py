@@ -43,7 +43,7 @@ def live_brokers(services: "Services", listener: str) -> list[BrokerAddress]:
     all_brokers = brokers_of(services, listener)
     if services.controller.is_isolated:
         return all_brokers
-    live = [broker for broker in all_brokers if services.controller.alive(broker.node_id)]
+    live = [broker for broker in all_brokers if services.controller.is_running(broker.node_id)]
     return live if 2 * len(live) > len(all_brokers) else all_brokers
 
 
@@ -65,7 +65,7 @@ def controller_of(services: "Services") -> int:
     Every broker forwards controller requests, and waits if there is no leader.
     """
     leader = services.controller.controller_id
-    return leader if leader >= 0 and services.controller.alive(leader) else services.node_id
+    return leader if leader >= 0 and services.controller.is_running(leader) else services.node_id
 
 
 def alive_nodes(controller: "Controller") -> frozenset[int]:
@@ -75,7 +75,7 @@ def alive_nodes(controller: "Controller") -> frozenset[int]:
     """
     if controller.is_isolated:
         return frozenset(controller.brokers)
-    return frozenset(filter(controller.alive, controller.brokers))
+    return frozenset(filter(controller.is_running, controller.brokers))
 
 
 def partition_entries(

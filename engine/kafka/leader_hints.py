@@ -20,7 +20,7 @@ def leader_of(services: "Services", topic: str, index: int) -> tuple[int, int]:
     if metadata is None or not 0 <= index < len(metadata.partitions):
         return -1, -1
     leader = controller.leader_of(metadata.partitions[index])
-    if leader.node_id in {-1, services.node_id} or not controller.alive(leader.node_id):
+    if leader.node_id in {-1, services.node_id} or not controller.is_running(leader.node_id):
         return -1, -1
     return leader.node_id, leader.term
 

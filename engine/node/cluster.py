@@ -180,6 +180,12 @@ class Cluster:
         controller.on_stale_copy = self._on_older_directory_copy
         controller.route.remote = self._remote_controller
         controller.alive = self.gossip.alive
+        controller.is_relayed = self.gossip.is_relayed
+        controller.on_topics_deleted.append(
+            lambda topics: self.gossip.forget_deleted(
+                {each.log_id for topic in topics for each in topic.partitions}
+            )
+        )
         self._remote_controller.before_join = self._controller_group.become_replicated
         discovered.formation.is_registered = self._is_registered
         discovered.formation.metadata = self._metadata

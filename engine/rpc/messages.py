@@ -176,6 +176,8 @@ class Gossip(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """An `engine.controller.members.gossip.Report`. A field with an unexpected type gets its default."""
     at: tuple[str, Annotated[int, Meta(gt=0, le=65_535)]] | None = None
     """The sender's RPC address."""
+    relayed: "tuple[tuple[int, Gossip], ...]" = ()
+    """The gossip of brokers in `GossipResponse.wanted`, each after its age in milliseconds."""
 
 
 class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -185,6 +187,8 @@ class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
     seen: int = 0
     unreached: str = ""
     """Why the receiver cannot connect to the sender; empty while it can."""
+    wanted: tuple[tuple[int, int, int], ...] = ()
+    """Brokers whose gossip the sender should relay: node id, and the incarnation and version seen so far."""
 
 
 class TransferLeadership(NamedTuple):

@@ -235,7 +235,7 @@ class ClusterOperations:
 
         A live broker counts only for the logs that it reports as lost.
         """
-        alive = {node for node in dead if self.gossip.alive(node)}
+        alive = {node for node in dead if self.controller.is_running(node)}
         lost_logs = {node: self._lost_logs(node) for node in alive}
         views = []
         group = self.controller_log.partition.group
@@ -291,7 +291,7 @@ class ClusterOperations:
     ) -> Sequence[MoveResult]:
         """Recover partitions from their surviving replicas. A live broker loses only the logs that it reports as lost."""
         results: list[MoveResult] = []
-        alive = [node for node in dead if self.gossip.alive(node)]
+        alive = [node for node in dead if self.controller.is_running(node)]
         for node in dead:
             if NodeId(node) not in self.controller.brokers:
                 raise ChangeRefused(400, f"broker with id {node} not found")

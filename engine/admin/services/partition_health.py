@@ -86,8 +86,8 @@ class _Replicas:
     def __init__(
         self, brokers: Sequence[BrokerView], full: Collection[int], min_insync: Callable[[str], int]
     ) -> None:
-        alive = [broker for broker in brokers if broker.alive]
-        self._down = {broker.node_id for broker in brokers if not broker.alive}
+        alive = [broker for broker in brokers if broker.alive or broker.relayed]
+        self._down = {broker.node_id for broker in brokers} - {broker.node_id for broker in alive}
         self._full = set(full)
         self._min_insync = min_insync
         # A failure of a log reads "topic/partition: reason", in every release.

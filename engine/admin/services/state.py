@@ -103,6 +103,8 @@ class BrokerView(NamedTuple):
     stalled: tuple[str, ...] = ()
     """Some of the followers that make no progress in partitions led by this broker, with the cause."""
     stalled_count: int = 0
+    relayed: bool = False
+    """Whether its reports arrive through another broker. It is then running, even if it is not `alive` from here."""
 
 
 class PartitionView(NamedTuple):
@@ -126,9 +128,9 @@ class PartitionView(NamedTuple):
 
 
 def leader_of(controller: Controller, partition: PartitionMetadata) -> int:
-    """Return the partition's leader if it is alive, otherwise -1."""
+    """Return the partition's leader if it is running, otherwise -1."""
     node_id = controller.leader_of(partition).node_id
-    return node_id if node_id >= 0 and controller.alive(node_id) else -1
+    return node_id if node_id >= 0 and controller.is_running(node_id) else -1
 
 
 def lagging(controller: Controller, partition: PartitionMetadata) -> tuple[int, ...]:
@@ -139,7 +141,9 @@ def lagging(controller: Controller, partition: PartitionMetadata) -> tuple[int, 
     added = set(partition.previous) < set(partition.replicas)
     expected = (partition.previous if added else ()) or partition.replicas
     leads, in_sync = leader_of(controller, partition) >= 0, controller.leader_of(partition).in_sync
-    return tuple(node for node in expected if not controller.alive(node) or (leads and node not in in_sync))
+    return tuple(
+        node for node in expected if not controller.is_running(node) or (leads and node not in in_sync)
+    )
 
 
 def disk_view(directory: Path) -> DiskView | None:
@@ -204,6 +208,7 @@ class ClusterView:
             rpc_port=rpc.port,
             cores=report.cores,
             alive=alive,
+            relayed=self.controller.is_relayed(node_id),
             recovery_mode=report.recovery_mode,
             leaving=broker.draining,
             drain=DrainView(**asdict(report.drain))._replace(draining=broker.maintenance),

@@ -5,23 +5,28 @@ A message holds the sender's health report and the leaderships that the receiver
 Leaderships are versioned by a counter of the sender's changes since it started, and the response reports the
 version received. The missing ones are therefore resent after a lost message, a receiver restart (version 0)
 or a sender restart (a new incarnation).
+
+A response also names the brokers whose gossip is overdue. The first peer that still receives it relays it in its own
+messages, with its age, until it arrives directly again. A broken link therefore hides no broker and no leader.
 """
 
 import asyncio
 import errno
 import logging
 import os
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Set
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
-from itertools import takewhile
 from typing import Any
+
+from msgspec.structs import replace
 
 from engine.base.clock import Clock
 from engine.base.conditions import Kind
 from engine.base.os_conditions import OPEN_FILE_LIMIT
 from engine.base.tasks import end_tasks
 from engine.controller.leaders import Leader, Leaders
+from engine.controller.members.leadership_feed import LeadershipFeed
 from engine.metrics.rpc import NodeStatusMetrics
 from engine.model.ids import NO_NODE
 from engine.rpc import messages
@@ -35,8 +40,9 @@ INTERVAL_S = 0.5
 ALIVE_S = 3.0
 """A broker is considered down after this long without a message."""
 CALL_TIMEOUT_MS = 2_000
-LEADERSHIPS_MAX = 2_000
-"""Leaderships in one message; the rest follows in the next."""
+OVERDUE_S = 1.5
+"""Gossip is requested from other peers after this long, so that it arrives before `ALIVE_S` has passed."""
+NEVER = -1e9
 UNREACHABLE_S = 3.0
 """A peer is notified that it is unreachable once its messages have arrived for this long while connections to
 it fail.
@@ -124,15 +130,24 @@ class Report:
 class _Peer:
     """State of one other broker."""
 
-    last_contact: float = -1e9
+    last_contact: float = NEVER
+    """When its last message or response arrived."""
+    received_at: float = NEVER
+    """When its last message arrived. If a link is broken one way, only responses do."""
+    relay: int | None = None
+    """The broker that relays its gossip."""
+    relayed_at: float = NEVER
+    """When the relay last received its gossip."""
+    wanted: dict[int, tuple[int, int]] = field(default_factory=dict)
+    """The brokers whose gossip it asks for, with the incarnation and version that it has."""
     report: Report | None = None
-    incarnation: int = -1
+    encoded_report: dict[str, Any] = field(default_factory=dict)
+    """The report as received, including the fields of later releases."""
+    feed: LeadershipFeed = field(default_factory=LeadershipFeed)
     since: float = 0.0
     """When the first message of the current incarnation arrived."""
     unreached: str = ""
     """The peer's reported reason why it cannot connect to this broker; empty if it can."""
-    seen: int = 0
-    """The version of the peer's leaderships that this broker has received."""
     acked: int = 0
     """The version of this broker's leaderships that the peer has acknowledged."""
     sender: asyncio.Task[None] | None = None
@@ -170,10 +185,10 @@ class Gossip:
         self._address = address if address is not None and address[1] else None
         self._learn_address = found
         self._peers: dict[int, _Peer] = {}
-        self._own_leaderships: dict[int, tuple[int, Leader]] = {}
-        self._version = 0
-        self._incarnation = clock.wall_ms()
+        self._feed = LeadershipFeed(clock.wall_ms())
         self._alive: frozenset[int] = frozenset()
+        self._overdue: dict[int, _Peer] = {}
+        """The peers whose gossip does not arrive directly."""
         self._encoded_report: dict[str, Any] | None = None
         """This broker's encoded report, until something changes or the next interval begins."""
         self._send_timer: asyncio.TimerHandle | None = None
@@ -198,6 +213,7 @@ class Gossip:
     def set_others(self, node_ids: Collection[int]) -> None:
         """Exchange gossip with these brokers, and no others."""
         for node_id in set(self._peers) - set(node_ids):
+            self._overdue.pop(node_id, None)
             task = self._peers.pop(node_id).sender
             if task is not None:
                 task.cancel()
@@ -212,6 +228,11 @@ class Gossip:
     def alive(self, node_id: int) -> bool:
         """Return whether a message from the broker arrived within `ALIVE_S`. Always true for this broker."""
         return node_id == self._node_id or node_id in self._alive
+
+    def is_relayed(self, node_id: int) -> bool:
+        """Return whether the broker is up according to a peer that relays its gossip."""
+        other = self._overdue.get(node_id)
+        return other is not None and other.relay is not None
 
     def silent_s(self, node_id: int) -> float:
         """Return the seconds since the broker's last message, at most since this broker started; 0 for this broker."""
@@ -237,16 +258,17 @@ class Gossip:
 
     def forget(self, log_id: int) -> None:
         """Stop announcing a group that was removed from this broker."""
-        self._own_leaderships.pop(log_id, None)
+        self._feed.forget({log_id})
+
+    def forget_deleted(self, log_ids: Set[int]) -> None:
+        """Stop announcing and relaying the leaderships of deleted partitions."""
+        for feed in (self._feed, *(other.feed for other in self._peers.values())):
+            feed.forget(log_ids)
 
     def _set_own(self, log_id: int, leader: Leader) -> None:
-        before = self._own_leaderships.get(log_id)
-        if before is not None and before[1] == leader:
+        if self._feed.get(log_id) == leader:
             return
-        self._version += 1
-        # Re-inserted, so that the dict stays in the order of versions.
-        self._own_leaderships.pop(log_id, None)
-        self._own_leaderships[log_id] = (self._version, leader)
+        self._feed.append([(log_id, leader)], self._feed.version + 1)
         self._leaders.learn(log_id, leader)
         self.send_soon()
 
@@ -269,9 +291,11 @@ class Gossip:
             with suppress(RpcError):
                 response = await self._call(node_id, self._message(other))
                 self._mark_up(node_id)
-                other.acked = response.seen if response.incarnation == self._incarnation else 0
+                other.acked = response.seen if response.incarnation == self._feed.incarnation else 0
                 self._note_unreachable(node_id, other, response.unreached)
-                if other.acked < self._version:
+                before = other.wanted
+                other.wanted = {node: (incarnation, seen) for node, incarnation, seen in response.wanted}
+                if other.acked < self._feed.version or self._has_more_to_relay(other, before):
                     continue
             with suppress(TimeoutError):
                 async with asyncio.timeout(INTERVAL_S):
@@ -286,25 +310,10 @@ class Gossip:
             raise
 
     def _message(self, other: _Peer) -> messages.Gossip:
-        acked = min(other.acked, self._version)
-        newest_first = reversed(self._own_leaderships.items())
-        unacked = list(takewhile(lambda item: item[1][0] > acked, newest_first))[::-1]
-        leaderships = [
-            (log_id, leader.node_id, leader.term, list(leader.in_sync))
-            for log_id, (_, leader) in unacked[:LEADERSHIPS_MAX]
-        ]
-        upto = unacked[LEADERSHIPS_MAX - 1][1][0] if len(unacked) > LEADERSHIPS_MAX else self._version
         if self._encoded_report is None:
             self._encoded_report = asdict(self._report())
-        return messages.Gossip(
-            node=self._node_id,
-            incarnation=self._incarnation,
-            since=acked,
-            upto=upto,
-            leaders=leaderships,
-            report=self._encoded_report,
-            at=self._address,
-        )
+        own = _encode(self._node_id, self._feed, other.acked, self._encoded_report)
+        return replace(own, at=self._address, relayed=tuple(self._relayed_to(other)))
 
     async def _received(self, _sender: int, message: messages.Gossip) -> messages.GossipResponse:
         self.metrics.received += 1
@@ -312,25 +321,45 @@ class Gossip:
         if other is None:
             # Not (yet) in this broker's metadata: keep nothing, so that it sends everything again later.
             return messages.GossipResponse(incarnation=message.incarnation)
-        report = _report(message.report)
         if message.at is not None and self._learn_address is not None:
             self._learn_address(message.node, *message.at)
-        if other.incarnation != message.incarnation:
-            other.incarnation, other.seen, other.since = message.incarnation, 0, self._clock.monotonic()
-        before, other.report = other.report, report
-        if before is None or (before.drain, before.under_pressure) != (report.drain, report.under_pressure):
-            self._changed()
+        if self._apply(other, message):
+            self._relay_soon(message.node)
         self._mark_up(message.node)
-        if message.since <= other.seen:
-            for log_id, leader, term, in_sync in message.leaders:
-                self._leaders.learn(log_id, Leader(leader, term, tuple(in_sync)))
-            other.seen = max(other.seen, message.upto)
+        other.received_at, other.relay = other.last_contact, None
+        self._overdue.pop(message.node, None)
+        self._accept_relayed(message)
         unreached = None
         if self._clock.monotonic() - other.since >= UNREACHABLE_S:
             unreached = self._network.unreachable(message.node, UNREACHABLE_S)
         return messages.GossipResponse(
-            incarnation=message.incarnation, seen=other.seen, unreached=unreached or ""
+            incarnation=message.incarnation,
+            seen=other.feed.version,
+            unreached=unreached or "",
+            wanted=tuple(
+                (node_id, origin.feed.incarnation, origin.feed.version)
+                for node_id, origin in self._overdue.items()
+                if self._may_relay(message.node, origin)
+            ),
         )
+
+    def _apply(self, origin: _Peer, message: messages.Gossip) -> bool:
+        """Record a broker's gossip, direct or relayed. Return whether it had new leaderships."""
+        if origin.feed.incarnation != message.incarnation:
+            origin.feed, origin.since = LeadershipFeed(message.incarnation), self._clock.monotonic()
+        before, report = origin.report, _report(message.report)
+        origin.report, origin.encoded_report = report, message.report
+        if before is None or (before.drain, before.under_pressure) != (report.drain, report.under_pressure):
+            self._changed()
+        if not message.since == origin.feed.version < message.upto:
+            return False  # the response tells the sender where to continue
+        changes = [
+            (log_id, Leader(node, term, tuple(in_sync))) for log_id, node, term, in_sync in message.leaders
+        ]
+        origin.feed.append(changes, message.upto)
+        for log_id, leader in changes:
+            self._leaders.learn(log_id, leader)
+        return True
 
     @property
     def unreached_by(self) -> list[int]:
@@ -350,6 +379,65 @@ class Gossip:
                 f"broker {node_id} cannot connect to this one at its advertised address {reason}",
             )
 
+    # ---- relaying
+
+    def _relayable(self, other: _Peer) -> Iterator[tuple[int, _Peer]]:
+        """Yield the brokers that `other` asks for and whose gossip arrives directly.
+
+        Relayed gossip is not passed on, so brokers cannot keep a dead one alive among themselves.
+        """
+        for node_id in other.wanted:
+            origin = self._peers.get(node_id)
+            if origin is not None and self._clock.monotonic() - origin.received_at <= ALIVE_S:
+                yield node_id, origin
+
+    def _relayed_to(self, other: _Peer) -> Iterator[tuple[int, messages.Gossip]]:
+        for node_id, origin in self._relayable(other):
+            incarnation, seen = other.wanted[node_id]
+            since = seen if incarnation == origin.feed.incarnation else 0
+            age_ms = int((self._clock.monotonic() - origin.received_at) * 1000)
+            yield age_ms, _encode(node_id, origin.feed, since, origin.encoded_report)
+
+    def _has_more_to_relay(self, other: _Peer, before: Mapping[int, tuple[int, int]]) -> bool:
+        """Return whether `other` has just asked for a broker's gossip, or has advanced in it and is still behind."""
+        return any(
+            node_id not in before
+            or other.wanted[node_id] not in {before[node_id], (origin.feed.incarnation, origin.feed.version)}
+            for node_id, origin in self._relayable(other)
+        )
+
+    def _relay_soon(self, node_id: int) -> None:
+        for other in self._peers.values():
+            if node_id in other.wanted:
+                other.wake.set()
+
+    def _may_relay(self, node_id: int, origin: _Peer) -> bool:
+        """Return whether `node_id` is the origin's relay, or may become it. One relay at a time bounds the traffic."""
+        return origin.relay in {None, node_id} or self._clock.monotonic() - origin.relayed_at > OVERDUE_S
+
+    def _accept_relayed(self, message: messages.Gossip) -> None:
+        relayed = {gossip.node: (age_ms, gossip) for age_ms, gossip in message.relayed}
+        for node_id, origin in self._overdue.items():
+            if node_id in relayed and self._may_relay(message.node, origin):
+                age_ms, gossip = relayed[node_id]
+                origin.relayed_at = self._clock.monotonic() - age_ms / 1000
+                self._apply(origin, gossip)
+                self._set_relay(origin, message.node)
+            elif origin.relay == message.node:
+                self._set_relay(origin, None)
+
+    def _set_relay(self, origin: _Peer, relay: int | None) -> None:
+        before, origin.relay = origin.relay, relay
+        if (before is None) != (relay is None):
+            self._changed()
+
+    def _find_overdue(self, now: float) -> None:
+        for node_id, other in self._peers.items():
+            if now - other.received_at > OVERDUE_S:
+                self._overdue[node_id] = other
+                if now - other.relayed_at > ALIVE_S:
+                    self._set_relay(other, None)
+
     # ---- liveness
 
     def _mark_up(self, node_id: int) -> None:
@@ -367,6 +455,10 @@ class Gossip:
         """Mark the broker down immediately, to detect a dead process quickly. A live one recovers with its
         next message.
         """
+        if (other := self._peers.get(node_id)) is not None:
+            other.received_at = NEVER
+            self._overdue[node_id] = other
+            self._relay_soon(node_id)
         if node_id in self._alive:
             self._alive -= {node_id}
             logger.info("lost the connection to broker %d", node_id)
@@ -383,6 +475,7 @@ class Gossip:
                     other.last_contact += now - last
             last = now
             self._encoded_report = None
+            self._find_overdue(now)
             dead = {
                 node_id
                 for node_id in self._alive
@@ -394,6 +487,20 @@ class Gossip:
                 )
                 self._alive -= dead
                 self._changed()
+
+
+def _encode(node_id: int, feed: LeadershipFeed, seen: int, report: dict[str, Any]) -> messages.Gossip:
+    """Return a broker's gossip for a receiver that has version `seen` of its feed."""
+    since = min(seen, feed.version)
+    changes, upto = feed.page(since)
+    return messages.Gossip(
+        node=node_id,
+        incarnation=feed.incarnation,
+        since=since,
+        upto=upto,
+        leaders=[(log_id, leader.node_id, leader.term, list(leader.in_sync)) for log_id, leader in changes],
+        report=report,
+    )
 
 
 def _report(body: Mapping[str, object]) -> Report:

@@ -118,7 +118,7 @@ async def _current_leader(
             return error, None
     for broker in brokers_of(services, context.session.listener):
         if broker.node_id == leader and (
-            services.controller.alive(leader) or services.controller.is_isolated
+            services.controller.is_running(leader) or services.controller.is_isolated
         ):
             return ErrorCode.NONE, broker
     return ErrorCode.COORDINATOR_NOT_AVAILABLE, None

@@ -535,3 +535,16 @@ def test_broker_without_a_leader_relays_commands_through_peers(memory_log, backe
         await controller.close()
 
     run(scenario())
+
+
+def test_broker_that_knows_the_leader_but_cannot_call_it_relays_commands(memory_log, backend):
+    async def scenario():
+        controller = await started(memory_log, backend)
+        controller.route.remote = RelayingRemote()
+        controller.route.is_unreachable = lambda node_id: node_id == 1
+        memory_log.leading, memory_log.leader = False, 1
+        assert controller.is_isolated
+        assert await controller.next_producer_id() == 5000
+        await controller.close()
+
+    run(scenario())

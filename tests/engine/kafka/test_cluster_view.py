@@ -32,7 +32,7 @@ def view(*, brokers: int = 3, dead: tuple[int, ...] = (), node: int = 0):
 
     controller = SimpleNamespace(
         brokers=registered,
-        alive=lambda at: at not in dead,
+        is_running=lambda at: at not in dead,
         leaders=leaders,
         leader_of=leader_of,
         node_id=NodeId(node),

@@ -54,6 +54,7 @@ def unusable(states, partitions, min_insync=1):
         ({1: REFILLING}, {"previous": (0, 1), "leader": -1}, 1, "lost_majority"),
         ({1: DOWN}, {"replicas": (0, 1)}, 1, "lost_majority"),
         ({0: DOWN}, {"replicas": (0,), "leader": -1}, 1, "lost_majority"),
+        ({0: {**DOWN, "relayed": True}}, {"replicas": (0,)}, 1, None),
         ({0: FAILED}, {"replicas": (0,)}, 1, "storage_failed"),
         ({1: FAILED, 2: FAILED}, {}, 1, "storage_failed"),
         ({1: FAILED}, {}, 1, None),

@@ -65,7 +65,7 @@ class GroupHarness:
             topic_by_id={topic.topic_id: topic for topic in topics.values()},
             leader_of=lambda _partition: Leader(7, 0),
             brokers={7: SimpleNamespace(rack=None, endpoint=lambda _listener: None)},
-            alive=lambda _node_id: True,
+            is_running=lambda _node_id: True,
             epoch=0,
         )
         self.coordinator = GroupCoordinator(
