@@ -84,6 +84,14 @@ MOVE_BLOCKED = _kind(
     "start that broker, or rpk cluster partitions move-cancel --node {subject}",
     after_s=20.0,
 )
+MOVE_SOURCE_DOWN = _kind(
+    "partition_move_source_down",
+    "partitions",
+    "partition moves cannot finish because their source, broker {subject}, is down",
+    "start that broker, as cancelling the moves does not restore the partitions; if it is permanently lost, see "
+    "rpk cluster partitions unsafe-recover --help",
+    after_s=20.0,
+)
 BALANCER_STALLED = _kind(
     "partition_balancer_stalled",
     "partitions",
@@ -200,16 +208,20 @@ def decommission_problems(
 
 
 def move_problems(state: ClusterState, alive: Collection[int]) -> Iterator[Problem]:
-    """Find partition moves that wait for a dead broker."""
-    arriving = Counter(
-        node
-        for _, partition in state.topics.moving_partitions()
-        for node in partition.replicas
-        if node not in partition.previous
-    )
-    for node, count in arriving.items():
-        if node not in alive:
-            yield Problem(MOVE_BLOCKED, str(node), f"{count} replica(s) are moving to broker {node}")
+    """Find partition moves that wait for a dead broker. A cancellation helps only if the sources have a majority."""
+    sources: Counter[int] = Counter()
+    destinations: Counter[int] = Counter()
+    for _, partition in state.topics.moving_partitions():
+        down = [node for node in partition.previous if node not in alive]
+        if 2 * len(down) >= len(partition.previous):
+            sources.update(down)
+        else:
+            destinations.update(set(partition.replicas).difference(partition.previous, alive))
+    for node, count in sources.items():
+        cause = f"{count} moving partition(s) have no majority without broker {node}"
+        yield Problem(MOVE_SOURCE_DOWN, str(node), cause)
+    for node, count in destinations.items():
+        yield Problem(MOVE_BLOCKED, str(node), f"{count} replica(s) are moving to broker {node}")
 
 
 def version_problems(

@@ -58,6 +58,7 @@ _CUT_OFF_KINDS = (
     "unstable_peer",
     "maintenance_mode_left_on",
     "partition_move_blocked",
+    "partition_move_source_down",
 )
 _NO_CONNECTIONS = (UNRESPONSIVE, "nodes_down", "broken_links")
 _ALSO_EXPLAINS = {

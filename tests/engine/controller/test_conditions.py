@@ -82,6 +82,12 @@ def test_move_is_blocked_while_its_destination_is_down(cluster):
     assert names(conditions.move_problems(cluster, {0, 1})) == [("partition_move_blocked", "2")]
 
 
+@pytest.mark.parametrize("alive", [{1, 2}, {1}])
+def test_cancelling_is_not_advised_while_the_source_of_a_move_is_down(cluster, alive):
+    cluster.replay(ReplicasSet(topic_id=cluster.topics.by_name["t"].topic_id, partitions=((0, (2,), (0,)),)))
+    assert names(conditions.move_problems(cluster, alive)) == [("partition_move_source_down", "0")]
+
+
 def test_unfinished_upgrades(cluster):
     same, held = dict.fromkeys(ALL, "1.10.0"), {"features_auto_enable": False}
     assert names(conditions.version_problems(cluster, same, held)) == []
