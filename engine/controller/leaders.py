@@ -20,8 +20,14 @@ class Leader(NamedTuple):
     in_sync: tuple[int, ...] = ()
     """The members that have all committed records, including the leader, as reported by the leader."""
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether the leader's replica has failed, which it announces by omitting itself from `in_sync`."""
+        return self.node_id != NO_NODE and self.node_id not in self.in_sync
+
 
 NO_LEADER = Leader(NO_NODE, -1)
+"""No broker has announced anything. An equal but distinct value is an announcement that there is no leader."""
 
 
 class Leaders:
@@ -30,6 +36,8 @@ class Leaders:
     def __init__(self, changed: Callable[[], None]) -> None:
         """`changed` is called after each change of a leader, a term or the in-sync members."""
         self._known: dict[int, Leader] = {}
+        self._withdrawn: dict[int, int] = {}
+        """The last leader of each group that has had none since that broker restarted."""
         self._changed = changed
         self.on_leader: list[Callable[[int, Leader], None]] = []
         """Called with (log id, leader) after each change."""
@@ -41,7 +49,9 @@ class Leaders:
     def learn(self, log_id: int, announced: Leader) -> bool:
         """Record an announced leader, unless a later term is known. Return whether anything changed."""
         known = self._known.get(log_id, NO_LEADER)
-        if announced.term < known.term or announced == known:
+        # A sole replica that lost its files continues in an earlier term.
+        is_stale = announced.term < known.term and self._withdrawn.get(log_id) != announced.node_id
+        if is_stale or announced == self._known.get(log_id):
             return False
         if (
             announced.term == known.term
@@ -50,14 +60,23 @@ class Leaders:
         ):
             return False  # a term has only one leader: ignore a second one
         self._known[log_id] = announced
+        self._withdrawn.pop(log_id, None)
         self._changed()
         for listener in self.on_leader:
             listener(log_id, announced)
         return True
 
+    def withdraw(self, log_id: int, node_id: int) -> None:
+        """End the leadership of a broker that has restarted, if it is still recorded."""
+        known = self.get(log_id)
+        if known.node_id == node_id:
+            self.learn(log_id, Leader(NO_NODE, known.term))
+            self._withdrawn[log_id] = node_id
+
     def forget(self, log_id: int) -> None:
         """Remove the entry of a deleted group."""
         self._known.pop(log_id, None)
+        self._withdrawn.pop(log_id, None)
 
     def counts(self) -> Counter[int]:
         """Return the number of groups that each broker leads."""

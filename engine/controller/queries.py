@@ -101,8 +101,6 @@ class ControllerQueries:
         if partition.disabled:
             return NO_LEADER
         leader = self.leaders.get(partition.log_id)
-        if leader is NO_LEADER and partition.holders == (self.node_id,):
-            leader = Leader(self.node_id, partition.leader_epoch, (self.node_id,))
         if leader.node_id == self.node_id and partition.log_id in self.unready:
             return NO_LEADER
         return leader

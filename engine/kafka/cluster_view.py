@@ -93,6 +93,7 @@ def partition_entries(
 
     For a new partition without a known leader the preferred leader is returned, which is elected first. A client that connects
     too early gets NOT_LEADER_OR_FOLLOWER and retries, which not every client does after LEADER_NOT_AVAILABLE.
+    That broker ends the assumption if it still does not lead after `announcer.EXPECTED_LEADER_S`.
     """
     entries: list[dict[str, object]] = []
     if alive is None:

@@ -104,6 +104,8 @@ class _Replicas:
     def reason(self, item: PartitionView) -> Reason | None:
         if item.disabled:
             return Reason.DISABLED
+        if item.failed:
+            return Reason.STORAGE_FAILED
         if self._all_healthy and item.leader >= 0 and not item.lagging:
             return None
         name = f"{item.topic}/{item.partition}"

@@ -125,6 +125,8 @@ class PartitionView(NamedTuple):
     """Replicas that are down or out of sync."""
     disabled: bool = False
     """Whether an operator has disabled the partition; its data is kept."""
+    failed: bool = False
+    """Whether the leader's replica has failed."""
 
 
 def leader_of(controller: Controller, partition: PartitionMetadata) -> int:
@@ -266,16 +268,18 @@ class ClusterView:
         return self._partition(topic, topic.partitions[index])
 
     def _partition(self, topic: TopicMetadata, item: PartitionMetadata) -> PartitionView:
+        leader = leader_of(self.controller, item)
         return PartitionView(
             namespace=KAFKA_NAMESPACE,
             topic=topic.name,
             partition=item.index,
-            leader=leader_of(self.controller, item),
+            leader=leader,
             replicas=item.replicas,
             group=item.log_id,
             internal=topic.internal,
             previous=item.previous,
             disabled=item.disabled,
+            failed=leader >= 0 and self.controller.leader_of(item).has_failed,
             lagging=lagging(self.controller, item),
         )
 

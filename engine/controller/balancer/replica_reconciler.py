@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 
 from engine.base.tasks import end_tasks
+from engine.controller.balancer.announcer import Announcer
 from engine.controller.balancer.moves import Moves
 from engine.controller.members.gossip import DrainReport, Gossip
 from engine.controller.runtime import Controller
@@ -52,6 +53,7 @@ class ReplicaReconciler:
         self._partitions = partitions
         self._groups = groups
         self._gossip = gossip
+        self._announcer = Announcer(controller, partitions, gossip)
         self._controller_partition = controller_partition
         self._task: asyncio.Task[None] | None = None
         self._moves = Moves(controller, partitions, groups)
@@ -77,7 +79,7 @@ class ReplicaReconciler:
         log_id, group = partition.log.log_id, partition.group
         self._ignore_dead_brokers(partition)
         if partition.leads:
-            self._announce(partition)
+            self._announcer.announce(partition)
         elif group is not None and (
             group.configuration.voters == (group.node,) or (is_new and preferred == group.node)
         ):
@@ -88,19 +90,12 @@ class ReplicaReconciler:
         """Gossip that a local replica gained or lost leadership."""
         if partition.leads:
             self._campaign_deadlines.pop(partition.log.log_id, None)
-            self._announce(partition)
-        else:
-            self._gossip.stopped_leading(partition.log.log_id, partition.leader_epoch)
+        self._announcer.announce(partition)
 
     def closed(self, log_id: int) -> None:
         """Forget a deleted replica."""
         self._campaign_deadlines.pop(log_id, None)
         self._gossip.forget(log_id)
-
-    def _announce(self, partition: Partition) -> None:
-        group = partition.group
-        members = (self._controller.node_id,) if group is None else group.followers.in_sync()
-        self._gossip.lead(partition.log.log_id, partition.leader_epoch, members)
 
     # ---- periodic reconciliation
 
@@ -114,6 +109,7 @@ class ReplicaReconciler:
                 if loop.time() - refreshed_at > IN_SYNC_EVERY_S:
                     refreshed_at = loop.time()
                     self._refresh()
+                    self._announcer.scan(refreshed_at)
                 self._moves.advance()
                 self._drain()
             except Exception:
@@ -136,7 +132,7 @@ class ReplicaReconciler:
         for group in self._groups.take_changed():
             partition = self._partitions.replica(*group.log.partition)
             if partition is not None and partition.group is group and partition.leads:
-                self._announce(partition)
+                self._announcer.announce(partition)
         self._moves.refresh()
 
     def _ignore_dead_brokers(self, partition: Partition) -> None:

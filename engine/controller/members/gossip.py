@@ -346,6 +346,8 @@ class Gossip:
     def _apply(self, origin: _Peer, message: messages.Gossip) -> bool:
         """Record a broker's gossip, direct or relayed. Return whether it had new leaderships."""
         if origin.feed.incarnation != message.incarnation:
+            for log_id in origin.feed:
+                self._leaders.withdraw(log_id, message.node)
             origin.feed, origin.since = LeadershipFeed(message.incarnation), self._clock.monotonic()
         before, report = origin.report, _report(message.report)
         origin.report, origin.encoded_report = report, message.report

@@ -25,8 +25,8 @@ class LeadershipFeed:
         self._entries: dict[int, tuple[int, Leader]] = {}
         """Version and announcement by log id, in the order of versions."""
 
-    def __iter__(self) -> Iterator[Change]:
-        return ((log_id, leader) for log_id, (_, leader) in self._entries.items())
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._entries)
 
     def get(self, log_id: int) -> Leader | None:
         """Return the latest announcement for a partition, or None."""

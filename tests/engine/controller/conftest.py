@@ -62,6 +62,7 @@ class MemoryBackend:
         self.set_aside_logs: dict[int, str] = {}
         self.configs: dict[str, object] = {}
         self.broken: set[str] = set()
+        self.announce = lambda _replica: None
 
     async def open_partition(self, replica, config) -> None:
         if replica.topic in self.broken:
@@ -69,6 +70,7 @@ class MemoryBackend:
         self.open[replica.log_id] = replica
         self.kept[replica.log_id] = TopicPartition(replica.topic, replica.index)
         self.configs[replica.topic] = config
+        self.announce(replica)
 
     async def delete_partitions(self, replicas) -> None:
         for replica in replicas:

@@ -43,6 +43,9 @@ HOST = UUID(int=1)
 
 async def started(log, backend, properties=None, host_uuid=HOST, node_id=None):
     controller = Controller(log=log, backend=backend, properties=lambda: properties or {})
+    backend.announce = lambda replica: controller.leaders.learn(
+        replica.log_id, Leader(replica.preferred, replica.leader_epoch, (replica.preferred,))
+    )
     await controller.start(
         RegisterBroker(
             host_uuid=host_uuid,

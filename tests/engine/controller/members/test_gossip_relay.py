@@ -162,3 +162,17 @@ def test_one_broker_relays_without_extra_messages_and_another_takes_over():
             assert cluster.leader() == 1
 
     run(scenario, BOTH_WAYS)
+
+
+@pytest.mark.parametrize(("broken", "term"), [((), 3), ((), 0), (BOTH_WAYS, 4)])
+def test_restarted_broker_leads_only_what_it_announces_again(broken, term):
+    async def scenario(cluster):
+        await cluster.kill(1)
+        cluster.start(1)
+        await asyncio.sleep(1)
+        assert cluster.metadata() == ([0, 1, 2, 3], 1, -1)
+        cluster.gossip[1].lead(7, term, (1,))
+        await asyncio.sleep(MOMENT_S)
+        assert cluster.leader() == 1
+
+    run(scenario, broken)

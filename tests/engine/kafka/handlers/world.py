@@ -8,8 +8,11 @@ from uuid import UUID
 from engine.base.clock import SystemClock
 from engine.config.address import Address, Listener
 from engine.config.cluster_config import ClusterConfig
+from engine.controller.balancer.announcer import Announcer
+from engine.controller.balancer.replica_reconciler import ReplicaReconciler
 from engine.controller.decisions.commands import RegisterBroker
 from engine.controller.local_partitions import LocalPartitions, open_controller_log
+from engine.controller.members.gossip import Gossip, Report
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import Endpoint
 from engine.controller.tables.versions import SUPPORTED
@@ -44,11 +47,23 @@ class HandlerBroker:
         )
         self.partitions = PartitionManager(self.storage, clock)
         self.config = ClusterConfig()
+        backend = LocalPartitions(self.partitions)
         self.controller = Controller(
             log=open_controller_log(self.storage, clock, loop),
-            backend=LocalPartitions(self.partitions),
+            backend=backend,
             properties=lambda: self.config.values,
         )
+        self.gossip = Gossip(
+            None,
+            clock,
+            node_id=0,
+            leaders=self.controller.leaders,
+            report=Report,
+            changed=self.controller.touch,
+        )
+        self.announcer = Announcer(self.controller, self.partitions, self.gossip)
+        backend.reconciler = ReplicaReconciler(self.controller, self.partitions, None, self.gossip, None)
+        self.partitions.on_leadership.append(backend.reconciler.leadership_changed)
         self.controller.on_cluster_config.append(self.config.replace)
         await self.controller.start(
             RegisterBroker(
@@ -94,6 +109,7 @@ class HandlerBroker:
 
     async def stop(self) -> None:
         await self.controller.close()
+        await self.gossip.close()
         self.partitions.close()
         await self.storage.close()
 
