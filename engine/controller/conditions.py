@@ -212,8 +212,10 @@ def move_problems(state: ClusterState, alive: Collection[int]) -> Iterator[Probl
     sources: Counter[int] = Counter()
     destinations: Counter[int] = Counter()
     for _, partition in state.topics.moving_partitions():
-        down = [node for node in partition.previous if node not in alive]
-        if 2 * len(down) >= len(partition.previous):
+        # After a cancellation, `previous` names the abandoned destinations.
+        voters = partition.forced or partition.initial_voters or partition.previous
+        down = [node for node in voters if node not in alive]
+        if 2 * len(down) >= len(voters):
             sources.update(down)
         else:
             destinations.update(set(partition.replicas).difference(partition.previous, alive))

@@ -84,8 +84,15 @@ def test_move_is_blocked_while_its_destination_is_down(cluster):
 
 @pytest.mark.parametrize("alive", [{1, 2}, {1}])
 def test_cancelling_is_not_advised_while_the_source_of_a_move_is_down(cluster, alive):
-    cluster.replay(ReplicasSet(topic_id=cluster.topics.by_name["t"].topic_id, partitions=((0, (2,), (0,)),)))
-    assert names(conditions.move_problems(cluster, alive)) == [("partition_move_source_down", "0")]
+    def assign(replicas, previous):
+        topic_id = cluster.topics.by_name["t"].topic_id
+        cluster.replay(ReplicasSet(topic_id=topic_id, partitions=((0, replicas, previous),)))
+        return names(conditions.move_problems(cluster, alive))
+
+    assign((0,), (0, 1))
+    assert assign((0,), ()) == []
+    assert assign((2,), (0,)) == [("partition_move_source_down", "0")]
+    assert assign((0,), (2,)) == [("partition_move_source_down", "0")], "cancelled"
 
 
 def test_unfinished_upgrades(cluster):
