@@ -159,16 +159,13 @@ class LeaderTasks:
         now = asyncio.get_running_loop().time()
         removed = self._controller.state.brokers.removed
         known = {*staying, *(broker.node_id for broker in brokers)}
-        for node in group.configuration.members:
-            if node in known:
-                continue
-            if node in removed:
-                stays = now - self._removed_at < REMOVED_MEMBER_S
-            else:
-                stays = self._gossip.silent_s(node) < ABSENT_BOOTSTRAP_BROKER_S
-            if stays:
-                staying.append(node)
         leaving = sorted(broker.node_id for broker in brokers if broker.draining)
+        for node in group.configuration.members:
+            if node in removed:
+                if now - self._removed_at < REMOVED_MEMBER_S:
+                    leaving.append(node)
+            elif node not in known and self._gossip.silent_s(node) < ABSENT_BOOTSTRAP_BROKER_S:
+                staying.append(node)
         hosts = {broker.node_id: broker.host_key for broker in brokers}
         voters = choose_voters(
             group.configuration.voters,
