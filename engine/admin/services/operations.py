@@ -277,10 +277,8 @@ class ClusterOperations:
                 survivors = [node for node in members if node not in dead]
                 lost = [node for node in survivors if metadata.log_id in lost_logs.get(node, ())]
                 unverified_nodes = [node for node in survivors if metadata.log_id in unverified.get(node, ())]
-                # The voters of a moving partition are not known here.
-                if (metadata.previous and unverified_nodes) or (
-                    can_elect(members, up=survivors, lost=lost)
-                    and not can_elect(members, up=survivors, lost=lost, unverified=unverified_nodes)
+                if can_elect(members, up=survivors, lost=lost) and not can_elect(
+                    members, up=survivors, lost=lost, unverified=unverified_nodes
                 ):
                     yield LostMajorityView(
                         KAFKA_NAMESPACE, topic.name, metadata.index, metadata.log_id, members, dead_members

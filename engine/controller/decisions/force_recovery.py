@@ -54,11 +54,10 @@ def lost_majority(
 
 
 def _lost(topic: TopicMetadata, partition: PartitionMetadata, dead: Collection[int]) -> Lost | None:
-    # Only the group knows how far a move has come. It never has fewer voters than the smaller side.
     members = partition.holders
-    voters_min = min(len(partition.replicas), len(partition.previous or partition.replicas))
     dead_members = tuple(node for node in members if node in dead)
-    if 2 * len(dead_members) < voters_min:
+    # Only the group knows how far a move has come, so any of its replicas may be needed.
+    if not dead_members or (2 * len(dead_members) < len(members) and not partition.previous):
         return None
     survivors = tuple(node for node in members if node not in dead)
     return Lost(topic=topic, partition=partition, members=members, dead=dead_members, survivors=survivors)
