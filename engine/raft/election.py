@@ -7,6 +7,9 @@ from engine.raft.quorum import elects
 from engine.raft.ready import Role
 from engine.raft.replica import Replica
 
+CANDIDATE_ELECTIONS = 5
+"""Minimum election timeouts for which a candidate is remembered; it campaigns again after at most two."""
+
 
 class Votes:
     """The votes, or pre-votes, of one election in which this replica is the candidate."""
@@ -130,6 +133,8 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
 
     If two pre-candidates have equal logs, one yields to avoid a split vote.
     """
+    if replica.integrity is not Integrity.COMPLETE and _is_longest_candidate(replica, request):
+        replica.longest_candidate = (request.last_term, request.last), replica.clock.now
     is_precandidate = replica.role is Role.PRECANDIDATE
     granted = (
         request.term > replica.term
@@ -149,9 +154,20 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
 
 def _accepts_log(replica: Replica, request: VoteRequest) -> bool:
     """Return whether the candidate's log is acceptable. An untrusted log is compared only if it may be elected."""
+    if request.sender in replica.waived_for and not _is_longest_candidate(replica, request):
+        return False
     if replica.integrity is Integrity.UNTRUSTED and not replica.counts_for(replica.node):
         return True
     return is_up_to_date(replica, request)
+
+
+def _is_longest_candidate(replica: Replica, request: VoteRequest) -> bool:
+    """Return whether no longer log campaigned lately. A waived vote would otherwise go to whichever asks first."""
+    if replica.longest_candidate is None:
+        return True
+    end, tick = replica.longest_candidate
+    is_recent = replica.clock.now - tick < CANDIDATE_ELECTIONS * replica.config.election_ticks
+    return not is_recent or (request.last_term, request.last) >= end
 
 
 def _wins_tie(replica: Replica, request: VoteRequest) -> bool:

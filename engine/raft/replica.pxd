@@ -25,6 +25,7 @@ cdef class Replica:
     cdef public object leader
     cdef public object led_term
     cdef public LogView log
+    cdef public object longest_candidate
     cdef public list marks
     cdef public object matched
     cdef public list messages

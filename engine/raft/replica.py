@@ -43,6 +43,7 @@ class Replica:
         "leader",
         "led_term",
         "log",
+        "longest_candidate",
         "marks",
         "matched",
         "messages",
@@ -98,6 +99,8 @@ class Replica:
         """Changed only by `transition`."""
         self.waived_for = NO_NODES
         """The candidates and leaders that may rely on this replica although it is not complete; see `RaftCore.waive`."""
+        self.longest_candidate: tuple[tuple[int, Position], int] | None = None
+        """While not complete: the last term and end of the longest log that campaigned lately, and the tick."""
         self.led_term: int | None = None
         """The latest term that this replica led, if its log has lost nothing since."""
         self.campaigns_from = 0

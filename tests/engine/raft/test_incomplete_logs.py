@@ -286,6 +286,23 @@ def test_a_lost_log_during_a_membership_change_elects_no_leader_without_committe
     assert [number for number in leaders(group) if group[number].end_offset < 10] == []
 
 
+@pytest.mark.parametrize("ticks", range(40, 60, 3))
+def test_after_an_accepted_loss_the_longest_intact_log_wins(ticks):
+    group = Group((1, 2, 3, 4))
+    group.elect(2)
+    group.isolate(1)
+    commit(group, 2)
+    group.heal()
+    restart(group, 2, Integrity.COMPLETE)
+    lost = [restart(group, number, Integrity.UNTRUSTED) for number in (3, 4)]
+    run(group, ticks)
+    for replica in lost:
+        replica.accept_loss(group.configuration, -1)
+    while not leaders(group):
+        run(group, 1)
+    assert leaders(group) == [2]
+
+
 # --- unverified logs
 
 
