@@ -317,7 +317,7 @@ class PartitionManager:
         self._names[topic_id] = name.topic
         if self.archived is not None:
             self.archived.replica_opened.set()
-        self._leadership_changed(partition)  # a sole replica is assumed to lead until it reports otherwise
+        self._leadership_changed(partition)
         return partition
 
     async def _join_group(
