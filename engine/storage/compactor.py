@@ -438,6 +438,10 @@ class Compactor:
                 disk.unlink(part.index_path)
             for part in old[1:]:
                 disk.unlink(part.path)
+            if old[1:]:
+                disk.sync_directory(
+                    log.directory
+                )  # once the swap is renamed, recovery no longer removes them
             open_files.clear()
 
         await context.background.run(remove)

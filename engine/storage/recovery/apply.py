@@ -132,6 +132,7 @@ class Recovery:
         disk.unlink(log.path(base, "index"))
         for old in [old for old in log.sizes if base < old < end]:
             self._remove_segment(log, old)
+        disk.sync_directory(log.directory)
         disk.rename(f"{log.directory}/{layout.ranged(base, end, 'swap')}", log.path(base))
         disk.sync_directory(log.directory)
         log.sizes[base] = log.pending_swaps.pop((base, end))
