@@ -11,7 +11,7 @@ from engine.controller.members.membership import Membership
 from engine.model.ids import NodeId
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
-from engine.raft.group import Group
+from engine.raft.interfaces import RecoveringGroup
 
 logger = logging.getLogger(__name__)
 
@@ -39,7 +39,7 @@ class ControllerGroup:
     async def close(self) -> None:
         await self._replacement.stop()
 
-    def _replacement_requested(self, group: Group) -> None:
+    def _replacement_requested(self, group: RecoveringGroup) -> None:
         if group is self._log.partition.group:
             self._replacement.start()
 
@@ -47,7 +47,9 @@ class ControllerGroup:
         """Replace the untrusted log by an empty one. The applied metadata stays, because it was committed."""
         partition, groups = self._log.partition, self._groups
         assert partition.group is not None
-        reasons = {partition.group: groups.replacements.requested[partition.group]}
+        reasons: dict[RecoveringGroup, str | None] = {
+            partition.group: groups.replacements.requested[partition.group]
+        }
         await groups.close_group(partition.group.group_id)
         partition.close()
         while True:

@@ -8,7 +8,7 @@ from engine.controller.members.gossip import Report
 from engine.node.local_parts import LocalParts
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
-from engine.raft.group import Group
+from engine.raft.interfaces import RecoveringGroup
 from engine.raft.stalls import Stall
 
 DAMAGED_MAX = 128
@@ -58,7 +58,7 @@ def with_replication(report: Report, groups: GroupManager) -> Report:
     )
 
 
-def _is_being_added(groups: GroupManager, group: Group) -> bool:
+def _is_being_added(groups: GroupManager, group: RecoveringGroup) -> bool:
     """Return whether the replica is new, and not yet expected to vote."""
     if not group.store.is_added:
         return False

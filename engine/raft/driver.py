@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING
 
 from engine.base.errors import invariant
 from engine.model.ids import NodeId
+from engine.raft.catch_up import Recovery
 from engine.raft.codec import CodecError, decode
 from engine.raft.config import TickClock
-from engine.raft.copies import PurgeGuard
 from engine.raft.core import RaftCore
 from engine.raft.group import Group
 from engine.raft.heartbeat import NodeLiveness
@@ -26,11 +26,11 @@ from engine.raft.opening import needs_rewrite, restore, stored_integrity
 from engine.raft.outbox import Outbox
 from engine.raft.ports import Assignment, DriverConfig, GroupOwner
 from engine.raft.recent import RecentBatches, RecentBudget
-from engine.raft.recovery import Recovery
 from engine.raft.refill import Refill
 from engine.raft.repair import Repair
 from engine.raft.replacement import Replacements
 from engine.raft.stalls import StallDetector
+from engine.raft.tombstone_guard import PurgeGuard
 from engine.raft.wakeups import Wakeups
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
@@ -82,12 +82,12 @@ class GroupManager:
             bytes_per_second=self.config.recovery_bytes_per_second,
             reads_max=self.config.recovery_reads_max,
         )
-        self.repair = Repair(self, network)
-        self.refill = Refill(self, network)
-        self.copies = PurgeGuard(self, network)
-        self.stalls = StallDetector(self)
-        self._instability = InstabilityDetector(self)
+        self.repair = Repair(self.groups, storage, self.recovery, network, loop)
         self.replacements = Replacements(self)
+        self.refill = Refill(self, network)
+        self.copies = PurgeGuard(self.groups, self.replacements, network, loop)
+        self.stalls = StallDetector(self, self.recovery)
+        self._instability = InstabilityDetector(self)
         self._wakeups = Wakeups(self)
         raft = self.config.raft
         self.nodes = NodeLiveness(raft.election_ticks, self._node_down, self._node_up)
@@ -243,7 +243,7 @@ class GroupManager:
             self._heartbeat_once.clear()
             self.outbox.sent_nodes.clear()
             self.nodes.check(now)
-            self.stalls.tick(now)
+            self.stalls.tick(now, self.with_timers())
             for group, attempt in tuple(self.stepping_down.items()):
                 self.stepping_down[group] = attempt + 1
                 group.step_down(attempt)

@@ -7,7 +7,7 @@ from engine.raft.core import RaftCore
 from engine.raft.progress import NEVER, Progress
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
+    from engine.raft.interfaces import ShardState
 
 
 class Followers:
@@ -15,7 +15,7 @@ class Followers:
 
     __slots__ = ("_core", "_manager")
 
-    def __init__(self, core: RaftCore, manager: "GroupManager") -> None:
+    def __init__(self, core: RaftCore, manager: "ShardState") -> None:
         self._core = core
         self._manager = manager
 

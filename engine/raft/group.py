@@ -120,7 +120,7 @@ class Group:
         self.filled_term: int | None = None
         """The term whose leader sent all the data in this log, if it was empty during that term."""
         self.leader_purged_offset: tuple[int, int] | None = None
-        """The term and the purged offset (see `copies`) that a leader last reported."""
+        """The term and the purged offset (see `tombstone_guard`) that a leader last reported."""
         self.followers = Followers(core, manager)
         self.staged: dict[NodeId, tuple[Run, list[Buffer]]] = {}
         """Batches read from disk for a follower that is far behind, until they are sent."""
@@ -315,6 +315,10 @@ class Group:
         """Count and log an append request that this follower dropped."""
         self._manager.stalls.dropped(self, leader, cause)
 
+    def note_changed(self) -> None:
+        """Record that the in-sync replicas may have changed."""
+        self._manager.note_changed(self)
+
     def note_stall(self, follower: NodeId, cause: str) -> None:
         """Record why this leader could not send data to a follower."""
         self._manager.stalls.note(self, follower, cause)
@@ -505,6 +509,12 @@ class Group:
         if log.damage:
             self._manager.repair.add(self)
             self._transfer_to_intact(log.damage[0].start)
+        self._manager.schedule(self)
+
+    def mark_unrecoverable(self) -> None:
+        """Stop waiting for the repair of batches that no member has intact."""
+        self.unrecoverable = True
+        self.update_damaged_from()
         self._manager.schedule(self)
 
     def update_damaged_from(self) -> None:

@@ -9,7 +9,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from engine.base.os_conditions import report_cause
 from engine.base.tasks import settle
@@ -33,7 +33,6 @@ from engine.storage.errors import StorageError, StorageFailed, StorageFull
 from engine.wire.batch_header import BatchHeader
 
 if TYPE_CHECKING:
-    from engine.raft.group import Group
     from engine.raft.log_view import LogView
     from engine.storage.log import Log
     from engine.storage.storage import Storage
@@ -46,8 +45,8 @@ RETRY_S = 0.5
 """Delay before a failed write is retried."""
 
 
-class StorageEvents:
-    """Callbacks from the storage to the group, which has the same methods: a compiled class cannot inherit these."""
+class StorageEvents(Protocol):
+    """Callbacks from the storage to the group."""
 
     def durability_advanced(self) -> None:
         """`generation`, `marks_durable`, `hard_state_durable` or the log's durable offset changed."""
@@ -79,7 +78,7 @@ class GroupStorage:
         storage: "Storage",
         log: "Log",
         stored: StoredGroup,
-        events: "StorageEvents | Group",
+        events: StorageEvents,
         loop: asyncio.AbstractEventLoop,
         integrity: Integrity = Integrity.COMPLETE,
     ) -> None:

@@ -7,12 +7,14 @@ damaged segment is rewritten. Until then the replica counts towards no majority 
 
 import asyncio
 import logging
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.base.errors import OperatingError
 from engine.base.os_conditions import report_cause
 from engine.model.ids import NodeId
 from engine.raft.batches import split, starting_at
+from engine.raft.catch_up import Recovery
 from engine.raft.entries import Position
 from engine.raft.quorum import was_never_committed
 from engine.rpc.errors import RpcError
@@ -24,8 +26,8 @@ from engine.storage.errors import CorruptFile, StorageError
 from engine.storage.segment_rewrite import SegmentRewrite
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
-    from engine.raft.group import Group
+    from engine.raft.interfaces import RepairedGroup
+    from engine.storage.storage import Storage
 
 logger = logging.getLogger("engine.raft")
 
@@ -40,8 +42,18 @@ RETRY_S_MAX = 60.0
 class Repair:
     """The repair of a shard's damaged logs, one group at a time to limit disk load. Loop thread only."""
 
-    def __init__(self, manager: "GroupManager", network: Network) -> None:
-        self._manager = manager
+    def __init__(
+        self,
+        groups: Mapping[int, "RepairedGroup"],
+        storage: "Storage",
+        recovery: Recovery,
+        network: Network,
+        loop: asyncio.AbstractEventLoop,
+    ) -> None:
+        self._groups = groups
+        self._storage = storage
+        self._recovery = recovery
+        self._loop = loop
         self._network = network
         self._damaged: dict[int, float] = {}
         self._task: asyncio.Task[None] | None = None
@@ -50,12 +62,12 @@ class Repair:
         """Segments repaired since the start."""
         Method.READ_BATCHES.serve(network, self._handle_read_batches)
 
-    def add(self, group: "Group") -> None:
+    def add(self, group: "RepairedGroup") -> None:
         """Queue the group's log for repair; retried until it is intact."""
         self._damaged.setdefault(group.group_id, 0.0)
         self._wake.set()
         if self._task is None:
-            self._task = self._manager.loop.create_task(self._run())
+            self._task = self._loop.create_task(self._run())
 
     async def close(self) -> None:
         if self._task is not None:
@@ -65,7 +77,7 @@ class Repair:
     # --- the damaged replica
 
     async def _run(self) -> None:
-        loop = self._manager.loop
+        loop = self._loop
         due: dict[int, float] = {}
         while True:
             for group_id, delay in tuple(self._damaged.items()):
@@ -90,13 +102,13 @@ class Repair:
 
     async def _repair(self, group_id: int) -> bool:
         """Attempt a repair, and return whether there is nothing left to do."""
-        group = self._manager.groups.get(group_id)
+        group = self._groups.get(group_id)
         if group is None or group.error is not None or not group.log.damage:
             return True
         log = group.log
         try:
             for segment in [candidate for candidate in log.segments if candidate.damage]:
-                rewrite = await SegmentRewrite.begin(self._manager.storage, log, segment)
+                rewrite = await SegmentRewrite.begin(self._storage, log, segment)
                 if rewrite is None:
                     return False
                 position = 0
@@ -116,7 +128,7 @@ class Repair:
             return False
         return not log.damage
 
-    async def _fetch(self, group: "Group", damage: Damage, rewrite: SegmentRewrite) -> bool:
+    async def _fetch(self, group: "RepairedGroup", damage: Damage, rewrite: SegmentRewrite) -> bool:
         """Copy all of `damage` from members that have it; False if a part of it is not available now."""
         offset = damage.start
         while offset < damage.end:
@@ -140,7 +152,7 @@ class Repair:
         return True
 
     def _handle_unrepairable(
-        self, group: "Group", damage: Damage, statuses: dict[NodeId, ReadStatus]
+        self, group: "RepairedGroup", damage: Damage, statuses: dict[NodeId, ReadStatus]
     ) -> None:
         lacking = {node for node, status in statuses.items() if status is ReadStatus.NEVER_RECEIVED}
         if group.core.leading is not None and was_never_committed(group.configuration.voters, lacking):
@@ -148,9 +160,7 @@ class Repair:
             return
         if group.unrecoverable or ReadStatus.UNAVAILABLE in statuses.values():
             return
-        group.unrecoverable = True
-        group.update_damaged_from()
-        self._manager.schedule(group)
+        group.mark_unrecoverable()
         logger.error(
             "%s: offsets %d-%d are damaged on every replica and lost; all other offsets are served",
             group.log.partition,
@@ -158,7 +168,7 @@ class Repair:
             damage.end,
         )
 
-    async def _request_batches(self, group: "Group", node: NodeId, offset: int, end: int) -> Batches:
+    async def _request_batches(self, group: "RepairedGroup", node: NodeId, offset: int, end: int) -> Batches:
         position, term = group.core.log.position_at(end)
         request = BatchesRequest(group.group_id, offset, end, position.marks, term, group.term)
         unavailable = Batches(ReadStatus.UNAVAILABLE, offset, b"")
@@ -183,7 +193,7 @@ class Repair:
     async def _handle_read_batches(self, sender: int, batches_request: BatchesRequest) -> Batches:
         offset, end = batches_request.offset, batches_request.end
         unavailable = Batches(ReadStatus.UNAVAILABLE, offset, b"")
-        group = self._manager.groups.get(batches_request.group)
+        group = self._groups.get(batches_request.group)
         if group is None or group.error is not None or group.store.busy:
             return unavailable
         log = group.log
@@ -193,10 +203,10 @@ class Repair:
             # Either replica may still be receiving the leader's log.
             follows = (group.leader, group.term) == (sender, batches_request.term)
             return Batches(ReadStatus.NEVER_RECEIVED, offset, b"") if follows else unavailable
-        bytes_max = await self._manager.recovery.wait_for_quota(RESPONSE_BYTES)
+        bytes_max = await self._recovery.wait_for_quota(RESPONSE_BYTES)
         try:
             read = log.read(offset, bytes_max, end)
-            data = await self._manager.storage.read_in_background(read.checked) if read.bytes else b""
+            data = await self._storage.read_in_background(read.checked) if read.bytes else b""
         except CorruptFile:
             log.check_soon(offset)
             return Batches(ReadStatus.MISSING, offset, b"")
@@ -204,7 +214,7 @@ class Repair:
             return unavailable
         if read.next_offset == offset or group.find_mismatch(memoryview(data), offset, read.next_offset):
             return unavailable
-        self._manager.recovery.spend(len(data))
+        self._recovery.spend(len(data))
         if data and read.first_base_offset < offset:
             data = b"".join(
                 batch for _, batch in starting_at(split(memoryview(data), 0, checked=True) or [], offset)
@@ -212,7 +222,7 @@ class Repair:
         return Batches(ReadStatus.FOUND, min(read.next_offset, end), data)
 
 
-def _other_members(group: "Group") -> list[NodeId]:
+def _other_members(group: "RepairedGroup") -> list[NodeId]:
     """Return the other members, with the leader first because its log is the most complete."""
     others = [node for node in group.configuration.members if node != group.node]
     return sorted(others, key=lambda node: node != group.leader)

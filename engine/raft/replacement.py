@@ -15,8 +15,7 @@ from engine.raft.ports import CONTROLLER_GROUP
 from engine.storage.errors import StorageError, StorageFailed
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
-    from engine.raft.group import Group
+    from engine.raft.interfaces import RecoveringGroup, RecoveringShard
 
 logger = logging.getLogger("engine.raft")
 
@@ -27,16 +26,16 @@ class Replacements:
     The owner of a `requested` group closes it, calls `discard`, and opens it again on a new log.
     """
 
-    def __init__(self, manager: "GroupManager") -> None:
+    def __init__(self, manager: "RecoveringShard") -> None:
         self._manager = manager
-        self.requested: dict[Group, str | None] = {}
+        self.requested: dict[RecoveringGroup, str | None] = {}
         """The open groups whose logs must be replaced, each with the reason to set it aside, or None to delete it."""
-        self.on_request: list[Callable[[Group], None]] = []
+        self.on_request: list[Callable[[RecoveringGroup], None]] = []
         self._waivers: dict[int, frozenset[NodeId]] = {}
         self._kept_bytes = 0
         """The size of the logs that this process has set aside; their copies need as much space again."""
 
-    def request(self, group: "Group", reason: Replacement) -> None:
+    def request(self, group: "RecoveringGroup", reason: Replacement) -> None:
         """Have a follower's log replaced."""
         if group.group_id == CONTROLLER_GROUP and reason is Replacement.DIVERGED:
             # This broker has applied the conflicting records.
@@ -60,7 +59,7 @@ class Replacements:
             for listener in self.on_request:
                 listener(group)
 
-    def _has_room_for(self, group: "Group") -> bool:
+    def _has_room_for(self, group: "RecoveringGroup") -> bool:
         """Return whether a redundant log is worth its disk space. A learner's partial copy never is."""
         storage = self._manager.storage
         room = max(storage.space.free_bytes - storage.config.min_free_bytes, 0) // 2
@@ -68,7 +67,7 @@ class Replacements:
             group.core.integrity is not Integrity.LEARNING and self._kept_bytes + group.log.size_bytes <= room
         )
 
-    async def discard(self, groups: Mapping["Group", str | None]) -> None:
+    async def discard(self, groups: Mapping["RecoveringGroup", str | None]) -> None:
         """Remove the logs of closed groups, and record that their successors are learning.
 
         Safe to repeat after a `StorageError` or `OSError`. A crash before the end leaves the logs untrusted.

@@ -20,14 +20,14 @@ from engine.raft.ports import Assignment
 from engine.storage.errors import CorruptFile, OffsetOutOfRange
 
 if TYPE_CHECKING:
-    from engine.raft.group import Group
+    from engine.raft.interfaces import RecoveringGroup
     from engine.storage.log import Log
     from engine.storage.storage import Storage
 
 logger = logging.getLogger("engine.raft")
 
 
-def follow_assignment(group: "Group", assignment: Assignment | None) -> None:
+def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -> None:
     """Waive a lost replica's promises where the controller's record allows that without a further request."""
     core = group.core
     if assignment is None or not core.lost_log:
@@ -41,7 +41,7 @@ def follow_assignment(group: "Group", assignment: Assignment | None) -> None:
         core.waive(settled - {group.node})
 
 
-def accept_loss(group: "Group", assignment: Assignment | None) -> None:
+def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None:
     """Let an incomplete replica vote, count and campaign with what it has."""
     if not group.core.needs_refill:
         return

@@ -1,6 +1,7 @@
 """Finds followers that are up and behind their leader, but make no progress, and reports why."""
 
 import logging
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.base.conditions import Kind
@@ -9,8 +10,8 @@ from engine.raft.entries import Position
 from engine.raft.progress import Progress
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
-    from engine.raft.group import Group
+    from engine.raft.catch_up import Recovery
+    from engine.raft.interfaces import GroupState, ShardState
 
 logger = logging.getLogger("engine.raft")
 
@@ -66,9 +67,10 @@ class _Lagging:
 class StallDetector:
     """The detector of a shard's stalled followers, with at most one entry per follower. Loop thread only."""
 
-    def __init__(self, manager: "GroupManager") -> None:
+    def __init__(self, manager: "ShardState", recovery: "Recovery") -> None:
         self._manager = manager
-        self._lagging: dict[tuple[Group, NodeId], _Lagging] = {}
+        self._recovery = recovery
+        self._lagging: dict[tuple[GroupState, NodeId], _Lagging] = {}
         self._next_check_tick = 0
         self.current: list[Stall] = []
         """The stalled followers as of the last check."""
@@ -77,13 +79,13 @@ class StallDetector:
         self.dropped_requests = 0
         """Append requests that followers on this shard have dropped since the start."""
 
-    def note(self, group: "Group", follower: NodeId, cause: str) -> None:
+    def note(self, group: "GroupState", follower: NodeId, cause: str) -> None:
         """Record why the leader could not send data. It is reported if the follower turns out to be stalled."""
         lagging = self._lagging.get((group, follower))
         if lagging is not None:
             lagging.cause = cause
 
-    def dropped(self, group: "Group", leader: NodeId, cause: str) -> None:
+    def dropped(self, group: "GroupState", leader: NodeId, cause: str) -> None:
         """Count an append request that a follower here dropped, and report it."""
         self.dropped_requests += 1
         APPENDS_DROPPED.report(
@@ -92,14 +94,14 @@ class StallDetector:
             f"({self.dropped_requests} dropped since the start)",
         )
 
-    def tick(self, now: int) -> None:
+    def tick(self, now: int, active: Iterable["GroupState"]) -> None:
         """Check the followers of all active groups if a check is due."""
         if now < self._next_check_tick:
             return
         self._next_check_tick = now + CHECK_INTERVAL_MS // self._manager.config.tick_ms
         previous, self._lagging, self.current = self._lagging, {}, []
-        reading: list[tuple[int, Group, NodeId]] = []
-        for group in self._manager.with_timers():
+        reading: list[tuple[int, GroupState, NodeId]] = []
+        for group in active:
             core = group.core
             if core.leading is None or core.is_quiet:
                 continue
@@ -108,7 +110,7 @@ class StallDetector:
                     self._check(group, progress, previous.get((group, node)), now)
                     if progress.read_offset is not None:
                         reading.append((core.log.end_offset - progress.durable.offset, group, node))
-        recovery = self._manager.recovery
+        recovery = self._recovery
         if reading and recovery.is_throttled:
             behind, group, node = max(reading, key=lambda follower: follower[0])
             RECOVERY_THROTTLED.report(
@@ -117,7 +119,7 @@ class StallDetector:
                 f"{group.log.partition} on broker {node} is {behind} offsets behind",
             )
 
-    def _check(self, group: "Group", progress: Progress, lagging: _Lagging | None, now: int) -> None:
+    def _check(self, group: "GroupState", progress: Progress, lagging: _Lagging | None, now: int) -> None:
         if lagging is None or lagging.durable != progress.durable:
             lagging = _Lagging(progress.durable, now)
         self._lagging[group, progress.node] = lagging

@@ -8,13 +8,15 @@ from typing import TYPE_CHECKING
 from engine.raft.errors import NotLeader
 
 if TYPE_CHECKING:
-    from engine.raft.group import Group
+    from engine.raft.interfaces import TrimmedGroup
 
 TIMEOUT_S = 30.0
 POLL_S_MIN, POLL_S_MAX = 0.0005, 0.05
 
 
-async def replicate_trim(group: "Group", offset: int, paused: AbstractAsyncContextManager[None]) -> None:
+async def replicate_trim(
+    group: "TrimmedGroup", offset: int, paused: AbstractAsyncContextManager[None]
+) -> None:
     """Commit the deletion of the records below `offset`. Raises `RaftRefusal`, or `TimeoutError`.
 
     The group refuses appends until the mark is durable here (ADR 7); `paused` is entered for that time.

@@ -18,8 +18,7 @@ from engine.raft.ports import CONTROLLER_GROUP
 from engine.raft.quorum import is_quorum
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
-    from engine.raft.group import Group
+    from engine.raft.interfaces import ShardState, WakingGroup
 
 SLOT_ELECTIONS = 2
 """Minimum election timeouts after which a group that stays active, or cannot elect a leader, loses its slot."""
@@ -32,23 +31,23 @@ UNRESPONSIVE_ELECTIONS = 40
 class Wakeups:
     """The woken and the waiting groups of one shard. The controller's group never waits. Loop thread only."""
 
-    def __init__(self, manager: "GroupManager") -> None:
+    def __init__(self, manager: "ShardState") -> None:
         self._manager = manager
-        self.deferred: dict[Group, dict[NodeId, int]] = {}
+        self.deferred: dict[WakingGroup, dict[NodeId, int]] = {}
         """The nodes about which each group has yet to be notified, with their restart counts when it last was."""
-        self._slots: dict[Group, int] = {}
+        self._slots: dict[WakingGroup, int] = {}
         """The woken groups, each with the tick at which it woke."""
-        self._unresponsive: dict[Group, int] = {}
+        self._unresponsive: dict[WakingGroup, int] = {}
         """Idle leaders that wait for a follower, such as one that its restarted node has yet to open, and since when."""
-        self._contacts: dict[Group, int] = {}
+        self._contacts: dict[WakingGroup, int] = {}
         """The tick of the last message from a lost leader. The core forgets it, but an election may have to be repeated."""
-        self._in_use: OrderedDict[Group, None] = OrderedDict()
+        self._in_use: OrderedDict[WakingGroup, None] = OrderedDict()
         """Waiting groups that need a leader, can elect one, and were in use when they lost the last."""
-        self._urgent: OrderedDict[Group, None] = OrderedDict()
+        self._urgent: OrderedDict[WakingGroup, None] = OrderedDict()
         """The other waiting groups that need a leader and can elect one."""
-        self._others: OrderedDict[Group, None] = OrderedDict()
+        self._others: OrderedDict[WakingGroup, None] = OrderedDict()
 
-    def node_changed(self, node: NodeId, groups: Iterable["Group"]) -> None:
+    def node_changed(self, node: NodeId, groups: Iterable["WakingGroup"]) -> None:
         """Notify the groups that `node` went down or came up: active groups now, quiet ones when they get a slot."""
         restarts = self._manager.nodes.restarts(node)
         for group in sorted(groups, key=lambda group: group.core.last_contact_tick or 0, reverse=True):
@@ -66,17 +65,17 @@ class Wakeups:
             self.notify(group)
         self._wake_waiting()
 
-    def notify(self, group: "Group") -> None:
+    def notify(self, group: "WakingGroup") -> None:
         """Deliver the group's deferred notifications. An outage that ended without a restart is left out."""
         nodes = self._manager.nodes
         for node, restarts in self.deferred.pop(group, {}).items():
-            self._manager.note_changed(group)
+            group.note_changed()
             if not nodes.alive(node) or nodes.restarts(node) != restarts:
                 group.peer_down(node)
             if nodes.alive(node):
                 group.peer_up(node)
 
-    def election_timed_out(self, group: "Group") -> None:
+    def election_timed_out(self, group: "WakingGroup") -> None:
         """Let the group campaign now if it has a slot, and otherwise when it gets one."""
         self._note_contact(group)
         if group in self._slots or group.group_id == CONTROLLER_GROUP:
@@ -86,7 +85,7 @@ class Wakeups:
         can_elect = is_quorum(voters, set(filter(self._manager.nodes.alive, voters)))
         (self._election_queue(group) if can_elect else self._others)[group] = None
 
-    def heartbeat_due(self, group: "Group") -> None:
+    def heartbeat_due(self, group: "WakingGroup") -> None:
         """Limit the idle leaders that send heartbeats in vain.
 
         Further ones treat the silent follower as down, so that they become quiet, and try again when they get a slot.
@@ -112,17 +111,17 @@ class Wakeups:
                 del self._unresponsive[group]
         self._wake_waiting()
 
-    def forget(self, group: "Group") -> None:
+    def forget(self, group: "WakingGroup") -> None:
         """Drop a closed group."""
         queues = (self._in_use, self._urgent, self._others)
         for groups in (self.deferred, self._slots, self._unresponsive, self._contacts, *queues):
             groups.pop(group, None)
 
-    def _note_contact(self, group: "Group") -> None:
+    def _note_contact(self, group: "WakingGroup") -> None:
         if group.core.last_contact_tick is not None:
             self._contacts[group] = group.core.last_contact_tick
 
-    def _election_queue(self, group: "Group") -> "OrderedDict[Group, None]":
+    def _election_queue(self, group: "WakingGroup") -> "OrderedDict[WakingGroup, None]":
         contact, manager = self._contacts.get(group), self._manager
         since = manager.clock.now - IN_USE_ELECTIONS * manager.config.raft.election_ticks
         return self._in_use if contact is not None and contact > since else self._urgent
@@ -144,10 +143,10 @@ class Wakeups:
                 if deadline <= manager.clock.now and group.core.leading is None:
                     group.tick()
 
-    def _take_slot(self, group: "Group") -> None:
+    def _take_slot(self, group: "WakingGroup") -> None:
         self._slots[group] = self._manager.clock.now
 
-    def _silent_followers(self, group: "Group") -> list[NodeId]:
+    def _silent_followers(self, group: "WakingGroup") -> list[NodeId]:
         """Return the followers for which an otherwise idle leader has waited for an election timeout."""
         leading, manager = group.core.leading, self._manager
         before = manager.clock.now - manager.config.raft.election_ticks

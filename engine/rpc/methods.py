@@ -118,9 +118,9 @@ class Method:
     HAS_ENTRY = Call(4, packed(HasEntryRequest, ">Qqqiq"), packed(EntryResponse, ">?"))
     """Check that a replica still has an entry that it acknowledged; see `engine.raft.refill`."""
     CONTAINS = Call(5, packed(ContainsRequest, ">Qqqq"), packed(EntryResponse, ">?"))
-    """Check that a replica's log matches up to a position; see `engine.raft.copies`. Earlier releases reject it."""
+    """Check that a replica's log matches up to a position; see `engine.raft.tombstone_guard`. Earlier releases reject it."""
     PURGED_OFFSET = Call(6, packed(PurgedOffsetRequest, ">Qq"), packed(PurgedOffset, ">q"))
-    """Get the offset below which a leader's log may lack tombstones; see `engine.raft.copies`. Earlier
+    """Get the offset below which a leader's log may lack tombstones; see `engine.raft.tombstone_guard`. Earlier
     releases reject it.
     """
 

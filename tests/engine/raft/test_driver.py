@@ -7,9 +7,9 @@ import threading
 from engine.controller.balancer.reconfiguration import step
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
+from engine.raft.catch_up import Recovery
 from engine.raft.membership import Configuration
 from engine.raft.ports import DriverConfig
-from engine.raft.recovery import Recovery
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch
 

@@ -61,7 +61,7 @@ def test_a_follower_that_waits_for_the_recovery_rate_is_reported(in_memory, wait
         leader.manager.recovery.bytes_per_second = 100_000_000
         await waiting(lambda: offline.owners[1].high_watermark == 40)
         TABLE.reset()
-        leader.manager.stalls.tick(leader.manager.clock.now)
+        leader.manager.stalls.tick(leader.manager.clock.now, leader.manager.with_timers())
         assert not active()
 
     in_memory(scenario)

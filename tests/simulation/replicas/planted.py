@@ -12,12 +12,12 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 import engine.raft.group
-from engine.raft.copies import PurgeGuard
 from engine.raft.driver import GroupManager
 from engine.raft.durable_records import load
 from engine.raft.group import Group
 from engine.raft.group_storage import GroupStorage
 from engine.raft.leading import LeaderState
+from engine.raft.tombstone_guard import PurgeGuard
 from engine.storage.compaction import _Round
 from engine.wire.batch_header import iter_headers
 from tests.simulation.replicas.world import World, simulate

@@ -9,19 +9,20 @@ A replica without the tombstone would serve the deleted key again, and one witho
 """
 
 import asyncio
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
 from engine.raft.entries import Position, Run
 from engine.raft.integrity import Integrity, Replacement
+from engine.raft.replacement import Replacements
 from engine.rpc.errors import RemoteError, RpcError
 from engine.rpc.messages import ContainsRequest, EntryResponse, PurgedOffset, PurgedOffsetRequest
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
 
 if TYPE_CHECKING:
-    from engine.raft.driver import GroupManager
-    from engine.raft.group import Group
+    from engine.raft.interfaces import CompactedGroup
 
 TIMEOUT_MS = 2_000
 _UNLIMITED = 2**63 - 1
@@ -30,10 +31,18 @@ _UNLIMITED = 2**63 - 1
 class PurgeGuard:
     """The exchange of purged offsets between replicas, for one shard. Loop thread only."""
 
-    def __init__(self, manager: "GroupManager", network: Network) -> None:
-        self._manager = manager
+    def __init__(
+        self,
+        groups: Mapping[int, "CompactedGroup"],
+        replacements: Replacements,
+        network: Network,
+        loop: asyncio.AbstractEventLoop,
+    ) -> None:
+        self._groups = groups
+        self._replacements = replacements
         self._network = network
-        self._requests: dict[Group, asyncio.Task[None]] = {}
+        self._loop = loop
+        self._requests: dict[CompactedGroup, asyncio.Task[None]] = {}
         Method.CONTAINS.serve(network, self._handle_contains)
         Method.PURGED_OFFSET.serve(network, self._handle_purged_offset)
 
@@ -46,7 +55,7 @@ class PurgeGuard:
 
     # --- before compaction removes tombstones
 
-    async def all_have_log_below(self, group: "Group", offset: int) -> bool:
+    async def all_have_log_below(self, group: "CompactedGroup", offset: int) -> bool:
         """Return whether every other member has the log below `offset`, and if so, record it as the purged offset."""
         position, term = group.core.log.position_at(offset)
         contains_request = ContainsRequest(group.group_id, *position, term)
@@ -54,9 +63,7 @@ class PurgeGuard:
         responses = await asyncio.gather(
             *(self._peer_has_log(node, contains_request) for node in members if node != group.node)
         )
-        is_current = (
-            self._manager.groups.get(group.group_id) is group and group.configuration.members == members
-        )
+        is_current = self._groups.get(group.group_id) is group and group.configuration.members == members
         return all(responses) and is_current and await group.store.raise_purged_offset(offset)
 
     async def _peer_has_log(self, node: NodeId, contains_request: ContainsRequest) -> bool:
@@ -69,7 +76,7 @@ class PurgeGuard:
         return response.found
 
     async def _handle_contains(self, _sender: int, request: ContainsRequest) -> EntryResponse:
-        group = self._manager.groups.get(request.group)
+        group = self._groups.get(request.group)
         if group is None or group.error is not None or group.store.busy:
             return EntryResponse(found=False)
         log, position = group.core.log, Position(request.offset, request.marks)
@@ -83,7 +90,7 @@ class PurgeGuard:
 
     # --- before a follower appends compacted data
 
-    def accepts_compacted(self, group: "Group", leader: NodeId, run: Run, marks: int) -> bool:
+    def accepts_compacted(self, group: "CompactedGroup", leader: NodeId, run: Run, marks: int) -> bool:
         """Return whether a follower may append `run`, which follows `marks` marks and lacks some of its records.
 
         If not, the leader sends it again, once its purged offset is known or this log has been replaced.
@@ -99,16 +106,14 @@ class PurgeGuard:
             return True  # the core ignores or rejects it
         if group.leader_purged_offset is None or group.leader_purged_offset[0] != core.term:
             if group not in self._requests:
-                self._requests[group] = self._manager.loop.create_task(
-                    self._fetch_purged_offset(group, leader)
-                )
+                self._requests[group] = self._loop.create_task(self._fetch_purged_offset(group, leader))
             return False
         if end < group.leader_purged_offset[1] and group.filled_term != core.term:
-            self._manager.replacements.request(group, Replacement.OUTDATED)
+            self._replacements.request(group, Replacement.OUTDATED)
             return False
         return True
 
-    async def _fetch_purged_offset(self, group: "Group", leader: NodeId) -> None:
+    async def _fetch_purged_offset(self, group: "CompactedGroup", leader: NodeId) -> None:
         term = group.term
         try:
             request = PurgedOffsetRequest(group.group_id, term)
@@ -122,7 +127,7 @@ class PurgeGuard:
                 # An earlier release records no offset. Only a replica that lost its log can have missed a tombstone there.
                 group.leader_purged_offset = term, _UNLIMITED if group.core.lost_log else 0
                 return
-            if offset < 0 or self._manager.groups.get(group.group_id) is not group:
+            if offset < 0 or self._groups.get(group.group_id) is not group:
                 return
             # This log inherits the leader's gaps, which its own followers must know about later.
             if offset <= group.log.end_offset or await group.store.raise_purged_offset(offset):
@@ -133,7 +138,7 @@ class PurgeGuard:
             del self._requests[group]
 
     async def _handle_purged_offset(self, _sender: int, request: PurgedOffsetRequest) -> PurgedOffset:
-        group = self._manager.groups.get(request.group)
+        group = self._groups.get(request.group)
         if group is None or group.core.leading is None or group.term != request.term:
             return PurgedOffset(-1)
         return PurgedOffset(group.store.purged_offset)

@@ -20,7 +20,7 @@ from engine.wire.batch_header import parse_header
 from engine.wire.empty_batches import empty_batches
 
 if TYPE_CHECKING:
-    from engine.raft.group import Group
+    from engine.raft.interfaces import ReadingGroup
     from engine.storage.storage import Storage
 
 logger = logging.getLogger("engine.raft")
@@ -45,7 +45,7 @@ class Recovery:
         self._storage = storage
         self._loop = loop
         self._reads_max = reads_max
-        self._waiting: deque[tuple[Group, ReadRequest]] = deque()
+        self._waiting: deque[tuple[ReadingGroup, ReadRequest]] = deque()
         self._tasks: set[asyncio.Task[None]] = set()
         self._throttled_until = 0.0
         self._timer: asyncio.TimerHandle | None = None
@@ -75,7 +75,7 @@ class Recovery:
         """Whether a queued read is waiting for the rate limit."""
         return bool(self._waiting) and self._throttled_until > self._loop.time()
 
-    def request(self, group: "Group", request: ReadRequest) -> None:
+    def request(self, group: "ReadingGroup", request: ReadRequest) -> None:
         """Queue `request`; the result goes to `Group.read_done`."""
         self._waiting.append((group, request))
         self._schedule_next_read()
@@ -115,7 +115,7 @@ class Recovery:
             self._loop.call_exception_handler({"message": "a read for a follower failed", "exception": error})
         self._schedule_next_read()
 
-    async def _read(self, group: "Group", request: ReadRequest) -> None:
+    async def _read(self, group: "ReadingGroup", request: ReadRequest) -> None:
         log = group.log
         generation = log.generation
         limit = min(request.upto, log.durable_offset)
@@ -140,7 +140,7 @@ class Recovery:
         self._verify_and_deliver(group, request, read, limit, data)
 
     def _verify_and_deliver(
-        self, group: "Group", request: ReadRequest, read: LogRead, limit: int, data: bytes
+        self, group: "ReadingGroup", request: ReadRequest, read: LogRead, limit: int, data: bytes
     ) -> None:
         mismatch = group.find_mismatch(memoryview(data), request.offset, read.next_offset)
         batches = split(memoryview(data), 0, checked=True)
@@ -182,7 +182,7 @@ class Recovery:
         else:
             self._deliver(group, request, end, parts)
 
-    def _deliver(self, group: "Group", request: ReadRequest, end: int, parts: list[Buffer]) -> None:
+    def _deliver(self, group: "ReadingGroup", request: ReadRequest, end: int, parts: list[Buffer]) -> None:
         run = Run(request.offset, end, group.term_at(request.offset), sum(map(len, parts)))
         group.read_done(request.peer, request.offset, run, parts)
 
@@ -204,7 +204,7 @@ def _starts_within_a_batch(data: bytes, offset: int) -> bool:
     return header.base_offset < offset < header.next_offset
 
 
-def _has_batch(group: "Group", offset: int, limit: int) -> bool:
+def _has_batch(group: "ReadingGroup", offset: int, limit: int) -> bool:
     """Return whether the log may have a batch in [offset, limit). A corrupt header can make a read skip the rest of the log."""
     try:
         return read_from(group.log, offset, 1, limit).bytes > 0
