@@ -59,7 +59,7 @@ class CompactionJob:
     map_bytes_max: int
     step_bytes: int
     aborted: list[tuple[int, ...]] | None = None
-    """Aborted transactions with records from `first_dirty_offset` on, as (producer id, first offset, marker
+    """Aborted transactions that may still have records, as (producer id, first offset, marker
     offset). None means unknown: compaction then stops at the first transactional batch.
     """
     removes: bool = True

@@ -324,9 +324,10 @@ class Compactor:
             ],
             groups=group_segments([(s.base_offset, s.size) for s in selected], end, log.config.segment_bytes),
             first_dirty_offset=first_dirty,
+            # Also below the log start: those records return if the checkpoint is lost.
             aborted=None
             if transactions is None
-            else [tuple(transaction) for transaction in transactions.all_aborted(first_dirty, end)],
+            else [tuple(transaction) for transaction in transactions.all_aborted(log.cleaned_offset, end)],
             now_ms=expiry_ms(self._context.clock),
             delete_retention_ms=log.config.delete_retention_ms,
             map_bytes_max=config.compaction_map_bytes_max // SIZE_CLASSES,
