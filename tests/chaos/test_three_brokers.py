@@ -6,7 +6,7 @@ import sys
 import time
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import OFFSET_END, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.chaos.compacted import FAST_COMPACTION, CompactedLoad
@@ -160,3 +160,22 @@ def wait_for_decommission(cluster, reached):
             return status
         assert time.monotonic() < deadline, status
         time.sleep(0.2)
+
+
+def test_trims_fail_no_produce_request(cluster):
+    name, reports = topic(cluster), []
+    admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "retries": 0, "linger.ms": 0})
+    for _ in range(20):
+        (trim,) = admin.delete_records([TopicPartition(name, 0, OFFSET_END)]).values()
+        while not trim.done():
+            producer.produce(
+                name,
+                b"x",
+                partition=0,
+                on_delivery=lambda error, sent: reports.append(error or sent.offset()),
+            )
+            producer.poll(0.001)
+        assert producer.flush(30) == 0
+    assert trim.result().low_watermark > 0
+    assert reports == list(range(len(reports)))

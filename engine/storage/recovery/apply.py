@@ -25,7 +25,6 @@ class RecoveryReport:
     """A summary of the recovery, for the operator."""
 
     clean: bool = False
-    checkpoint_lost: bool = False
     wal_lost: bool = False
     swap_markers: list[str] = field(default_factory=list)
     """Files to remove after the next checkpoint."""
@@ -89,7 +88,7 @@ class Recovery:
         checkpoint.lost_logs = lost
         for state in checkpoint.logs.values():
             state.facts.pop(FAILED_AT, None)
-        report.clean, report.checkpoint_lost, report.wal_lost = clean, stored is None, wal_lost
+        report.clean, report.wal_lost = clean, wal_lost
         report.warnings += checkpoint.damage + warnings
         report.logs = len(logs)
         next_sequence = max(checkpoint.wal_floor >> POSITION_BITS, wal.newest) + 1

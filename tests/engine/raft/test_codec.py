@@ -45,7 +45,8 @@ MARKS = st.builds(
     st.integers(0, 2**31 - 1),
     st.integers(0, 2**62),
     st.one_of(st.none(), configurations()),
-)
+    st.just(0),
+) | st.builds(Mark, TERMS, st.integers(0, 2**31 - 1), st.integers(0, 2**62), st.none(), st.integers(1, 2**62))
 RUNS = st.builds(Run, st.integers(0, 2**62), st.integers(0, 2**62), TERMS, st.integers(0, 50))
 REJECTIONS = st.builds(Rejection, POSITIONS, TERMS, POSITIONS)
 FLAGS = st.booleans()

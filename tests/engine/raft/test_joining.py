@@ -95,3 +95,25 @@ def test_a_replica_added_by_cluster_version_22_learns_until_it_has_its_first_lea
         configuration=Configuration(voters=(2,)), marks=[Mark(4, at, 0) for at in range(marks)]
     )
     assert load(stored.records() | {5: struct.pack(">qi", 4, 3)}).integrity(0) is expected
+
+
+def test_a_replica_that_knows_no_members_responds_to_the_heartbeats_of_any_node(in_memory, waiting):
+    """A quiet leader that considers it down sends nothing else."""
+
+    async def scenario(world):
+        first, second = await world.start(1, 2)
+        await first.open(group_id=2, voters=(1, 2))
+        await waiting(lambda: not first.manager.nodes.alive(2))
+        await second.open(voters=())
+        await waiting(lambda: first.manager.nodes.alive(2), "its heartbeat")
+
+    in_memory(scenario)
+
+
+def test_a_move_ends_only_once_its_last_change_is_committed(in_memory, waiting):
+    async def scenario(world):
+        _, _, leader = await lead_with_learner(world, waiting)
+        assert [step(leader, (1,)), step(leader, (1,))] == [False, False]
+        await waiting(lambda: step(leader, (1,)), "the commit")
+
+    in_memory(scenario)

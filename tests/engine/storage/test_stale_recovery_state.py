@@ -132,15 +132,15 @@ def test_recovery_without_a_checkpoint_drops_a_first_segment_that_starts_with_a_
     run_virtually(main)
 
 
-def test_a_lost_checkpoint_is_reported_and_puts_the_logs_in_doubt(simulated_disk):
+def test_a_lost_checkpoint_puts_the_logs_in_doubt(simulated_disk):
     async def main(loop):
         disk = simulated_disk()
         storage = await start(loop, disk)
         await write(storage, storage.create_log(1, PARTITION, COMPACTED), [b"kept"])
         intact = await start(loop, disk.crash(kill_only=True))
-        assert (intact.report.checkpoint_lost, 1 in intact.lost) == (False, False)
+        assert 1 not in intact.lost
         recovered = await start(loop, crash_and_lose(disk, "/data/checkpoint"))
-        assert (recovered.report.checkpoint_lost, 1 in recovered.lost) == (True, True)
+        assert 1 in recovered.lost
 
     run_virtually(main)
 

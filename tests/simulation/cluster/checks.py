@@ -4,11 +4,11 @@ from typing import TYPE_CHECKING
 
 from engine.partition.partition import Partition
 from engine.raft.group import Group
+from tests.simulation.cluster.consumer import check_complete, check_served, consume
 from tests.simulation.cluster.history import History
 from tests.simulation.cluster.loop import CURRENT
+from tests.simulation.cluster.model import Entry, Violation
 from tests.simulation.cluster.shard import Shard
-from tests.simulation.replicas.consumer import check_complete, check_served, consume
-from tests.simulation.replicas.model import Entry, Violation
 
 if TYPE_CHECKING:
     from tests.simulation.cluster.world import World

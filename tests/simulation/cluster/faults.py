@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.partition.partition import Partition
 from engine.storage.checkpoint import read_checkpoint
+from tests.simulation.cluster.disk import HostDisk
 from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.shard import DATA, Shard
-from tests.simulation.replicas.disk import HostDisk
 
 if TYPE_CHECKING:
     from tests.simulation.cluster.world import World
@@ -99,7 +99,14 @@ class Faults:
         return await self._world.admin.request("back up", handle, [shard])
 
     def restorable(self) -> list[Shard]:
-        """Return the shards whose backup the cluster can tell from their current disk (ADR 16)."""
+        """Return the shards whose backup the cluster can tell from their current disk (ADR 16).
+
+        A restored broker votes with its old metadata until it has registered, so all others must have the latest.
+        """
+        present = [shard for shard in self._world.shards if not shard.is_gone]
+        ends = {shard.cluster and shard.cluster.log.partition.log.durable_offset for shard in present}
+        if len(ends) > 1 or None in ends:
+            return []
         return [
             shard
             for shard, (age, _) in self.backups.items()

@@ -10,10 +10,10 @@ from engine.partition.producer_state import REMEMBERED_BATCHES
 from engine.wire.errors import RecordError
 from tests.simulation.cluster.checks import committed
 from tests.simulation.cluster.history import History
+from tests.simulation.cluster.model import Batch, Entry, Violation, open_transactions
 from tests.simulation.cluster.producers import append
 from tests.simulation.cluster.repairs import is_blocked, repair
 from tests.simulation.cluster.shard import Shard
-from tests.simulation.replicas.model import Batch, Entry, Violation, open_transactions
 
 if TYPE_CHECKING:
     from tests.simulation.cluster.world import World
@@ -67,7 +67,7 @@ def _has_controller(world: "World") -> bool:
 
 
 class _Ended(Exception):
-    """An unsafe recovery has replaced the partition, or cannot recover it."""
+    """An unsafe recovery has replaced the partition."""
 
 
 class FinalChecks:

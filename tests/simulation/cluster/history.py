@@ -5,9 +5,9 @@ from typing import TYPE_CHECKING
 
 from engine.controller.tables.topics import PartitionMetadata
 from engine.partition.partition import Partition
+from tests.simulation.cluster.model import Entry, Model
 from tests.simulation.cluster.producers import Producers
 from tests.simulation.cluster.shard import Shard
-from tests.simulation.replicas.model import Entry, Model
 
 if TYPE_CHECKING:
     from tests.simulation.cluster.world import World

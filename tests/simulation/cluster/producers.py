@@ -11,7 +11,7 @@ from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
 from engine.wire.records import build_batch
-from tests.simulation.replicas.model import Batch, Entry, Violation
+from tests.simulation.cluster.model import Batch, Entry, Violation
 
 if TYPE_CHECKING:
     from tests.simulation.cluster.history import History

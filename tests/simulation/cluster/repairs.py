@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from tests.simulation.cluster.world import World
 
 ROUND_S = 0.5
-PATIENCE_ROUNDS = 8
+WAIT_ROUNDS = 8
 """How long the cluster gets to recover by itself."""
 
 
@@ -23,8 +23,8 @@ async def repair(world: "World") -> None:
         for history in [each for each in world.histories.values() if not each.has_ended]:
             leaderless[history] = 0 if history.leaders() else leaderless[history] + 1
             metadata, gone = history.metadata, world.gone()
-            if leaderless[history] and leaderless[history] % PATIENCE_ROUNDS == 0:
-                await _recover(world, history, is_last_resort=leaderless[history] > 2 * PATIENCE_ROUNDS)
+            if leaderless[history] and leaderless[history] % WAIT_ROUNDS == 0:
+                await _recover(world, history)
             elif history.leaders() and is_blocked(world, history) and gone.isdisjoint(metadata.previous):
                 await world.admin.move(history, None)
         await asyncio.sleep(ROUND_S)
@@ -49,7 +49,7 @@ async def _release_brokers(world: "World") -> None:
             await world.admin.set_decommission(node, enabled=False)
 
 
-async def _recover(world: "World", history: History, *, is_last_resort: bool) -> None:
+async def _recover(world: "World", history: History) -> None:
     # Files that disappeared under a running broker are replaced only while another broker leads.
     if history.lost_while_running.keys() - world.gone():
         for node in list(history.lost_while_running):
@@ -58,22 +58,8 @@ async def _recover(world: "World", history: History, *, is_last_resort: bool) ->
         return
     gone = world.gone() & set(history.metadata.holders)
     lost = gone | (history.lost_logs & set(history.metadata.holders))
-    if not (gone or (lost and (history.was_caching or not history.tolerates()))):
-        return
-    if (
-        not await world.admin.unsafe_recover(history, lost)
-        and is_last_resort
-        and _lost_majority_in_move(history)
-    ):
-        world.trace(f"{history} lost its majority during a move, and unsafe-recover does not list it")
-        world.counts["unrecoverable"] += 1
-        history.end()
-
-
-def _lost_majority_in_move(history: History) -> bool:
-    """Return whether the voters at this step of a move have no intact majority, which the controller cannot see."""
-    replicas = [history.replica(shard) for shard in history.holders()]
-    voters = [set(each.group.configuration.voters) for each in replicas if each is not None and each.group]
-    return bool(history.metadata.previous) and any(
-        2 * len(nodes & history.impaired()) >= len(nodes) > 0 for nodes in voters
-    )
+    impaired, voters = len(history.impaired()), min(map(len, history.replica_sets))
+    is_one_of_two = (impaired, voters) == (1, 2) and not (gone or history.metadata.previous)
+    if not lost or ((2 * impaired < voters or is_one_of_two) and not history.was_caching):
+        return  # it must recover by itself (ADR 54)
+    await world.admin.unsafe_recover(history, lost)

@@ -14,11 +14,11 @@ import itertools
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 
 from engine.partition.partition import Partition
+from tests.simulation.cluster.consumer import consume
 from tests.simulation.cluster.healing import FinalChecks, heal_and_check
 from tests.simulation.cluster.history import History
+from tests.simulation.cluster.model import Batch, KeyValue
 from tests.simulation.cluster.world import Settings, World
-from tests.simulation.replicas.consumer import consume
-from tests.simulation.replicas.model import Batch, KeyValue
 
 NO_BALANCERS = {"enable_leader_balancer": False, "partition_autobalancing_mode": "off"}
 

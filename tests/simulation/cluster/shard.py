@@ -28,10 +28,10 @@ from engine.rpc.hello import VERSION_MAX, Identity
 from engine.storage.storage import Storage
 from tests.engine.storage.conftest import SimulatedDisk
 from tests.simulation.cluster.discovery import address, discover
+from tests.simulation.cluster.disk import HostDisk
 from tests.simulation.cluster.loop import CURRENT, Process
+from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.network import Endpoint
-from tests.simulation.replicas.disk import HostDisk
-from tests.simulation.replicas.model import Violation
 from tests.support.virtual_time import LoopFlusher
 
 if TYPE_CHECKING:

@@ -17,9 +17,9 @@ from tests.simulation.cluster.checks import Checks
 from tests.simulation.cluster.faults import Faults
 from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.loop import CURRENT, Process, ProcessLoop
+from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.network import Hub
 from tests.simulation.cluster.shard import Shard
-from tests.simulation.replicas.model import Violation
 from tests.support.virtual_time import VirtualClock
 
 DEADLINE_S = 40.0

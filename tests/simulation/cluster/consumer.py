@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from engine.partition.partition import READ_COMMITTED, Partition
 from engine.wire.batch_header import iter_headers
-from tests.simulation.replicas.model import Entry, KeyValue, Violation, committed_records, open_transactions
+from tests.simulation.cluster.model import Entry, KeyValue, Violation, committed_records, open_transactions
 from tests.support.clients.read_committed import readable
 
 

@@ -48,6 +48,8 @@ class Model:
         """Entries that were acknowledged and then lost within the documented durability limits."""
 
     def prefix(self, term: int, end_offset: int) -> list[Entry]:
+        if term < 0:  # the records of an unreplicated log were all deleted before it became a group
+            term = min(self.logs, default=term)
         return [entry for entry in self.logs.get(term, ()) if entry.next_offset <= end_offset]
 
     def elected(self, term: int, last_term: int, end_offset: int) -> None:

@@ -1,0 +1,106 @@
+"""Scripted schedules with compacted topics. Where one ends without an assertion, the final checks find the fault."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from tests.simulation.cluster.model import Batch
+from tests.simulation.cluster.script import run_script, schedule
+from tests.simulation.cluster.world import SMALL_FILES
+
+COMPACTED = {
+    "cleanup.policy": "compact",
+    "segment.ms": 500,
+    "delete.retention.ms": 100,
+    "min.cleanable.dirty.ratio": 0.01,
+}
+OFTEN = replace(SMALL_FILES, checkpoint_interval_ms=500)
+
+
+async def write(cluster, *records):
+    for record in records:
+        await cluster.send(Batch((record,)))
+
+
+@schedule(shards=(1, 1, 1), seeds=[0])
+async def test_merged_segments_do_not_return_if_only_the_rename_reaches_the_disk(cluster):
+    await cluster.create_topic((0,), {"cleanup.policy": "delete", "segment.bytes": 200})
+    for number in range(10):
+        await cluster.send(Batch(((b"key%d" % max(number, 1), b"value"),)))
+    shard = cluster.world.shards[0]
+    disk, rename = shard.disk, shard.disk.rename
+
+    def rename_then_lose_power(source, target):
+        rename(source, target)
+        if source.endswith(".swap"):
+            disk.synced_tree[target] = disk.synced_tree.pop(source)
+            cluster.power_cut(0)
+
+    disk.rename = rename_then_lose_power
+    await cluster.admin.set_config("segment.bytes", 4_000)
+    await asyncio.sleep(12)  # a checkpoint seals the segments
+    await cluster.admin.set_config("cleanup.policy", "compact")
+    await cluster.until(lambda: shard.cluster is None)
+    await cluster.start(0)
+    segments = cluster.replica(0).log.segments
+    assert [each.next_offset for each in segments[:-1]] == [each.base_offset for each in segments[1:]]
+
+
+@schedule(seeds=[0], storage=OFTEN, driver_limits={"recent_group_bytes_max": 1})
+async def test_a_follower_catches_up_on_batches_that_were_compacted_since_their_proposal(cluster):
+    await cluster.create_topic((0, 1, 2), COMPACTED)
+    await cluster.settle()
+    cluster.cut([2])
+    await write(cluster, *[(b"key", b"value")] * 6)
+    await asyncio.sleep(3)
+
+
+@schedule(seeds=[0], storage=OFTEN)
+async def test_a_log_with_gaps_moves_after_compaction_was_turned_off(cluster):
+    await cluster.create_topic((0,), COMPACTED)
+    await write(cluster, (b"a", b"1"), (b"b", b"1"), (b"b", b"2"))
+    await asyncio.sleep(3)
+    await cluster.admin.set_config("cleanup.policy", "delete")
+    for node in (1, 2):
+        await cluster.move(node)
+        await cluster.settle()
+    assert list(await cluster.consume()) == [0, 2]
+
+
+@schedule(seeds=[0], storage=OFTEN)
+async def test_a_consumer_reaches_the_end_after_the_last_tombstone_expired(cluster):
+    await cluster.create_topic((0,), COMPACTED)
+    await write(cluster, (b"a", b"1"), (b"b", b"1"), (b"b", None))
+    await asyncio.sleep(5)
+    assert list(await cluster.consume()) == [0]
+
+
+@schedule(seeds=[0], storage=OFTEN)
+async def test_a_replica_that_was_no_member_when_a_tombstone_expired_drops_its_key(cluster):
+    await cluster.create_topic((0, 1, 2), COMPACTED)
+    await write(cluster, (b"a", b"1"))
+    await cluster.settle()
+    await cluster.stop(2)
+    await cluster.move(0, 1)
+    await cluster.settle()
+    await write(cluster, (b"a", None), (b"b", b"1"))
+    await asyncio.sleep(5)
+    await cluster.move(0, 1, 2)
+
+
+@pytest.mark.parametrize("policy", ["delete", "compact,delete"])
+def test_trimmed_records_of_an_aborted_transaction_stay_aborted_after_a_lost_checkpoint(policy):
+    async def body(cluster):
+        await cluster.create_topic((2,), COMPACTED | {"cleanup.policy": policy, "segment.ms": 2_000})
+        await cluster.send(Batch(((b"aborted", b"1"),), 7, 0, transactional=True))
+        await cluster.send(Batch(producer_id=7, commits=False))
+        await write(cluster, (b"a", b"1"), (b"a", b"2"), (b"a", b"3"))
+        await cluster.trim(3)
+        await asyncio.sleep(5)
+        await cluster.stop(2)
+        cluster.lose_files(2, "checkpoint")
+        await cluster.start(2)
+        assert 0 not in await cluster.consume()
+
+    run_script(body, storage=OFTEN)

@@ -1,0 +1,119 @@
+"""Scripted schedules in which replicas and brokers are added and removed."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import patch
+
+from engine.controller.tables.topics import PartitionMetadata
+from tests.simulation.cluster.model import Batch
+from tests.simulation.cluster.script import schedule
+
+FIVE_HOSTS = (1, 1, 1, 1, 1)
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_replica_that_is_added_again_does_not_elect_one_that_missed_its_removal(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.settle()
+    cluster.kill(4)
+    await cluster.move(2, 1, 4)
+    await cluster.until(lambda: cluster.replica(3) is None)
+    await cluster.produce(5)
+    cluster.cut([1, 2])
+    await cluster.start(4)
+    cluster.kill(1, 2)
+    await cluster.move(3, 1, 4)
+    await asyncio.sleep(4)
+    assert cluster.history.leaders() == []
+
+
+@schedule(seeds=[0], raft_limits={"append_bytes_max": 100}, network_delay_max_s=0.03)
+async def test_a_partial_copy_that_names_its_node_as_the_only_voter_does_not_lead(cluster):
+    await cluster.create_topic((1,))
+    for node in (2, 1):
+        await cluster.move(node)
+        await cluster.settle()
+        await cluster.produce(10)
+    await cluster.move(2)
+    await cluster.until(lambda: cluster.replica(2) and cluster.replica(2).group.configuration.members == (2,))
+    cluster.kill(1)
+    await asyncio.sleep(4)
+    assert cluster.history.leaders() == []
+
+
+@schedule(seeds=[0])
+async def test_a_delayed_report_does_not_end_a_later_move_to_the_same_target(cluster):
+    await cluster.create_topic((1,))
+    await cluster.produce(3)
+    cluster.kill(2)
+    await cluster.move(2)
+    revision = cluster.history.metadata.revision
+    await cluster.cancel()
+    await cluster.settle()
+    await cluster.move(2)
+
+    async def report(shard):
+        controller = shard.cluster.controller
+        await controller.finish_move(controller.topics["t"].topic_id, 0, (2,), revision=revision)
+
+    assert await cluster.admin.request("a delayed report", report)
+    assert cluster.history.metadata.previous == (1,)
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_leader_that_missed_a_cancellation_does_not_resume_the_move(cluster):
+    await cluster.create_topic((1, 2, 3))
+    cluster.kill(4)
+    await cluster.move(1, 2, 4)
+    await asyncio.sleep(1.5)
+    cluster.cut([2], [0])
+    await cluster.cancel()
+    await cluster.settle()
+    leader = cluster.world.shards[1]
+    leader.process.run(leader.cluster.reconciler.transfer, cluster.history.log_id, 2)
+    await asyncio.sleep(2)
+    assert (await cluster.leader(), cluster.replica(2).group.configuration.members) == (2, (1, 2, 3))
+
+
+@schedule(seeds=[0])
+async def test_a_move_to_a_broker_in_maintenance_ends(cluster):
+    await cluster.create_topic((1,))
+    assert await cluster.admin.set_maintenance(2, enabled=True)
+    await cluster.move(2)
+    await cluster.settle()
+    assert await cluster.leader() == 2
+
+
+@schedule(shards=(1, 1, 1, 1), seeds=[0])
+async def test_a_removed_broker_does_not_become_a_controller_voter_again(cluster):
+    assert await cluster.admin.set_decommission(3, enabled=True)
+    await cluster.until(cluster.world.gone)
+    await asyncio.sleep(0.9)
+    assert cluster.world.shards[0].cluster.log.partition.group.configuration.voters == (0, 1, 2)
+
+
+@schedule(seeds=[0])
+async def test_an_unreplicated_log_that_starts_inside_a_batch_moves(cluster):
+    await cluster.create_topic((1,))
+    await cluster.send(Batch(((b"key", b"value"),) * 4))
+    await cluster.trim(2)
+    await cluster.move(2)
+    await cluster.settle()
+    assert list(await cluster.consume()) == [2, 3]
+
+
+@schedule(seeds=[0])
+async def test_the_source_founds_a_cancelled_move_from_a_snapshot_of_cluster_version_22(cluster):
+    await cluster.create_topic((2,))
+    await cluster.produce(3)
+    cluster.kill(2)
+    await cluster.move(1)
+    await cluster.cancel()
+    to_json = PartitionMetadata.to_json
+    with patch.object(
+        PartitionMetadata, "to_json", lambda each: to_json(replace(each, founders=None, revision=0))
+    ):
+        assert await cluster.admin.snapshot_controller()
+        await cluster.until(lambda: cluster.history.metadata.initial_voters is None)
+    await cluster.start(2)
+    assert len(await cluster.consume()) == 3

@@ -1,0 +1,213 @@
+"""Scripted schedules in which replicas lose files or their page cache."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from engine.raft.durable_records import mark_key
+from engine.raft.integrity import Integrity
+from engine.raft.messages import AppendResponse, HeartbeatResponse, VoteResponse
+from tests.simulation.cluster.model import Batch
+from tests.simulation.cluster.script import run_script, schedule
+
+FIVE_HOSTS = (1, 1, 1, 1, 1)
+CACHED = {"write.caching": True, "flush.ms": 600_000}
+
+
+def set_aside(cluster, node):
+    return [log.partition.topic for log in cluster.world.shards[node].storage.set_aside.logs]
+
+
+async def produce_idempotently(cluster):
+    for producer_id in (7, 8):
+        for sequence in range(4):
+            await cluster.send(Batch(((b"key", b"v" * 100),), producer_id, sequence))
+
+
+@pytest.mark.parametrize("replicas", [(0, 1, 2), (1, 2)])
+@pytest.mark.parametrize("kind", ["wal", "checkpoint"])
+def test_an_untrusted_log_is_set_aside_and_copied_with_its_start_and_producers(kind, replicas):
+    async def body(cluster):
+        await cluster.create_topic(replicas, {"segment.bytes": 400})
+        await produce_idempotently(cluster)
+        await cluster.transfer(2)
+        await cluster.trim(5)
+        await asyncio.sleep(1)
+        cluster.lose_files(2, kind)
+        await cluster.start(2)
+        await cluster.settle()
+        assert set(set_aside(cluster, 2)) == {"redpanda/controller", "t"}
+
+    run_script(body)
+
+
+@pytest.mark.parametrize(("replicas", "is_kept"), [((0, 1, 2), False), ((1, 2), True)])
+def test_only_a_log_that_is_proven_redundant_is_deleted_to_make_room(replicas, is_kept):
+    async def body(cluster):
+        await cluster.create_topic(replicas)
+        await cluster.send(Batch(((b"key", b"v" * 200_000),)))
+        await cluster.settle()
+        cluster.lose_files(2, "checkpoint")
+        free = cluster.world.settings.storage.min_free_bytes + 300_000
+        cluster.world.shards[2].disk.free_bytes = lambda _path: free
+        await cluster.start(2)
+        await cluster.settle()
+        assert ("t" in set_aside(cluster, 2)) == is_kept
+
+    run_script(body)
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_repeated_unsafe_recovery_elects_the_untrusted_log_that_has_the_records(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(10)
+    await cluster.settle()
+    cluster.kill(2, 3, 4)
+    for node, kind in ((2, "checkpoint"), (3, "log"), (4, "log")):
+        cluster.lose_files(node, kind)
+    await cluster.start(2, 3, 4)
+    for _ in range(6):
+        await asyncio.sleep(2)
+        await cluster.admin.unsafe_recover(cluster.history, (2, 3, 4))
+    assert [shard.node for shard in cluster.history.leaders()] == [2]
+    assert len(await cluster.consume()) == 10
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_log_that_was_lost_without_a_trace_does_not_vote(cluster):
+    cluster.kill(4)
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(3)
+    cluster.kill(2)
+    cluster.lose_files(3, "wal")
+    cluster.lose_files(3, "log")
+    await cluster.start(3, 4)
+    await asyncio.sleep(4)
+    assert cluster.history.leaders() == []
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_replica_that_lost_its_cache_does_not_elect_a_lagging_one(cluster):
+    await cluster.create_topic((2, 3, 4), CACHED)
+    await cluster.settle()
+    await cluster.stop(4)
+    await cluster.produce(5)
+    await cluster.stop(2)
+    cluster.power_cut(3)
+    await cluster.start(3, 4)
+    await asyncio.sleep(4)
+    assert cluster.history.leaders() == []
+
+
+@pytest.mark.parametrize("kind", ["log", "checkpoint"])
+def test_the_only_replica_continues_without_its_former_members(kind):
+    async def body(cluster):
+        await cluster.create_topic((1,))
+        await cluster.produce(3)
+        await cluster.move(2)
+        await cluster.settle()
+        await cluster.stop(2)
+        cluster.lose_files(2, kind)
+        await cluster.start(2)
+        await cluster.produce()
+        assert max(await cluster.consume()) == 3
+
+    run_script(body)
+
+
+@schedule(seeds=[0])
+async def test_the_only_replica_keeps_the_records_after_a_lost_mark(cluster):
+    await cluster.create_topic((1,))
+    await cluster.move(2)
+    await cluster.settle()
+    await cluster.produce(3)
+    storage, log_id = cluster.world.shards[2].storage, cluster.history.log_id
+    cluster.world.shards[2].process.run(storage.key_value.put, log_id, {mark_key(1): None})
+    storage.lost.mark_suspect([log_id])
+    await cluster.stop(2)
+    await cluster.start(2)
+    assert len(await cluster.consume()) == 3
+
+
+@schedule(seeds=[0])
+async def test_a_trim_of_cached_records_survives_a_power_cut_of_all_followers(cluster):
+    await cluster.create_topic((0, 1, 2), CACHED)
+    await cluster.produce(5)
+    await cluster.settle()
+    leader = cluster.replica(0).group
+    cluster.world.spawn(cluster.admin.trim(cluster.history, 3))
+    while not leader.core.log.trimmed_offset(leader.core.commit):  # noqa: ASYNC110  # virtual time
+        await asyncio.sleep(0.0001)
+    cluster.power_cut(0, 1, 2)
+    await cluster.start(0, 1, 2)
+    assert list(await cluster.consume()) == [3, 4]
+
+
+@schedule(shards=(1, 1, 1, 1), seeds=[0])
+async def test_health_reports_a_replaced_log_during_a_move_but_not_an_added_one(cluster):
+    await cluster.create_topic((0, 1, 2))
+    await cluster.produce(3)
+    await cluster.stop(2)
+    cluster.lose_files(2, "log")
+    cluster.cut([3], [0])
+    await cluster.move(0, 1, 3)
+    await cluster.start(2)
+
+    def refilling(node):
+        return cluster.world.shards[node].cluster.gossip.report_of(node).refilling
+
+    await cluster.until(
+        lambda: cluster.replica(2) and cluster.replica(2).group.core.integrity is Integrity.LEARNING
+    )
+    assert refilling(2) == [cluster.history.log_id]
+    cluster.reconnect()
+    await cluster.until(lambda: cluster.replica(3))
+    assert (cluster.replica(3).group.core.integrity, refilling(3)) == (Integrity.LEARNING, [])
+
+
+@schedule(seeds=[0])
+async def test_cached_records_that_a_follower_confirmed_for_compaction_survive_a_power_cut(cluster):
+    await cluster.create_topic((0, 1, 2), CACHED)
+    await cluster.produce(5)
+    await cluster.settle()
+    confirm = cluster.replica(0).group.all_have_log_below
+    assert await cluster.admin.request("confirm", lambda _shard: confirm(5), cluster.history.leaders())
+    cluster.power_cut(0, 1, 2)
+    await cluster.start(0, 1, 2)
+    assert len(await cluster.consume()) == 5
+
+
+@schedule(seeds=[0])
+async def test_a_power_cut_does_not_leave_a_cached_log_short_of_its_stored_start(cluster):
+    await cluster.create_topic((0, 1, 2), CACHED)
+    await produce_idempotently(cluster)
+    await cluster.settle()
+    # Retention, before the checkpoint that would sync the records.
+    cluster.world.shards[2].process.run(cluster.replica(2).log.delete_before, 6)
+    cluster.history.requested_trim = 6
+    await asyncio.sleep(0.1)
+    cluster.power_cut(2)
+
+
+@schedule(seeds=[0])
+async def test_the_lost_one_of_two_replicas_is_refilled_if_it_runs_cluster_version_22(cluster):
+    await cluster.create_topic((1, 2))
+    await cluster.produce(3)
+    await cluster.stop(2)
+    cluster.lose_files(2, "log")
+    await cluster.start(2)
+    outbox = cluster.world.shards[2].cluster.groups.outbox
+    add = outbox.add
+
+    def add_as_version_22(to, group, message, *arguments):
+        if group == cluster.history.log_id and cluster.replica(2).group.core.lost_log:
+            if isinstance(message, VoteResponse) and message.granted:
+                term = message.term - message.prevote
+                message = replace(message, term=term, granted=False, restricted=Integrity.COMPLETE)
+            elif isinstance(message, AppendResponse | HeartbeatResponse):
+                message.lost_log = True
+        add(to, group, message, *arguments)
+
+    outbox.add = add_as_version_22
+    await cluster.settle()
