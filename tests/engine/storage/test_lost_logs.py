@@ -144,3 +144,21 @@ async def test_restored_directory_clears_the_lost_state(tmp_path):
     assert not storage.lost.ends
     assert read_values(storage.logs[7]) == [b"a", b"b"]
     await storage.close()
+
+
+@pytest.mark.parametrize("wal_lost", [False, True])
+async def test_restored_directory_stays_lost_only_if_the_wal_is_missing(tmp_path, wal_lost):
+    storage = await open_storage(tmp_path / "a")
+    log = storage.create_log(7, PARTITION, TopicConfig())
+    await append_durably(log, b"a", b"b")
+    await storage.close()
+    shutil.move(log.directory, tmp_path / "moved")
+    storage = await open_storage(tmp_path / "a")
+    assert 7 in storage.lost
+    path = await crashed(storage, tmp_path / "b")
+    shutil.copytree(tmp_path / "moved", path.joinpath(*Path(log.directory).parts[-3:]))
+    if wal_lost:
+        shutil.rmtree(path / "wal")
+    storage = await open_storage(path)
+    assert (read_values(storage.logs[7]), 7 in storage.lost) == ([b"a", b"b"], wal_lost)
+    await storage.close()
