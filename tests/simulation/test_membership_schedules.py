@@ -35,8 +35,12 @@ async def test_a_partial_copy_that_names_its_node_as_the_only_voter_does_not_lea
         await cluster.settle()
         await cluster.produce(10)
     await cluster.move(2)
-    await cluster.until(lambda: cluster.replica(2) and cluster.replica(2).group.configuration.members == (2,))
-    cluster.kill(1)
+    await cluster.until(lambda: cluster.replica(2))
+    group = cluster.replica(2).group
+    while group.core.log.committed_members(group.core.log.durable)[0].members != (2,):  # noqa: ASYNC110
+        await asyncio.sleep(0.0001)
+    cluster.kill(1, 2)
+    await cluster.start(2)
     await asyncio.sleep(4)
     assert cluster.history.leaders() == []
 
