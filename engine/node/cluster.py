@@ -20,6 +20,7 @@ from engine.config.raft_timing import RaftTiming
 from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.replica_reconciler import ReplicaReconciler
+from engine.controller.leaders import Leader
 from engine.controller.local_partitions import (
     LocalPartitions,
     open_controller_log,
@@ -35,9 +36,10 @@ from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
+from engine.controller.tables.snapshot import SnapshotPart
 from engine.controller.tables.state_copy import StateCopy
 from engine.controller.tables.versions import TRIM_MARKS
-from engine.model.ids import NodeId, TopicId
+from engine.model.ids import NO_NODE, NodeId, TopicId
 from engine.node.controller_group import ControllerGroup
 from engine.node.find_cluster import DiscoveredCluster
 from engine.node.local_parts import LocalParts
@@ -161,7 +163,9 @@ class Cluster:
         self.unsafe_recovery = UnsafeRecovery(self.network, self.controller, self.log, self.groups)
         self._tasks = TaskSet()
         self._controller_group = ControllerGroup(self.log, self.groups, NodeId(membership.node_id))
-        self._addresses = PeerAddresses(discovered, self.controller, self.gossip, storage, identity.host_uuid)
+        self._addresses = PeerAddresses(
+            discovered, self.controller, self.gossip, self.groups, storage, identity.host_uuid
+        )
         self._connect(discovered)
 
     def _connect(self, discovered: DiscoveredCluster) -> None:
@@ -172,6 +176,8 @@ class Cluster:
         network.on_down.append(groups.node_disconnected)
         network.on_up.append(groups.node_connected)
         partitions.is_known = self._is_known
+        groups.hubs.on_links = self.gossip.set_links
+        controller.leaders.on_leader.append(self._leader_announced)
         groups.assignment = self._assignment
         partitions.has_trim_marks = lambda: controller.state.features.has(TRIM_MARKS)
         partitions.known_name = self._topic_name
@@ -206,7 +212,10 @@ class Cluster:
             await self._controller_group.join(membership)
         self._remote_controller.serve(self.controller)
         self.gossip.start()
-        self.gossip.set_others(membership.peers)
+        place = self._identity.place
+        # A new shard would contact every broker. It learns its hub from the controller leader instead.
+        if membership.active_version is not None or place is None or place.index == 0:
+            self._addresses.contact(membership)
         self._tasks.spawn(
             self._formation.secret.roll_out(lambda: self.controller.leading, self._other_brokers)
         )
@@ -349,6 +358,10 @@ class Cluster:
         if group.group_id == CONTROLLER_LOG_ID:
             self.log.leader_changed()
 
+    def _leader_announced(self, log_id: int, leader: Leader) -> None:
+        if leader.node_id == NO_NODE:
+            self.groups.leader_resigned(log_id, leader.term)
+
     def _is_known(self, topic: str, index: int) -> bool:
         metadata = self.controller.topics.get(topic)
         return metadata is not None and 0 <= index < len(metadata.partitions)
@@ -404,7 +417,7 @@ class Cluster:
         )
 
     def _on_records(self, records: Sequence[Record]) -> None:
-        if any(isinstance(record, (BrokerRegistered, BrokerRemoved)) for record in records):
+        if any(isinstance(record, (BrokerRegistered, BrokerRemoved, SnapshotPart)) for record in records):
             self._tasks.spawn(self._addresses.brokers_changed())
         elif any(isinstance(record, ClusterVersionSet) for record in records):
             self._addresses.save()

@@ -479,7 +479,7 @@ class RaftCore(Replica):
     def _step_vote_request(self, request: VoteRequest) -> None:
         if election.reject_removed(self, request):
             return
-        self._wake()
+        self.wake()
         if request.prevote:
             election.handle_prevote_request(self, request)
         elif request.term < self.term:
@@ -588,7 +588,8 @@ class RaftCore(Replica):
                 self.set_hard_state(self.term, leader)
         self.note_leader_contact()
 
-    def _wake(self) -> None:
+    def wake(self) -> None:
+        """End the quiet state, so that a missing leader is noticed."""
         if self.leading is not None:
             self.leading.wake()
         elif self.is_quiet:

@@ -8,7 +8,7 @@ one frame to each peer.
 import asyncio
 import logging
 import random
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -20,11 +20,12 @@ from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
 from engine.raft.group import Group
 from engine.raft.heartbeat import NodeLiveness
+from engine.raft.hubs import Hubs
 from engine.raft.instability import InstabilityDetector
 from engine.raft.membership import Configuration
 from engine.raft.opening import needs_rewrite, restore, stored_integrity
 from engine.raft.outbox import Outbox
-from engine.raft.ports import Assignment, DriverConfig, GroupOwner
+from engine.raft.ports import CONTROLLER_GROUP, Assignment, DriverConfig, GroupOwner
 from engine.raft.recent import RecentBatches, RecentBudget
 from engine.raft.refill import Refill
 from engine.raft.repair import Repair
@@ -40,6 +41,9 @@ if TYPE_CHECKING:
     from engine.storage.storage import Storage
 
 logger = logging.getLogger("engine.raft")
+
+DOWN_PROBE_HEARTBEATS = 20
+"""Heartbeat intervals between probes of a node that is down, and whose return the hubs would report."""
 
 
 class GroupManager:
@@ -91,6 +95,8 @@ class GroupManager:
         self._wakeups = Wakeups(self)
         raft = self.config.raft
         self.nodes = NodeLiveness(raft.election_ticks, self._node_down, self._node_up)
+        self.hubs = Hubs(self, network)
+        self._network = network
         self._budget = RecentBudget(self.config.recent_bytes_max)
         self._dirty: dict[Group, None] = {}
         self._turn_scheduled = False
@@ -105,6 +111,7 @@ class GroupManager:
         self._next_tick = 0.0
         self._closed = False
         network.on_message(Method.RAFT.number, self._received)
+        Method.PROBE.serve(network, lambda sender, _message: self._send_heartbeat(NodeId(sender)))
 
     # Start and stop.
 
@@ -235,19 +242,39 @@ class GroupManager:
             self._run_timer(group, now)
         self._wakeups.tick(now)
         if now % self.config.raft.heartbeat_ticks == 0:
-            for node in self._by_node:
-                if node not in self.outbox.sent_nodes:
-                    self.outbox.send_heartbeat(node)
-            for node in self._heartbeat_once:
-                self.outbox.send_heartbeat(node)
-            self._heartbeat_once.clear()
-            self.outbox.sent_nodes.clear()
+            self._send_heartbeats(now)
             self.nodes.check(now)
             self.stalls.tick(now, self.with_timers())
             for group, attempt in tuple(self.stepping_down.items()):
                 self.stepping_down[group] = attempt + 1
                 group.step_down(attempt)
         self.outbox.flush()
+
+    def _send_heartbeats(self, now: int) -> None:
+        nodes, outbox, interval = self.nodes, self.outbox, self.config.raft.heartbeat_ticks
+        self.hubs.heartbeat(outbox.incarnation)
+        if uses_hubs := self.hubs.links is not None:
+            controller = self.groups.get(CONTROLLER_GROUP)
+            nodes.rely_on_hubs(
+                now, controller.configuration.voters if controller and controller.core.is_voter else ()
+            )
+        for node, state in nodes.direct.items():
+            if (
+                uses_hubs
+                and not (state.alive or node in nodes.vouched)
+                and now % (DOWN_PROBE_HEARTBEATS * interval)
+            ):
+                continue
+            if node not in outbox.sent_nodes:
+                outbox.send_heartbeat(node)
+            if uses_hubs and now - state.last_contact_tick > interval:
+                Method.PROBE.send(
+                    self._network, node, None
+                )  # it sends no heartbeats if a hub vouches for this node
+        for node in self._heartbeat_once:
+            outbox.send_heartbeat(node)
+        self._heartbeat_once.clear()
+        outbox.sent_nodes.clear()
 
     def _run_timer(self, group: Group, now: int) -> None:
         if self._wakeups.deferred:
@@ -355,12 +382,34 @@ class GroupManager:
     def node_disconnected(self, node: int) -> None:
         """The connection to the node was lost: consider it down at once."""
         self.nodes.lost(NodeId(node))
+        self.hubs.disconnected(node)
 
     def node_connected(self, node: int) -> None:
         """Connected to the node: send a heartbeat at once."""
         if NodeId(node) in self._by_node:
-            self.outbox.send_heartbeat(NodeId(node))
-            self.outbox.flush()
+            self._send_heartbeat(NodeId(node))
+
+    def _send_heartbeat(self, node: NodeId) -> None:
+        self.outbox.send_heartbeat(node)
+        self.outbox.flush()
+
+    def set_hosts(self, hosts: Sequence[tuple[int, ...]]) -> None:
+        """Set the shards of all hosts; see `Hubs.set_hosts`."""
+        self.hubs.set_hosts(hosts)
+        if CONTROLLER_GROUP in self.groups:
+            self.members_changed(self.groups[CONTROLLER_GROUP])
+
+    def leader_resigned(self, group_id: int, term: int) -> None:
+        """Wake a quiet follower whose leader has stepped down: its hub vouches for it even if its links are broken."""
+        group = self.groups.get(group_id)
+        if (
+            self.hubs.links is not None
+            and group is not None
+            and group.term == term
+            and group.core.leading is None
+        ):
+            group.core.wake()
+            self.schedule(group)
 
     def _node_down(self, node: NodeId) -> None:
         logger.info("no Raft traffic from node %d: considering it down", node)
@@ -378,9 +427,10 @@ class GroupManager:
         """Update node tracking after a change of the group's members."""
         self.note_changed(group)
         before = self._members.get(group, ())
-        members = self._members[group] = tuple(
-            node for node in group.configuration.members if node != self.node
-        )
+        # Every shard is a member of the controller's group, but only its leader needs to watch the learners.
+        skips_learners = group.group_id == CONTROLLER_GROUP and self.hubs.links and group.core.leading is None
+        watched = group.configuration.voters if skips_learners else group.configuration.members
+        members = self._members[group] = tuple(node for node in watched if node != self.node)
         for node in set(before) - set(members):
             self._forget_member(group, node)
         for node in members:
@@ -397,6 +447,8 @@ class GroupManager:
 
     def leader_changed(self, group: Group) -> None:
         """Notify the listeners that the group's leader or term changed."""
+        if group.group_id == CONTROLLER_GROUP:
+            self.members_changed(group)
         if group.core.leading is not None:
             # A new leader assumes that every follower is up, and would wait for a dead one before it becomes quiet.
             for node in self._members.get(group, ()):

@@ -84,7 +84,9 @@ class Followers:
             return None, None
         # A quiet follower sends nothing: use the heartbeats of its node.
         last_contact_tick = (
-            manager.nodes.last_contact_tick(node) if progress.is_quiet else progress.last_contact_tick
+            manager.nodes.last_contact_tick(node, manager.clock.now)
+            if progress.is_quiet
+            else progress.last_contact_tick
         )
         caught_up_at = last_contact_tick if progress.durable >= self._core.log.end else progress.caught_up_at
         now, tick_ms = manager.clock.now, manager.config.tick_ms

@@ -178,6 +178,12 @@ class Gossip(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The sender's RPC address."""
     relayed: "tuple[tuple[int, Gossip], ...]" = ()
     """The gossip of brokers in `GossipResponse.wanted`, each after its age in milliseconds."""
+    up: tuple[int, ...] | None = None
+    """From a hub: the running brokers whose gossip it forwards to the receiver."""
+    up_relayed: tuple[int, ...] = ()
+    """The same for brokers that are behind a broken link."""
+    forwarded: "tuple[Gossip, ...]" = ()
+    """The gossip of these brokers that the receiver has not confirmed."""
 
 
 class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -189,6 +195,10 @@ class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Why the receiver cannot connect to the sender; empty while it can."""
     wanted: tuple[tuple[int, int, int], ...] = ()
     """Brokers whose gossip the sender should relay: node id, and the incarnation and version seen so far."""
+    forwarded: tuple[tuple[int, int], ...] = ()
+    """The node id and the version seen, for the forwarded gossip that the receiver accepted."""
+    receiver: int = -1
+    """In a response to a hub, the receiver's own incarnation."""
 
 
 class TransferLeadership(NamedTuple):

@@ -124,6 +124,11 @@ class Method:
     releases reject it.
     """
 
+    PULSE = OneWay(7, FRAMES)
+    """List running shards; see `engine.raft.hubs`. Sent from cluster version 23 on."""
+    PROBE = OneWay(8, NOTHING)
+    """Request an empty Raft frame as a sign of life. Sent from cluster version 23 on."""
+
     SUBMIT_COMMAND = Call(100, _COMMAND, _COMMAND_RESPONSE)
     """Submit a command to the controller leader."""
     DESCRIBE_BROKER = Call(101, NOTHING, json(BrokerDescription), for_guests=True)

@@ -8,6 +8,8 @@ or a sender restart (a new incarnation).
 
 A response also names the brokers whose gossip is overdue. The first peer that still receives it relays it in its own
 messages, with its age, until it arrives directly again. A broken link therefore hides no broker and no leader.
+
+Where hosts have several shards, messages travel only on the links of hubs, which forward the rest (`forwarding`).
 """
 
 import asyncio
@@ -26,9 +28,11 @@ from engine.base.conditions import Kind
 from engine.base.os_conditions import OPEN_FILE_LIMIT
 from engine.base.tasks import end_tasks
 from engine.controller.leaders import Leader, Leaders
-from engine.controller.members.leadership_feed import LeadershipFeed
+from engine.controller.members.forwarding import Delivered, ForwardedReport, Listings, Stamp
+from engine.controller.members.leadership_feed import PAGE_SIZE, LeadershipFeed
 from engine.metrics.rpc import NodeStatusMetrics
 from engine.model.ids import NO_NODE
+from engine.raft.hubs import Links
 from engine.rpc import messages
 from engine.rpc.errors import CallTimeout, RpcError
 from engine.rpc.methods import Method
@@ -42,6 +46,8 @@ ALIVE_S = 3.0
 CALL_TIMEOUT_MS = 2_000
 OVERDUE_S = 1.5
 """Gossip is requested from other peers after this long, so that it arrives before `ALIVE_S` has passed."""
+HUB_CHANGE_S = 1.0
+"""How long the brokers behind a disconnected hub stay up, so that the next hub can list them."""
 NEVER = -1e9
 UNREACHABLE_S = 3.0
 """A peer is notified that it is unreachable once its messages have arrived for this long while connections to
@@ -150,6 +156,9 @@ class _Peer:
     """The peer's reported reason why it cannot connect to this broker; empty if it can."""
     acked: int = 0
     """The version of this broker's leaderships that the peer has acknowledged."""
+    address: tuple[str, int] | None = None
+    forwarded_report: ForwardedReport = field(default_factory=ForwardedReport)
+    delivered: Delivered = field(default_factory=Delivered)
     sender: asyncio.Task[None] | None = None
     wake: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -186,7 +195,16 @@ class Gossip:
         self._learn_address = found
         self._peers: dict[int, _Peer] = {}
         self._feed = LeadershipFeed(clock.wall_ms())
+        self._links: Links | None = None
+        self._linked: dict[int, _Peer] = {}
+        """The peers to which messages are sent."""
+        self._in_contact: set[int] = set()
+        self._listings = Listings()
         self._alive: frozenset[int] = frozenset()
+        """The peers that are in contact, or listed by a hub."""
+        self._relayed: frozenset[int] = frozenset()
+        self._changes = 0
+        """Counts the changes to what a hub forwards."""
         self._overdue: dict[int, _Peer] = {}
         """The peers whose gossip does not arrive directly."""
         self._encoded_report: dict[str, Any] | None = None
@@ -219,25 +237,43 @@ class Gossip:
                 task.cancel()
         for node_id in set(node_ids) - set(self._peers) - {self._node_id}:
             # No message yet: count the silence from now on.
-            other = self._peers.setdefault(node_id, _Peer(last_contact=self._clock.monotonic()))
-            if not self._closed:
-                other.sender = asyncio.get_running_loop().create_task(
+            self._peers[node_id] = _Peer(last_contact=self._clock.monotonic())
+        self.set_links(self._links)
+
+    def set_links(self, links: Links | None) -> None:
+        """Send messages only on these links; None sends to every broker."""
+        self._links, self._linked = links, {}
+        for node_id, other in self._peers.items():
+            if not self._closed and (links is None or node_id in links.local or node_id in links.remote):
+                self._linked[node_id] = other
+                other.sender = other.sender or asyncio.get_running_loop().create_task(
                     self._send(node_id, other), name=f"gossip with {node_id}"
                 )
+            elif other.sender is not None:
+                other.sender.cancel()
+                other.sender, other.unreached, other.wanted = None, "", {}
+        if not self._asks_for_relays:
+            self._overdue.clear()
+        self._changes += 1
+        self._update_alive()
+
+    @property
+    def _asks_for_relays(self) -> bool:
+        return self._links is None or self._links.is_hub
 
     def alive(self, node_id: int) -> bool:
-        """Return whether a message from the broker arrived within `ALIVE_S`. Always true for this broker."""
+        """Return whether the broker is this one, or its gossip reached this one or a hub within `ALIVE_S`."""
         return node_id == self._node_id or node_id in self._alive
 
     def is_relayed(self, node_id: int) -> bool:
         """Return whether the broker is up according to a peer that relays its gossip."""
-        other = self._overdue.get(node_id)
-        return other is not None and other.relay is not None
+        return node_id in self._relayed
 
     def silent_s(self, node_id: int) -> float:
         """Return the seconds since the broker's last message, at most since this broker started; 0 for this broker."""
         other = self._peers.get(node_id)
-        return 0.0 if other is None else max(self._clock.monotonic() - other.last_contact, 0.0)
+        is_listed = node_id in self._alive and node_id not in self._in_contact
+        return 0.0 if other is None or is_listed else max(self._clock.monotonic() - other.last_contact, 0.0)
 
     def report_of(self, node_id: int) -> Report | None:
         """Return the broker's latest report, or None."""
@@ -275,12 +311,15 @@ class Gossip:
     def send_soon(self) -> None:
         """Send changes to the others without waiting for the next interval."""
         self._encoded_report = None
+        self._wake_soon()
+
+    def _wake_soon(self) -> None:
         if self._send_timer is None and not self._closed:
             self._send_timer = asyncio.get_running_loop().call_later(BATCH_S, self._send_now)
 
     def _send_now(self) -> None:
         self._send_timer = None
-        for other in self._peers.values():
+        for other in self._linked.values():
             other.wake.set()
 
     # ---- messages
@@ -289,7 +328,10 @@ class Gossip:
         while True:
             other.wake.clear()
             with suppress(RpcError):
-                response = await self._call(node_id, self._message(other))
+                message, sent = self._with_forwarded(node_id, other, self._message(other))
+                response = await self._call(node_id, message)
+                if other.delivered.confirm(response.receiver, sent, response.forwarded):
+                    other.wake.set()
                 self._mark_up(node_id)
                 other.acked = response.seen if response.incarnation == self._feed.incarnation else 0
                 self._note_unreachable(node_id, other, response.unreached)
@@ -321,13 +363,10 @@ class Gossip:
         if other is None:
             # Not (yet) in this broker's metadata: keep nothing, so that it sends everything again later.
             return messages.GossipResponse(incarnation=message.incarnation)
-        if message.at is not None and self._learn_address is not None:
-            self._learn_address(message.node, *message.at)
-        if self._apply(other, message):
+        if self._apply(other, message, is_direct=True):
             self._relay_soon(message.node)
         self._mark_up(message.node)
-        other.received_at, other.relay = other.last_contact, None
-        self._overdue.pop(message.node, None)
+        self._note_received((message.node,))
         self._accept_relayed(message)
         unreached = None
         if self._clock.monotonic() - other.since >= UNREACHABLE_S:
@@ -336,6 +375,8 @@ class Gossip:
             incarnation=message.incarnation,
             seen=other.feed.version,
             unreached=unreached or "",
+            forwarded=self._accept_forwarded(message),
+            receiver=-1 if message.up is None else self._feed.incarnation,
             wanted=tuple(
                 (node_id, origin.feed.incarnation, origin.feed.version)
                 for node_id, origin in self._overdue.items()
@@ -343,16 +384,28 @@ class Gossip:
             ),
         )
 
-    def _apply(self, origin: _Peer, message: messages.Gossip) -> bool:
-        """Record a broker's gossip, direct or relayed. Return whether it had new leaderships."""
+    def _apply(self, origin: _Peer, message: messages.Gossip, *, is_direct: bool = False) -> bool:
+        """Record a broker's gossip, from any source. Return whether it had new leaderships."""
+        if message.at is not None and self._learn_address is not None:
+            origin.address = message.at
+            self._learn_address(message.node, *message.at)
         if origin.feed.incarnation != message.incarnation:
             for log_id in origin.feed:
                 self._leaders.withdraw(log_id, message.node)
             origin.feed, origin.since = LeadershipFeed(message.incarnation), self._clock.monotonic()
-        before, report = origin.report, _report(message.report)
-        origin.report, origin.encoded_report = report, message.report
-        if before is None or (before.drain, before.under_pressure) != (report.drain, report.under_pressure):
-            self._changed()
+            self._forward_soon()
+        if origin.report is None or message.report != origin.encoded_report:
+            before, report = origin.report, _report(message.report)
+            origin.report, origin.encoded_report = report, message.report
+            if before is None or (before.drain, before.under_pressure) != (
+                report.drain,
+                report.under_pressure,
+            ):
+                self._changed()
+                self._forward_soon()
+        self._changes += origin.forwarded_report.update(
+            message.report, self._clock.monotonic(), is_direct=is_direct
+        )
         if not message.since == origin.feed.version < message.upto:
             return False  # the response tells the sender where to continue
         changes = [
@@ -361,12 +414,13 @@ class Gossip:
         origin.feed.append(changes, message.upto)
         for log_id, leader in changes:
             self._leaders.learn(log_id, leader)
+        self._forward_soon()
         return True
 
     @property
     def unreached_by(self) -> list[int]:
         """Brokers that report that they cannot connect to this one, though they receive its messages."""
-        return sorted(node_id for node_id, other in self._peers.items() if other.unreached)
+        return sorted(node_id for node_id, other in self._linked.items() if other.unreached)
 
     def _note_unreachable(self, node_id: int, other: _Peer, reason: str) -> None:
         """Record a peer's report of why it cannot connect to this broker; empty if it can."""
@@ -381,7 +435,72 @@ class Gossip:
                 f"broker {node_id} cannot connect to this one at its advertised address {reason}",
             )
 
+    # ---- forwarding
+
+    def _forward_soon(self) -> None:
+        self._changes += 1
+        if self._links is not None and self._links.is_hub:
+            self._wake_soon()
+
+    def _with_forwarded(
+        self, node_id: int, other: _Peer, message: messages.Gossip
+    ) -> tuple[messages.Gossip, dict[int, Stamp]]:
+        """Add what a hub forwards to `node_id`, and also return the stamps of that gossip."""
+        links, delivered = self._links, other.delivered
+        if links is None or not links.is_hub:
+            return message, {}
+        up, relayed = self._alive, self._relayed
+        if node_id not in links.local:
+            up, relayed = links.local & self._in_contact, frozenset()
+        sent: dict[int, Stamp] = {}
+        forwarded, size = [], 0
+        for origin_id in (up | relayed) - {node_id} if delivered.complete_at != self._changes else ():
+            origin = self._peers[origin_id]
+            stamp = Stamp(origin.feed.incarnation, origin.feed.version, origin.forwarded_report.number)
+            if origin.report is not None and delivered.stamps.get(origin_id) != stamp and size < PAGE_SIZE:
+                seen = delivered.version_of(origin_id, stamp.incarnation)
+                gossip = _encode(origin_id, origin.feed, seen, origin.encoded_report)
+                forwarded.append(replace(gossip, at=origin.address))
+                sent[origin_id], size = stamp, size + len(gossip.leaders)
+        if not sent:
+            delivered.complete_at = self._changes
+        return replace(message, up=tuple(up), up_relayed=tuple(relayed), forwarded=tuple(forwarded)), sent
+
+    def _accept_forwarded(self, message: messages.Gossip) -> tuple[tuple[int, int], ...]:
+        """Apply what a hub forwards, and return the versions seen."""
+        links, now = self._links, self._clock.monotonic()
+        # Each shard has one kind of source, so that no two keep a dead broker alive between them.
+        if (
+            message.up is None
+            or links is None
+            or message.node not in (links.remote if links.is_hub else links.local)
+        ):
+            return ()
+        seen = []
+        for gossip in message.forwarded:
+            origin = self._peers.get(gossip.node)
+            # Just after a restart, another hub may still forward the previous process.
+            if origin is not None and (
+                gossip.incarnation >= origin.feed.incarnation or now - origin.since > ALIVE_S
+            ):
+                if self._apply(origin, gossip):
+                    self._relay_soon(gossip.node)
+                seen.append((gossip.node, origin.feed.version))
+        if self._listings.set(message.node, message.up, message.up_relayed, now + ALIVE_S):
+            self._update_alive()
+        if links.is_hub:
+            self._note_received(message.up)
+        return tuple(seen)
+
     # ---- relaying
+
+    def _note_received(self, node_ids: Collection[int]) -> None:
+        """Record that the gossip of these brokers arrives from their own host."""
+        now = self._clock.monotonic()
+        for node_id in self._peers.keys() & node_ids:
+            self._peers[node_id].received_at = now
+            self._overdue.pop(node_id, None)
+            self._set_relay(self._peers[node_id], None)
 
     def _relayable(self, other: _Peer) -> Iterator[tuple[int, _Peer]]:
         """Yield the brokers that `other` asks for and whose gossip arrives directly.
@@ -390,7 +509,7 @@ class Gossip:
         """
         for node_id in other.wanted:
             origin = self._peers.get(node_id)
-            if origin is not None and self._clock.monotonic() - origin.received_at <= ALIVE_S:
+            if origin and node_id in self._alive and self._clock.monotonic() - origin.received_at <= ALIVE_S:
                 yield node_id, origin
 
     def _relayed_to(self, other: _Peer) -> Iterator[tuple[int, messages.Gossip]]:
@@ -409,7 +528,7 @@ class Gossip:
         )
 
     def _relay_soon(self, node_id: int) -> None:
-        for other in self._peers.values():
+        for other in self._linked.values():
             if node_id in other.wanted:
                 other.wake.set()
 
@@ -431,10 +550,10 @@ class Gossip:
     def _set_relay(self, origin: _Peer, relay: int | None) -> None:
         before, origin.relay = origin.relay, relay
         if (before is None) != (relay is None):
-            self._changed()
+            self._update_alive()
 
     def _find_overdue(self, now: float) -> None:
-        for node_id, other in self._peers.items():
+        for node_id, other in self._peers.items() if self._asks_for_relays else ():
             if now - other.received_at > OVERDUE_S:
                 self._overdue[node_id] = other
                 if now - other.relayed_at > ALIVE_S:
@@ -447,48 +566,64 @@ class Gossip:
         if other is None:
             return
         other.last_contact = self._clock.monotonic()
-        if node_id not in self._alive:
+        if node_id not in self._in_contact:
             logger.info("broker %d is alive", node_id)
-            self._alive |= {node_id}
+            self._in_contact.add(node_id)
             other.wake.set()
-            self._changed()
+            self._forward_soon()
+            self._update_alive()
+
+    def _update_alive(self) -> None:
+        self._in_contact.intersection_update(self._peers)
+        alive = (self._listings.up() | self._in_contact).intersection(self._peers)
+        relays = (node_id for node_id, origin in self._overdue.items() if origin.relay is not None)
+        relayed = self._listings.relayed().union(relays).intersection(self._peers)
+        if (alive, relayed) == (self._alive, self._relayed):
+            return
+        for node_id in (self._alive - alive).intersection(self._peers).difference(self._linked):
+            self._peers[node_id].last_contact = self._clock.monotonic()
+            self._relay_soon(node_id)
+        self._alive, self._relayed = alive, relayed
+        self._forward_soon()
+        self._changed()
 
     def _connection_lost(self, node_id: int) -> None:
         """Mark the broker down immediately, to detect a dead process quickly. A live one recovers with its
         next message.
         """
-        if (other := self._peers.get(node_id)) is not None:
+        if (other := self._peers.get(node_id)) is not None and self._asks_for_relays:
             other.received_at = NEVER
             self._overdue[node_id] = other
             self._relay_soon(node_id)
         if node_id in self._alive:
-            self._alive -= {node_id}
             logger.info("lost the connection to broker %d", node_id)
-            self._changed()
+            self._in_contact.discard(node_id)
+            self._listings.disconnected(node_id, self._clock.monotonic() + HUB_CHANGE_S)
+            self._update_alive()
 
     async def _detect_failures(self) -> None:
         last = self._clock.monotonic()
         while True:
             await asyncio.sleep(INTERVAL_S)
             now = self._clock.monotonic()
-            if now - last > 2 * INTERVAL_S + 1:
-                # This process was paused: messages that arrived meanwhile have not been read yet.
-                for other in self._peers.values():
-                    other.last_contact += now - last
+            # After a pause of this process, the messages that arrived meanwhile have not been read yet.
+            paused_s = now - last if now - last > 2 * INTERVAL_S + 1 else 0.0
+            for other in self._peers.values() if paused_s else ():
+                other.last_contact += paused_s
             last = now
             self._encoded_report = None
             self._find_overdue(now)
-            dead = {
-                node_id
-                for node_id in self._alive
-                if node_id not in self._peers or now - self._peers[node_id].last_contact > ALIVE_S
+            silent = {
+                node_id for node_id in self._in_contact if now - self._peers[node_id].last_contact > ALIVE_S
             }
-            if dead:
-                logger.warning(
-                    "no gossip for %g s from broker(s) %s: considering them down", ALIVE_S, sorted(dead)
-                )
-                self._alive -= dead
-                self._changed()
+            if self._listings.expire(now, paused_s) or silent:
+                before = self._alive
+                self._in_contact -= silent
+                self._update_alive()
+                if dead := sorted(before - self._alive):
+                    logger.warning(
+                        "no gossip for %g s from broker(s) %s: considering them down", ALIVE_S, dead
+                    )
 
 
 def _encode(node_id: int, feed: LeadershipFeed, seen: int, report: dict[str, Any]) -> messages.Gossip:

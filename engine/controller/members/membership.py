@@ -24,7 +24,7 @@ FILE_NAME = "cluster_members"
 _MAGIC = b"CLMB"
 _VERSION = 1
 FORMATS = (FileFormat(FILE_NAME, _MAGIC, _VERSION), FileFormat(copy_of(FILE_NAME), _MAGIC, _VERSION))
-_KEYS = frozenset({"node", "founders", "cluster", "peers", "ids", "version", "active"})
+_KEYS = frozenset({"node", "founders", "cluster", "peers", "ids", "version", "active", "hosts"})
 
 HostPort = tuple[str, int]
 
@@ -45,6 +45,8 @@ class Membership:
     """The cluster version that all bootstrap brokers support."""
     active_version: int | None = None
     """The last known active cluster version."""
+    hosts: tuple[tuple[int, ...], ...] = ()
+    """The node ids of each host with several shards, in order, once the cluster uses hubs."""
 
 
 def read_active_version(disk: Disk, directory: Path) -> int | None:
@@ -99,6 +101,7 @@ class MembershipFile:
                 by_uuid={UUID(uuid): int(node) for uuid, node in body["ids"].items()},
                 founding_version=int(body.get("version", BASELINE)),
                 active_version=body.get("active"),
+                hosts=tuple(tuple(map(int, host)) for host in body.get("hosts", ())),
             )
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise unsupported_payload_error(self.path, error) from error
@@ -115,5 +118,7 @@ class MembershipFile:
             "version": known.founding_version,
             "active": known.active_version,
         }
+        if known.hosts:
+            body["hosts"] = [list(host) for host in known.hosts]
         sealed = seal(_MAGIC, _VERSION, json.dumps(body, separators=(",", ":")).encode())
         replace_with_copy(self._disk, self.path, sealed)

@@ -31,6 +31,7 @@ Until then an upgrade can be rolled back.
 | 22 | the subject configs normalize, alias and compatibilityGroup | registry_configs |
 | 22 | every topic config of Apache Kafka 4.4, and placement.racks | kafka_topic_configs |
 | 23 | trims as entries of the Raft log | trim_marks |
+| 23 | liveness and gossip through one hub per host | host_hubs |
 """
 
 from collections.abc import Iterable
@@ -83,6 +84,7 @@ REGISTRY_ACLS = "registry_acls"
 REGISTRY_CONFIGS = "registry_configs"
 KAFKA_TOPIC_CONFIGS = "kafka_topic_configs"
 TRIM_MARKS = "trim_marks"
+HOST_HUBS = "host_hubs"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -110,6 +112,7 @@ FEATURES = {
     REGISTRY_CONFIGS: 22,
     KAFKA_TOPIC_CONFIGS: 22,
     TRIM_MARKS: 23,
+    HOST_HUBS: 23,
 }
 """Feature → the version that introduced it."""
 

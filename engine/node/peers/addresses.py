@@ -11,7 +11,9 @@ from engine.controller.members.formation import Formation
 from engine.controller.members.gossip import Gossip
 from engine.controller.members.membership import Membership
 from engine.controller.runtime import Controller
+from engine.controller.tables.versions import HOST_HUBS
 from engine.node.find_cluster import DiscoveredCluster
+from engine.raft.driver import GroupManager
 from engine.rpc.errors import HelloRefused, Refusal, RpcError
 from engine.rpc.hello import Identity
 from engine.rpc.network import RpcNetwork
@@ -41,6 +43,7 @@ class PeerAddresses:
         discovered: DiscoveredCluster,
         controller: Controller,
         gossip: Gossip,
+        groups: GroupManager,
         storage: Storage,
         host_uuid: UUID,
     ) -> None:
@@ -49,6 +52,7 @@ class PeerAddresses:
         self._formation: Formation = discovered.formation
         self._controller = controller
         self._gossip = gossip
+        self._groups = groups
         self._storage = storage
         self._host_uuid = host_uuid
 
@@ -96,8 +100,6 @@ class PeerAddresses:
             if broker.rpc is not None:
                 set_peer(network, node_id, broker.rpc.host, broker.rpc.port)
         removed = set(controller.state.brokers.removed)
-        # Include the network's peers, which may be bootstrap brokers that have not registered yet.
-        self._gossip.set_others({*brokers, *network.peers()} - removed)
         self.save()
         if controller.node_id in removed:
             logger.warning("this broker was decommissioned: it has no replicas left and can be stopped")
@@ -106,8 +108,25 @@ class PeerAddresses:
             for removed_id in removed:
                 network.remove_peer(removed_id)
 
+    def contact(self, known: Membership) -> None:
+        """Exchange liveness and gossip with the peers of `known`."""
+        sharded = {node for host in known.hosts for node in host}
+        self._groups.set_hosts([*known.hosts, *((node,) for node in known.peers if node not in sharded)])
+        self._gossip.set_others(known.peers)
+
+    def _hosts(self, stored: Membership) -> tuple[tuple[int, ...], ...]:
+        state = self._controller.state
+        if not state.features.has(HOST_HUBS) or (stored.hosts and not self._controller.started):
+            return stored.hosts  # a replay passes through the cluster's past
+        hosts: dict[object, list[int]] = {}
+        for broker in sorted(
+            state.brokers.by_id.values(), key=lambda each: each.place.index if each.place else 0
+        ):
+            hosts.setdefault(broker.host_key, []).append(broker.node_id)
+        return tuple(tuple(host) for host in hosts.values() if len(host) > 1)
+
     def save(self) -> None:
-        """Store the membership and peer addresses for the next start, if they changed."""
+        """Apply the current peers and hosts, and store them for the next start if they changed."""
         formation, controller = self._formation, self._controller
         stored = formation.known or self._discovered.membership
         state = controller.state
@@ -129,7 +148,10 @@ class PeerAddresses:
             by_uuid=stored.by_uuid,
             founding_version=stored.founding_version,
             active_version=state.features.version,
+            hosts=self._hosts(stored),
         )
+        if controller.node_id in controller.brokers:
+            self.contact(updated)
         if uuid is not None:
             self._network.identity = Identity(
                 node_id=controller.node_id, cluster_uuid=uuid, host_uuid=self._host_uuid
