@@ -57,7 +57,12 @@ async def _recover(world: "World", history: History) -> None:
             world.shards[node].start()
         return
     gone = world.gone() & set(history.metadata.holders)
-    lost = gone | (history.lost_logs & set(history.metadata.holders))
+    reported = {
+        each.node
+        for each in world.ready()
+        if history.log_id in each.cluster.gossip.report_of(each.node).refilling
+    }
+    lost = gone | (history.lost_logs & reported)
     impaired, voters = len(history.impaired()), min(map(len, history.replica_sets))
     is_one_of_two = (impaired, voters) == (1, 2) and not (gone or history.metadata.previous)
     if not lost or ((2 * impaired < voters or is_one_of_two) and not history.was_caching):
