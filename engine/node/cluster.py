@@ -116,12 +116,11 @@ class Cluster:
         )
         self._raft_timing = RaftTimingUpdater(self.groups, loop, timing)
         self.partitions = PartitionManager(storage, self.clock, self.groups)
+        self._started_without_metadata = CONTROLLER_LOG_ID in storage.lost
         self._replicated = (
             membership.founders != (membership.node_id,)
             or was_in_group(storage, CONTROLLER_LOG_ID)
-            or (
-                bool(membership.peers) and CONTROLLER_LOG_ID in storage.lost
-            )  # its Raft state may be lost too
+            or (bool(membership.peers) and self._started_without_metadata)  # its Raft state may be lost too
         )
         self.log = open_controller_log(storage, self.clock, loop, replicated=self._replicated)
         backend = backend_type(self.partitions, storage)
@@ -263,22 +262,19 @@ class Cluster:
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
-        if self._storage.report.wal_lost:
-            # Recovery has reported this and marked the logs that it found. The controller log may be refilled by now.
-            self._storage.lost.mark_suspect(log_ids)
-            await self._storage.set_age(age)
-            return
-        logger.error(
-            "this data directory is an older copy of this broker's (age %d, the cluster has recorded %d): its replicas take "
-            "part again after catching up from other brokers; partitions without other replicas are missing their latest records",
-            self._storage.age,
-            age - 1,
-        )
-        self._storage.lost.mark_suspect({*self._storage.logs, *log_ids})
-        await self._storage.set_age(age)
-        group = self.log.partition.group
-        if group is not None:
-            group.mark_log_lost()
+        storage = self._storage
+        if not self._started_without_metadata:  # otherwise recovery has reported the lost files
+            logger.error(
+                "this data directory is an older copy of this broker's (age %d, the cluster has recorded %d): its "
+                "replicas take part again after catching up from other brokers; partitions without other replicas are "
+                "missing their latest records",
+                storage.age,
+                age - 1,
+            )
+            if self.log.partition.group is not None:
+                self.log.partition.group.mark_log_lost()
+        storage.lost.mark_suspect({*storage.logs, *log_ids} - {CONTROLLER_LOG_ID})
+        await storage.set_age(age)
 
     async def _advance_directory_age(self) -> None:
         """Increment the data directory's age counter every hour, so that the cluster can detect a restored
