@@ -267,7 +267,7 @@ class GroupManager:
                 continue
             if node not in outbox.sent_nodes:
                 outbox.send_heartbeat(node)
-            if uses_hubs and now - state.last_contact_tick > interval:
+            if uses_hubs and now - state.last_contact_tick >= min(nodes.suspect_ticks, 2 * interval + 1):
                 Method.PROBE.send(
                     self._network, node, None
                 )  # it sends no heartbeats if a hub vouches for this node

@@ -198,7 +198,7 @@ class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
     forwarded: tuple[tuple[int, int], ...] = ()
     """The node id and the version seen, for the forwarded gossip that the receiver accepted."""
     receiver: int = -1
-    """In a response to a hub, the receiver's own incarnation."""
+    """The receiver's own incarnation, if it accepts forwarded gossip from the sender."""
 
 
 class TransferLeadership(NamedTuple):

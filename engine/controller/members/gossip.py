@@ -368,6 +368,7 @@ class Gossip:
         self._mark_up(message.node)
         self._note_received((message.node,))
         self._accept_relayed(message)
+        forwarded = self._accept_forwarded(message)
         unreached = None
         if self._clock.monotonic() - other.since >= UNREACHABLE_S:
             unreached = self._network.unreachable(message.node, UNREACHABLE_S)
@@ -375,8 +376,8 @@ class Gossip:
             incarnation=message.incarnation,
             seen=other.feed.version,
             unreached=unreached or "",
-            forwarded=self._accept_forwarded(message),
-            receiver=-1 if message.up is None else self._feed.incarnation,
+            forwarded=forwarded or (),
+            receiver=-1 if forwarded is None else self._feed.incarnation,
             wanted=tuple(
                 (node_id, origin.feed.incarnation, origin.feed.version)
                 for node_id, origin in self._overdue.items()
@@ -454,7 +455,10 @@ class Gossip:
             up, relayed = links.local & self._in_contact, frozenset()
         sent: dict[int, Stamp] = {}
         forwarded, size = [], 0
-        for origin_id in (up | relayed) - {node_id} if delivered.complete_at != self._changes else ():
+        is_due = (
+            delivered.complete_at != self._changes and delivered.receiver >= 0 and node_id in self._in_contact
+        )
+        for origin_id in (up | relayed) - {node_id} if is_due else ():
             origin = self._peers[origin_id]
             stamp = Stamp(origin.feed.incarnation, origin.feed.version, origin.forwarded_report.number)
             if origin.report is not None and delivered.stamps.get(origin_id) != stamp and size < PAGE_SIZE:
@@ -462,12 +466,12 @@ class Gossip:
                 gossip = _encode(origin_id, origin.feed, seen, origin.encoded_report)
                 forwarded.append(replace(gossip, at=origin.address))
                 sent[origin_id], size = stamp, size + len(gossip.leaders)
-        if not sent:
+        if is_due and not sent:
             delivered.complete_at = self._changes
         return replace(message, up=tuple(up), up_relayed=tuple(relayed), forwarded=tuple(forwarded)), sent
 
-    def _accept_forwarded(self, message: messages.Gossip) -> tuple[tuple[int, int], ...]:
-        """Apply what a hub forwards, and return the versions seen."""
+    def _accept_forwarded(self, message: messages.Gossip) -> tuple[tuple[int, int], ...] | None:
+        """Apply what a hub forwards, and return the versions seen; None if this shard does not use that hub."""
         links, now = self._links, self._clock.monotonic()
         # Each shard has one kind of source, so that no two keep a dead broker alive between them.
         if (
@@ -475,7 +479,7 @@ class Gossip:
             or links is None
             or message.node not in (links.remote if links.is_hub else links.local)
         ):
-            return ()
+            return None
         seen = []
         for gossip in message.forwarded:
             origin = self._peers.get(gossip.node)
