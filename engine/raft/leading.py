@@ -146,28 +146,32 @@ class LeaderState:
     def refill(self, node: NodeId, start: int) -> Position:
         """The position up to which follower `node`, which is new or lost its log, must catch up before it counts.
 
-        It is the end of a configuration mark that repeats the members, written after the loss and committed without `node`.
+        It is the end of a configuration mark, written after the loss and committed without `node`.
         Everything that `node` may have acknowledged is before the mark, and no candidate without the mark can win with a vote
-        that `node` gave earlier. `start` identifies the follower's process: one mark for each. Raises a `RaftRefusal`.
+        that `node` gave earlier. `start` identifies the follower's process. Raises a `RaftRefusal`.
         """
         replica = self.replica
         progress = self.progress.get(node)
         if progress is None:
             raise ChangeRefused(f"node {node} is not a member")
         progress.lost_log = True
+        log = replica.log
         if progress.refill is None or progress.refill[0] != start:
-            refused = self.refusal(0)
-            if refused is not None:
-                raise refused
-            if replica.commit < self.term_start or self._change_in_flight():
-                raise ChangeRefused("a membership change is in progress")
-            before = replica.log.end
-            mark = Mark(replica.term, before.marks, before.offset, replica.configuration)
-            replica.append_mark(mark)
-            progress.refill = start, mark.after
-            self.wake()
-            self.count()
-        return progress.refill[1]
+            progress.refill = start, log.end.marks
+        # One mark serves all followers that were waiting for it.
+        for mark in log.marks[max(progress.refill[1] - log.start.marks, 0) :]:
+            if mark.configuration is not None:
+                return mark.after
+        refused = self.refusal(0)
+        if refused is not None:
+            raise refused
+        if replica.commit < self.term_start or self._change_in_flight():
+            raise ChangeRefused("a membership change is in progress")
+        mark = Mark(replica.term, log.end.marks, log.end_offset, replica.configuration)
+        replica.append_mark(mark)
+        self.wake()
+        self.count()
+        return mark.after
 
     def _change_in_flight(self) -> bool:
         log = self.replica.log

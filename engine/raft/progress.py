@@ -86,8 +86,8 @@ class Progress:
         self.missing_entries: Position | None = None
         """A position that it acknowledged and now seems to lack. Until that is checked, it is sent nothing and counts towards
         no majority."""
-        self.refill: tuple[int, Position] | None = None
-        """The follower's process for which a refill mark was written, and the position after the mark."""
+        self.refill: tuple[int, int] | None = None
+        """The follower's process that requested a refill mark, and the number of marks at its first request."""
         self.is_quiet = False
         self.round = 0
         """The latest read index round that the follower responded to."""

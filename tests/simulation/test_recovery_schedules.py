@@ -37,7 +37,7 @@ def test_an_untrusted_log_is_set_aside_and_copied_with_its_start_and_producers(k
         cluster.lose_files(2, kind)
         await cluster.start(2)
         await cluster.settle()
-        assert set_aside(cluster, 2) == ["redpanda/controller", "t"]
+        assert sorted(set_aside(cluster, 2)) == ["redpanda/controller", "t"]
 
     run_script(body)
 
