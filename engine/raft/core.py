@@ -256,13 +256,10 @@ class RaftCore(Replica):
 
         This replica does not campaign for some time, so that a complete log is elected first, and an empty one last.
         """
-        if not self.needs_refill:
-            return
-        if self.node not in self.waived_for:  # a repeated request must not postpone the election
-            elections = (
-                CAMPAIGN_DELAY_ELECTIONS if self.log.end_offset == 0 else CAMPAIGN_DELAY_ELECTIONS // 2
-            )
-            self.campaigns_from = self.clock.now + elections * self.config.election_ticks
+        if not self.needs_refill or self.waived_for == set(members.voters):
+            return  # a repeated request must not postpone the election
+        elections = CAMPAIGN_DELAY_ELECTIONS if self.log.end_offset == 0 else CAMPAIGN_DELAY_ELECTIONS // 2
+        self.campaigns_from = self.clock.now + elections * self.config.election_ticks
         self.waive(members.voters)
         if self.lost_log and not self.trusts_leader():
             # Its own configuration and term may be missing, or from the group's past.

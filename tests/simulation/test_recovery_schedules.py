@@ -67,8 +67,8 @@ async def test_repeated_unsafe_recovery_elects_the_untrusted_log_that_has_the_re
     for node, kind in ((2, "checkpoint"), (3, "log"), (4, "log")):
         cluster.lose_files(node, kind)
     await cluster.start(2, 3, 4)
-    for _ in range(6):
-        await asyncio.sleep(2)
+    for _ in range(24):
+        await asyncio.sleep(0.5)
         await cluster.admin.unsafe_recover(cluster.history, (2, 3, 4))
     assert [shard.node for shard in cluster.history.leaders()] == [2]
     assert len(await cluster.consume()) == 10
