@@ -121,3 +121,16 @@ async def test_the_source_founds_a_cancelled_move_from_a_snapshot_of_cluster_ver
         await cluster.until(lambda: cluster.history.metadata.initial_voters is None)
     await cluster.start(2)
     assert len(await cluster.consume()) == 3
+
+
+@schedule(shards=(2, 2, 1), seeds=[0])
+async def test_a_leader_that_may_be_deposed_does_not_end_a_move(cluster):
+    await cluster.create_topic((3, 4, 2))
+    await cluster.settle()
+    await cluster.move(3, 4)
+    core = cluster.replica(await cluster.leader()).group.core
+    while core.configuration.members != (3, 4) or core.commit < core.log.end:  # noqa: ASYNC110  # virtual time
+        await asyncio.sleep(0.001)
+    cluster.cut([3], [4])
+    await asyncio.sleep(2)
+    assert cluster.history.metadata.previous

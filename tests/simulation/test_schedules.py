@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from engine.controller.tables.versions import BASELINE, VersionRange
 from tests.simulation.cluster.script import run_script, schedule
 
 
@@ -48,7 +49,7 @@ def test_a_replica_that_lost_files_is_refilled(kind):
     async def body(cluster):
         await cluster.create_topic((0, 1, 2))
         await cluster.produce(10)
-        await cluster.stop(2)
+        cluster.kill(2)
         cluster.lose_files(2, kind)
         await cluster.start(2)
         await cluster.settle()
@@ -80,3 +81,20 @@ async def test_unsafe_recovery_keeps_the_records_of_the_surviving_replica(cluste
     await asyncio.sleep(5)
     await cluster.unsafe_recover(2, 3)
     assert len(await cluster.consume()) == 10
+
+
+@pytest.mark.parametrize(("version", "marks"), [(22, 0), (23, 1)])
+def test_a_trim_writes_a_mark_only_from_cluster_version_23(monkeypatch, version, marks):
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2))
+        await cluster.produce(5)
+        await cluster.settle()
+        log = cluster.replica(2).group.core.log
+        before = log.end.marks
+        await cluster.trim(3)
+        await cluster.until(lambda: cluster.replica(2).log_start_offset == 3)
+        assert log.end.marks == before + marks
+
+    supported = VersionRange(earliest=BASELINE, latest=version)
+    monkeypatch.setattr("tests.simulation.cluster.shard.SUPPORTED", supported)
+    run_script(body)
