@@ -11,12 +11,14 @@ from typing import NamedTuple
 from engine.base.conditions import Kind, Resource
 from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.racks import allowed_racks, describe, misplaced_nodes
+from engine.controller.tables.brokers import count_hosts
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.versions import next_version
 
 logger = logging.getLogger(__name__)
 
 NEARLY_FULL = 0.9
+LISTED_MAX = 20
 IMBALANCE_MIN = 3
 """Fewer misplaced leaders or replicas than this are not worth a report."""
 
@@ -136,6 +138,15 @@ SINGLE_RACK = _kind(
     after_s=15.0,
     resource="topic",
 )
+SHARED_HOST = _kind(
+    "replicas_share_host",
+    "partitions",
+    "topic {subject} has partitions with several replicas on one host, which fail together",
+    "rpk cluster partitions balance separates them if another host is up and has room; otherwise start or add a "
+    "host, or lower the topic's replication.factor",
+    after_s=0.0,
+    resource="topic",
+)
 LEADERS_UNBALANCED = _kind(
     "leader_balancer_off",
     "partitions",
@@ -190,6 +201,7 @@ def decommission_problems(
     ]
     staying = [node for node, broker in brokers.items() if not broker.draining]
     down = [node for node in staying if node not in alive]
+    unit, remaining = "host" if state.brokers.sharded else "broker", count_hosts(state.brokers.of(staying))
     for node in brokers.keys() - staying:
         held = [partition for partition in partitions if node in partition.replicas]
         if not held:
@@ -202,8 +214,8 @@ def decommission_problems(
         yield Problem(
             DECOMMISSION_BLOCKED,
             str(node),
-            f"{len(held)} partition(s) with up to {factor} replicas need another live broker with disk space in "
-            f"an allowed rack; {len(staying)} broker(s) remain" + (f"; down: {_list(down)}" if down else ""),
+            f"{len(held)} partition(s) with up to {factor} replicas need another live {unit} with disk space in "
+            f"an allowed rack; {remaining} {unit}(s) remain" + (f"; down: {_list(down)}" if down else ""),
         )
 
 
@@ -291,7 +303,8 @@ def leader_problems(leaders: Sequence[int], misplaced: int) -> Iterator[Problem]
 
 
 def rack_problems(state: ClusterState) -> Iterator[Problem]:
-    """Find topics that violate their `placement.racks`, or that the loss of one rack would take offline."""
+    """Find topics that violate their `placement.racks`, or that the loss of one rack or host puts at risk."""
+    yield from _host_problems(state)
     racks: dict[int, str | None] = {node: broker.rack for node, broker in state.brokers.by_id.items()}
     rack_count = len(set(racks.values()) - {None})
     for topic in state.topics.by_name.values():
@@ -312,6 +325,22 @@ def rack_problems(state: ClusterState) -> Iterator[Problem]:
             if exposed:
                 cause = f"the cluster has {rack_count} racks, but these partitions use one: {_list(exposed)}"
                 yield Problem(SINGLE_RACK, topic.name, cause)
+
+
+def _host_problems(state: ClusterState) -> Iterator[Problem]:
+    colocated = state.brokers.colocated
+    for topic in state.topics.by_name.values() if state.brokers.sharded else ():
+        # The risk lasts until the repairing move has finished.
+        exposed = [
+            each.index
+            for each in topic.partitions
+            if colocated(each.replicas) or (each.previous and colocated(each.previous))
+        ]
+        if exposed:
+            listed = _list(exposed[:LISTED_MAX]) + (", ..." if len(exposed) > LISTED_MAX else "")
+            yield Problem(
+                SHARED_HOST, topic.name, f"{len(exposed)} partition(s) use several shards of a host: {listed}"
+            )
 
 
 def _release_order(release: str) -> list[int]:

@@ -71,9 +71,12 @@ class Autobalancer:
 
     def has_violations(self) -> bool:
         """Return whether a disk is over the limit or an unavailable broker has replicas."""
-        held_by = self._controller.state.topics.held_by
+        topics = self._controller.state.topics
+        holders = set(topics.replicas_by_node).union(
+            *(each.previous for _, each in topics.moving_partitions())
+        )
         return self.continuous and (
-            bool(self.over_disk_limit()) or any(held_by(node) for node in self.unavailable())
+            bool(self.over_disk_limit()) or not holders.isdisjoint(self.unavailable())
         )
 
     # ---- the next moves, on the controller leader

@@ -7,14 +7,14 @@ Each goes to the broker with the lowest resulting usage, provided that this stay
 of replicas never changes, and a partition never ends up on fewer racks or hosts.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
-from engine.controller.balancer.plans import MovePlan, candidates_by_id
-from engine.controller.decisions.allocator import keeps_spread, replacement
+from engine.controller.balancer.plans import MovePlan, has_majority, is_movable
 from engine.controller.decisions.commands import ReplicaMove
-from engine.controller.decisions.racks import allowed_nodes
-from engine.controller.tables.brokers import Broker
+from engine.controller.decisions.placement import Placement
+from engine.controller.tables.brokers import HostKey
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import PartitionMetadata
 from engine.model.ids import NodeId
@@ -38,11 +38,6 @@ def over_limit(disks: Mapping[int, DiskUse], percent: int) -> tuple[int, ...]:
     return tuple(sorted(full, key=lambda node: (-disks[node].used_bytes / disks[node].total_bytes, node)))
 
 
-def receivers(state: ClusterState, alive: Collection[int]) -> list[Broker]:
-    """Return the brokers that can receive replicas."""
-    return [broker for node, broker in state.brokers.by_id.items() if node in alive and not broker.draining]
-
-
 def plan_disk_moves(
     state: ClusterState,
     alive: Collection[int],
@@ -57,37 +52,39 @@ def plan_disk_moves(
 
     `sizes` gives its replicas' bytes by log id. Replicas of unknown size are not moved.
     """
-    use = {node: disk.used_bytes for node, disk in disks.items()}
-    candidates_by_node = candidates_by_id(state)
     source = state.brokers.by_id.get(NodeId(full))
     if source is None or full not in disks:
         return []
-    # The shards of a host share its disk.
-    destinations = [
-        broker.node_id
-        for broker in receivers(state, alive)
-        if broker.host_key != source.host_key and disks.get(broker.node_id, _UNKNOWN).total_bytes
-    ]
+    placement = Placement.of(state, only={node for node in alive if disks.get(node, _UNKNOWN).total_bytes})
+    added: Counter[HostKey] = Counter()  # the shards of a host share its disk
+
+    def disk_after(node: int, size: int) -> DiskUse:
+        planned = added[state.brokers.by_id[NodeId(node)].host_key] + size
+        return DiskUse(used_bytes=disks[node].used_bytes + planned, total_bytes=disks[node].total_bytes)
+
     moves: list[ReplicaMove] = []
     for topic, partition in sorted(
-        _movable_replicas(state, full), key=lambda entry: -sizes.get(entry[1].log_id, 0)
+        _movable_replicas(state, {full}), key=lambda entry: -sizes.get(entry[1].log_id, 0)
     ):
         size = sizes.get(partition.log_id, 0)
-        if len(moves) == at_most or not size or not replace(disks[full], used_bytes=use[full]).above(percent):
+        if len(moves) == at_most or not size or not disk_after(full, 0).above(percent):
             break
+        allowed = placement.within(state.topics.by_name[topic].configs)
+        taken = {broker.host_key for broker in state.brokers.of(partition.replicas)}
         fitting = [
-            node
-            for node in allowed_nodes(state, state.topics.by_name[topic].configs, destinations)
-            if node not in partition.replicas
-            and keeps_spread(candidates_by_node, partition.replicas, full, node)
-            and not DiskUse(used_bytes=use[node] + size, total_bytes=disks[node].total_bytes).above(percent)
+            (disk.used_bytes / disk.total_bytes, placement.held[node], node)
+            for node, broker in allowed.candidates.items()
+            if broker.host_key not in taken
+            and not (disk := disk_after(node, size)).above(percent)
+            and allowed.keeps_spread(partition.replicas, full, node)
         ]
         if not fitting:
             continue
-        destination = min(fitting, key=lambda node: ((use[node] + size) / disks[node].total_bytes, node))
-        use[full] -= size
-        use[destination] += size
-        moves.append(_replacement_move(topic, partition, full, destination))
+        *_, destination = min(fitting)
+        added[source.host_key] -= size
+        added[allowed.candidates[destination].host_key] += size
+        replicas = allowed.move(partition.replicas, full, destination)
+        moves.append(ReplicaMove(topic=topic, partition=partition.index, replicas=replicas))
     return moves
 
 
@@ -106,52 +103,28 @@ def plan_replacements(
 
     Partitions that no broker can take, or that have lost their majority, are reported as `stuck`.
     """
-    replica_counts = dict(state.topics.replicas_by_node)
-    candidates_by_node = candidates_by_id(state)
-    destinations = [
-        broker.node_id
-        for broker in receivers(state, alive)
-        if broker.node_id not in lost and broker.node_id not in full
-    ]
-    moves: dict[tuple[str, int], ReplicaMove] = {}
+    sources = set(lost)
+    placement = Placement.of(state, only=set(alive).difference(lost, full))
+    moves: list[ReplicaMove] = []
     stuck: list[tuple[str, int]] = []
-    for source in sorted(lost):
-        for topic, partition in _movable_replicas(state, source):
-            if (topic, partition.index) in moves:
-                continue  # one replica at a time
-            remaining = [
-                candidates_by_node[node]
-                for node in partition.replicas
-                if node != source and node in candidates_by_node
-            ]
-            live_count = sum(node in alive for node in partition.replicas)
-            allowed = allowed_nodes(state, state.topics.by_name[topic].configs, destinations)
-            candidates = [
-                replace(candidates_by_node[node], held=replica_counts.get(node, 0)) for node in allowed
-            ]
-            destination = (
-                replacement(candidates, remaining) if 2 * live_count > len(partition.replicas) else None
-            )
-            if destination is None or not keeps_spread(
-                candidates_by_node, partition.replicas, source, destination
-            ):
-                stuck.append((topic, partition.index))
-            elif len(moves) < at_most:
-                replica_counts[destination] = replica_counts.get(destination, 0) + 1
-                moves[topic, partition.index] = _replacement_move(topic, partition, source, destination)
-    return MovePlan(moves=tuple(moves.values()), stuck=tuple(stuck))
+    for topic, partition in _movable_replicas(state, sources):
+        replicas = partition.replicas
+        allowed = placement.within(state.topics.by_name[topic].configs)
+        for source in sorted(sources.intersection(replicas)) if has_majority(replicas, alive) else ():
+            destination = allowed.destination(replicas, source)
+            if destination is not None and allowed.keeps_spread(replicas, source, destination):
+                if len(moves) < at_most:
+                    moved = allowed.move(replicas, source, destination)
+                    moves.append(ReplicaMove(topic=topic, partition=partition.index, replicas=moved))
+                break  # one replica at a time
+        else:
+            stuck.append((topic, partition.index))
+    return MovePlan(moves=tuple(moves), stuck=tuple(stuck))
 
 
-def _movable_replicas(state: ClusterState, node_id: int) -> Iterator[tuple[str, PartitionMetadata]]:
-    """Yield (topic, partition) for the broker's replicas that can be moved now."""
-    for topic in state.topics.by_name.values():
+def _movable_replicas(state: ClusterState, nodes: set[int]) -> Iterator[tuple[str, PartitionMetadata]]:
+    """Yield (topic, partition) for the partitions on these brokers that can be moved now."""
+    for topic in state.topics.by_name.values() if nodes else ():
         for partition in topic.partitions:
-            if node_id in partition.replicas and not (
-                partition.previous or partition.forced or partition.disabled
-            ):
+            if not nodes.isdisjoint(partition.replicas) and is_movable(partition):
                 yield topic.name, partition
-
-
-def _replacement_move(topic: str, each: PartitionMetadata, source: int, destination: int) -> ReplicaMove:
-    replicas = tuple(destination if node == source else node for node in each.replicas)
-    return ReplicaMove(topic=topic, partition=each.index, replicas=replicas)

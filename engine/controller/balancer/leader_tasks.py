@@ -19,8 +19,10 @@ from engine.controller.balancer.plans import (
     choose_voters,
     plan_leaders,
     plan_moves,
+    plan_preferred_leaders,
     single_replica_topics,
 )
+from engine.controller.decisions.commands import ReplicaMove
 from engine.controller.decisions.limits import Limits
 from engine.controller.errors import ControllerError
 from engine.controller.members.gossip import Gossip
@@ -44,6 +46,8 @@ LEADERS_EVERY_S = 5.0
 LEADER_TRANSFERS_MAX = 50
 LEADER_TRANSFERS_SHARE = 0.05
 """One pass transfers `LEADER_TRANSFERS_MAX` leaderships, or this share of all if that is more."""
+REORDERS_MAX = 500
+"""The number of preferred leaders that one pass of a rebalance changes."""
 MUTED_S = 300.0
 """How long the balancer leaves a leadership alone after an operator moved it (leader_balancer_mute_timeout)."""
 MUTED_MAX = 10_000
@@ -88,7 +92,10 @@ class LeaderTasks:
         self._committed: int | None = None
         """The high watermark of the controller log at the last pass."""
         self.rebalance_requested = False
-        """Whether to spread replicas evenly: an operator requested it, or a broker joined."""
+        """Whether to spread replicas and preferred leaders: an operator requested it, or a new broker joined."""
+        self._broker_started = False
+        """Whether to spread only replicas: a restart must not undo an operator's choice of preferred leaders."""
+        self._known_brokers: set[int] = set()
         self.plan = MovePlan()
         """The latest move plan computed on this broker."""
         self._plan_inputs: object = None
@@ -98,6 +105,7 @@ class LeaderTasks:
     def start(self) -> None:
         self._controller.on_records.append(self._on_records)
         self._controller.on_leadership.append(self._leadership_changed)
+        self._known_brokers = set(self._controller.brokers)
         self._task.start()
 
     async def close(self) -> None:
@@ -112,10 +120,23 @@ class LeaderTasks:
         for record in records:
             if isinstance(record, BrokerRegistered):
                 self._cluster_changed_at = asyncio.get_running_loop().time()
-                if self._properties().get("partition_autobalancing_mode") != "off":
-                    self.rebalance_requested = True
+                node = record.broker.node_id
+                if self._is_automatic:
+                    self._broker_started = True
+                    if (
+                        node not in self._known_brokers
+                        and self._controller.leading
+                        and self._controller.topics
+                    ):
+                        self.rebalance_requested = True
+                self._known_brokers.add(node)
+
+    @property
+    def _is_automatic(self) -> bool:
+        return self._properties().get("partition_autobalancing_mode") != "off"
 
     def _leadership_changed(self, _leading: bool) -> None:  # noqa: FBT001 - the signature of the event
+        self._known_brokers = set(self._controller.brokers)
         self._cluster_changed_at = asyncio.get_running_loop().time()
 
     async def _run(self) -> None:
@@ -200,28 +221,38 @@ class LeaderTasks:
     async def _balance(self, alive: frozenset[int]) -> None:
         state = self._controller.state
         settled = asyncio.get_running_loop().time() - self._cluster_changed_at > SETTLED_S / 2
-        even, avoid = self.rebalance_requested and settled, self._autobalancer.excluded()
+        requested = self.rebalance_requested
+        even, avoid = (requested or self._broker_started) and settled, self._autobalancer.excluded()
+        repair = (requested or self._is_automatic) and settled
         factor = Limits.of(self._properties()).internal_replication_factor if settled else 1
-        inputs = (self._controller.applied, alive, even, avoid, factor)
+        inputs = (self._controller.applied, alive, even, avoid, factor, repair)
         if self.plan.moves or inputs != self._plan_inputs:
             self._plan_inputs = inputs
-            self.plan = plan_moves(state, alive, even=even, avoid=avoid, internal_factor=factor)
+            self.plan = plan_moves(
+                state, alive, even=even, avoid=avoid, internal_factor=factor, repair=repair
+            )
         plan = self.plan
         if plan.moves:
             logger.info("moving %d partition(s)", len(plan.moves))
-            for outcome in await self._controller.move_replicas(plan.moves):
-                if outcome.error:
-                    logger.info("cannot move %s/%d: %s", outcome.topic, outcome.partition, outcome.message)
+            await self._move(plan.moves)
         elif state.topics.moving:
             self._autobalancer.moves_started()
-        elif self.rebalance_requested and settled:
-            self.rebalance_requested = False
+        elif even and requested and (reorders := plan_preferred_leaders(state, alive, at_most=REORDERS_MAX)):
+            logger.info("changing the preferred leader of %d partition(s)", len(reorders))
+            await self._move(reorders)
+        elif even:
+            self.rebalance_requested = self._broker_started = False
             self._suggest_replication()
         else:
             await self._move_off_violating_brokers()
         for broker in list(self._controller.brokers.values()):
-            if broker.draining and not state.topics.held_by(broker.node_id):
-                await self._remove_broker(broker.node_id)
+            node = broker.node_id
+            if (
+                broker.draining
+                and node not in state.topics.replicas_by_node
+                and not any(node in partition.previous for _, partition in state.topics.moving_partitions())
+            ):
+                await self._remove_broker(node)
 
     def _suggest_replication(self) -> None:
         """Log how to replicate single-replica topics, whose replication factor does not rise when brokers join."""
@@ -246,10 +277,13 @@ class LeaderTasks:
             list(self._autobalancer.unavailable()),
             len(moves),
         )
+        await self._move(moves)
+        self._autobalancer.moves_started()
+
+    async def _move(self, moves: Sequence[ReplicaMove]) -> None:
         for outcome in await self._controller.move_replicas(moves):
             if outcome.error:
                 logger.info("cannot move %s/%d: %s", outcome.topic, outcome.partition, outcome.message)
-        self._autobalancer.moves_started()
 
     async def _remove_broker(self, node_id: int) -> None:
         """Remove a decommissioned broker that has no replicas left: first from group 0, then from the brokers table."""

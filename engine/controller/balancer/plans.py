@@ -1,21 +1,23 @@
 """Pure planners of replica moves and leadership transfers, based on the cluster state and the live brokers.
 
 The reasons to move a replica are, in order of priority: its broker is being decommissioned; its broker is
-outside the topic's `placement.racks`; an internal topic can have more replicas now that there are more
-brokers; an operator requested a rebalance; a broker joined (`partition_autobalancing_mode` node_add) and has
-fewer replicas than the others. Plans are small and recomputed as moves finish, so they need no forecast.
+outside the topic's `placement.racks`; it shares a host with another replica; an internal topic can have more replicas
+now that there are more hosts; an operator requested a rebalance; a broker joined (`partition_autobalancing_mode`
+node_add) and has fewer replicas than the others. Plans are small and recomputed as moves finish, so they need no
+forecast.
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import cached_property
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
-from engine.controller.decisions.allocator import Candidate, keeps_spread, odd_factor, replacement
+from engine.controller.decisions.allocator import odd_factor
 from engine.controller.decisions.commands import ReplicaMove
-from engine.controller.decisions.racks import allowed_nodes, misplaced_nodes
+from engine.controller.decisions.placement import Placement
+from engine.controller.decisions.racks import misplaced_nodes
+from engine.controller.tables.brokers import HostKey, count_hosts
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.topics import READ_REPLICA, TopicMetadata
+from engine.controller.tables.topics import READ_REPLICA, PartitionMetadata, TopicMetadata
 from engine.model.ids import NodeId
 from engine.model.topic_name import follows_internal_factor
 
@@ -32,8 +34,10 @@ def single_replica_topics(state: ClusterState) -> list[str]:
 
     Internal topics are excluded, because their replication factor is raised automatically.
     """
-    hosts = {broker.host_key for broker in state.brokers.by_id.values() if not broker.draining}
-    if len(hosts) < HOSTS_FOR_REPLICATION:
+    if (
+        count_hosts(broker for broker in state.brokers.by_id.values() if not broker.draining)
+        < HOSTS_FOR_REPLICATION
+    ):
         return []
     return sorted(
         topic.name
@@ -60,147 +64,186 @@ def plan_moves(
     even: bool,
     internal_factor: int = 1,
     avoid: Collection[int] = (),
+    repair: bool = True,
 ) -> MovePlan:
     """Plan moves off decommissioning brokers and, with `even`, towards brokers that have fewer replicas.
 
     `internal_factor` is the minimum replica count of internal topics (`internal_topic_replication_factor`).
-    Brokers in `avoid` receive no replicas.
+    Brokers in `avoid` receive no replicas. With `repair`, replicas that share a host are separated.
     """
-    planner = _Planner(state, [node for node in alive if node not in avoid])
+    planner = _Planner(state, alive, avoid)
     planner.drain_decommissioned()
     planner.move_into_racks()
+    if repair:
+        planner.separate_colocated()
     planner.replicate_internal(internal_factor)
     if even and not planner.moves:
         planner.spread()
-    return MovePlan(moves=tuple(planner.moves), stuck=tuple(planner.stuck))
+    return MovePlan(moves=tuple(planner.moves.values()), stuck=tuple(planner.stuck))
+
+
+def is_movable(partition: PartitionMetadata) -> bool:
+    """Return whether a move of the partition may start."""
+    return not (partition.previous or partition.forced or partition.disabled)
+
+
+def has_majority(replicas: Sequence[int], alive: Collection[int]) -> bool:
+    """Return whether enough replicas are alive to carry out a move."""
+    return 2 * sum(node in alive for node in replicas) > len(replicas)
 
 
 class _Planner:
-    """A plan under construction, with the replica count that each broker will have after its moves."""
+    """A plan under construction, with at most one move per partition."""
 
-    def __init__(self, state: ClusterState, alive: Collection[int]) -> None:
-        self.moves: list[ReplicaMove] = []
+    def __init__(self, state: ClusterState, alive: Collection[int], avoid: Collection[int]) -> None:
+        self.moves: dict[int, ReplicaMove] = {}
+        """By log id."""
         self.stuck: list[tuple[str, int]] = []
         self._state = state
-        self._topics = list(state.topics.by_name.values())
-        self._replica_counts = Counter(state.topics.replicas_by_node)
+        self._alive = alive
+        self._topics = state.topics.by_name.values()
         self._move_budget = MOVES_MAX - len(state.topics.moving)
-        self._candidates = candidates_by_id(state)
-        self._hosts = {broker.node_id: broker.host_key for broker in state.brokers.by_id.values()}
-        self._decommissioning = {broker.node_id for broker in state.brokers.by_id.values() if broker.draining}
-        self._destinations = [
-            node for node in self._candidates if node not in self._decommissioning and node in alive
-        ]
-
-    @cached_property
-    def _leader_counts(self) -> Counter[int]:
-        return Counter(partition.replicas[0] for topic in self._topics for partition in topic.partitions)
+        self._placement = Placement.of(state, only=set(alive).difference(avoid))
 
     def drain_decommissioned(self) -> None:
         """Move replicas off brokers that are being decommissioned."""
-        if not self._decommissioning:
-            return
-        for topic in self._topics:
+        draining = {node for node, broker in self._state.brokers.by_id.items() if broker.draining}
+        for topic in self._topics if draining else ():
+            allowed = self._placement.within(topic.configs)
             for partition in topic.partitions:
-                source = next((node for node in partition.replicas if node in self._decommissioning), None)
-                if source is None or partition.previous:
+                if draining.isdisjoint(partition.replicas) or partition.previous:
                     continue
-                destination = (
-                    None if partition.disabled else self._replacement(topic, partition.replicas, source)
-                )
-                if destination is None:
+                if partition.disabled or not self._move_off(draining, topic, partition, allowed):
                     self.stuck.append((topic.name, partition.index))
-                elif len(self.moves) < self._move_budget:
-                    self._move(topic.name, partition.index, partition.replicas, source, destination)
 
     def move_into_racks(self) -> None:
         """Move replicas that were placed before their topic got its `placement.racks`."""
-        planned = {(move.topic, move.partition) for move in self.moves}
         for topic in self._topics:
-            outside = misplaced_nodes(self._state, topic.configs)
-            for partition in topic.partitions if outside else ():
-                if len(self.moves) >= self._move_budget:
-                    return
-                source = next((node for node in partition.replicas if node in outside), None)
-                if source is None or partition.previous or partition.forced or partition.disabled:
-                    continue
-                destination = self._replacement(topic, partition.replicas, source)
-                if destination is not None and (topic.name, partition.index) not in planned:
-                    self._move(topic.name, partition.index, partition.replicas, source, destination)
+            if outside := misplaced_nodes(self._state, topic.configs):
+                for partition, allowed in self._movable(topic):
+                    self._move_off(outside, topic, partition, allowed)
+
+    def separate_colocated(self) -> None:
+        """Move replicas that share a host. A live replica stays, the preferred leader if possible."""
+        brokers = self._state.brokers
+        for topic in self._topics if brokers.sharded else ():
+            for partition, allowed in self._movable(topic):
+                if brokers.colocated(partition.replicas) and has_majority(partition.replicas, self._alive):
+                    live_first = sorted(partition.replicas, key=lambda node: node not in self._alive)
+                    self._move_off(brokers.colocated(live_first), topic, partition, allowed)
 
     def replicate_internal(self, factor: int) -> None:
         """Add replicas to internal topics, as far as there are hosts for them."""
-        reachable = odd_factor(factor, len({self._hosts[NodeId(node)] for node in self._destinations}))
+        reachable = odd_factor(factor, self._placement.hosts)
         for topic in self._topics:
-            if not follows_internal_factor(topic.name):
-                continue
-            for partition in topic.partitions:
-                if (
-                    partition.previous
-                    or len(partition.replicas) >= reachable
-                    or len(self.moves) >= self._move_budget
-                ):
-                    continue
-                replicas = partition.replicas
-                while len(replicas) < reachable:
-                    destination = self._replacement(topic, replicas, -1)
-                    if destination is None:
-                        break
-                    self._replica_counts[destination] += 1
-                    replicas = (*replicas, destination)
-                if len(replicas) == reachable:
-                    self.moves.append(
-                        ReplicaMove(topic=topic.name, partition=partition.index, replicas=replicas)
-                    )
+            for partition, allowed in self._movable(topic) if follows_internal_factor(topic.name) else ():
+                replicas = allowed.grow(partition.replicas, reachable)
+                if len(partition.replicas) < len(replicas) == reachable:
+                    self._add(topic, partition, replicas)
 
     def spread(self) -> None:
         """Move replicas from the brokers with most to those with fewest, while they differ by two or more."""
-        if len(self._destinations) < 2:
+        held, candidates = self._placement.held, self._placement.candidates
+        if len(candidates) < 2:
             return
+        fewest = min(held[node] for node in candidates)
         for topic in self._topics:
-            for partition in topic.partitions:
-                if len(self.moves) >= self._move_budget:
-                    return
-                if partition.previous or partition.disabled:
-                    continue
-                source = max(partition.replicas, key=lambda node: self._replica_counts[node])
-                destination = self._replacement(topic, partition.replicas, source)
-                if (
-                    destination is None
-                    or destination in partition.replicas
-                    or self._replica_counts[source] - self._replica_counts[destination] < 2
-                ):
-                    continue
-                if keeps_spread(self._candidates, partition.replicas, source, destination):
-                    self._move(topic.name, partition.index, partition.replicas, source, destination)
+            for partition, allowed in self._movable(topic):
+                replicas = partition.replicas
+                # The fullest broker may be the only shard of its host, while another replica can still move.
+                for source in sorted(replicas, key=held.__getitem__, reverse=True):
+                    if held[source] - fewest < 2:
+                        break
+                    destination = allowed.destination(replicas, source)
+                    if (
+                        destination is not None
+                        and held[source] - held[destination] >= 2
+                        and allowed.keeps_spread(replicas, source, destination)
+                    ):
+                        self._add(topic, partition, allowed.move(replicas, source, destination))
+                        break
 
-    def _replacement(self, topic: TopicMetadata, replicas: tuple[int, ...], source: int) -> int | None:
-        remaining = [
-            self._candidates[node] for node in replicas if node != source and node in self._candidates
-        ]
-        allowed = allowed_nodes(self._state, topic.configs, self._destinations)
-        candidates = [replace(self._candidates[node], held=self._replica_counts[node]) for node in allowed]
-        return replacement(candidates, remaining)
+    def _movable(self, topic: TopicMetadata) -> Iterator[tuple[PartitionMetadata, Placement]]:
+        """Yield the partitions that may get a move, with the topic's placement, until the plan is full."""
+        allowed = self._placement.within(topic.configs)
+        for partition in topic.partitions:
+            if len(self.moves) >= self._move_budget:
+                return
+            if is_movable(partition) and partition.log_id not in self.moves:
+                yield partition, allowed
 
-    def _move(self, topic: str, index: int, replicas: tuple[int, ...], source: int, destination: int) -> None:
-        self._replica_counts[source] -= 1
-        self._replica_counts[destination] += 1
-        # Prefer the broker with the fewest leaderships; otherwise a new broker would lead every partition
-        # moved to it.
-        self._leader_counts[replicas[0]] -= 1
-        moved = [destination if node == source else node for node in replicas]
-        first = min(moved, key=lambda node: self._leader_counts[node])
-        self._leader_counts[first] += 1
-        ordered = (first, *(node for node in moved if node != first))
-        self.moves.append(ReplicaMove(topic=topic, partition=index, replicas=ordered))
+    def _move_off(
+        self, sources: Collection[int], topic: TopicMetadata, partition: PartitionMetadata, allowed: Placement
+    ) -> bool:
+        """Move one replica off `sources` unless the plan is full. Return False if none has a destination."""
+        replicas = partition.replicas
+        for source in replicas:
+            if source in sources and (destination := allowed.destination(replicas, source)) is not None:
+                if len(self.moves) < self._move_budget:
+                    self._add(topic, partition, allowed.move(replicas, source, destination))
+                return True
+        return False
+
+    def _add(self, topic: TopicMetadata, partition: PartitionMetadata, replicas: tuple[int, ...]) -> None:
+        if partition.replicas[0] not in replicas:
+            # Otherwise the destination would inherit every leadership of the source.
+            leads = self._placement.leads()
+            replicas = _led_by(min(replicas, key=leads.__getitem__), replicas)
+            leads[partition.replicas[0]] -= 1
+            leads[replicas[0]] += 1
+        self.moves[partition.log_id] = ReplicaMove(
+            topic=topic.name, partition=partition.index, replicas=replicas
+        )
 
 
-def candidates_by_id(state: ClusterState) -> Mapping[int, Candidate]:
-    """Return every broker as an allocation candidate, without its replica count."""
-    return {
-        broker.node_id: Candidate(node_id=broker.node_id, host=broker.failure_domain, rack=broker.rack)
-        for broker in state.brokers.by_id.values()
+def _led_by(leader: int, replicas: Sequence[int]) -> tuple[int, ...]:
+    return (leader, *(node for node in replicas if node != leader))
+
+
+def plan_preferred_leaders(state: ClusterState, alive: Collection[int], *, at_most: int) -> list[ReplicaMove]:
+    """Reorder replica lists to spread the preferred leaders of all topics over shards, then hosts. No data moves.
+
+    Each step lowers the sum of the squared counts of the shards, or keeps it and lowers that of the hosts, so repeated
+    plans end. Leaders stay within a topic's preferred racks.
+    """
+    brokers = state.brokers
+    host: dict[int, HostKey] = {
+        each.node_id: each.host_key for each in brokers.of(alive) if not each.draining
     }
+    shards = Counter(host.values())
+    choices = []
+    for topic in state.topics.by_name.values():
+        racks = _preferred_racks(topic, state)
+        for partition in topic.partitions:
+            preferred = racks and [
+                each.node_id for each in brokers.of(partition.replicas) if each.rack in racks
+            ]
+            nodes: Sequence[int] = preferred or partition.replicas
+            if nodes[0] in host:
+                choices.append((topic.name, partition, nodes))
+    leads = Counter(nodes[0] for _, _, nodes in choices)
+    host_leads = Counter(host[node] for node in leads.elements())
+
+    def cost_of_one_more(node: int) -> tuple[int, float]:
+        return leads[node], (2 * host_leads[host[node]] + 1) / shards[host[node]]
+
+    moves: list[ReplicaMove] = []
+    # By index, so that every topic gives up some leaderships, rather than the first topics all of theirs.
+    for name, partition, nodes in sorted(choices, key=lambda choice: choice[1].index):
+        if len(moves) >= at_most:
+            break
+        if not is_movable(partition):
+            continue
+        leads[nodes[0]] -= 1
+        host_leads[host[nodes[0]]] -= 1
+        best = min((node for node in nodes if node in host), key=cost_of_one_more)
+        leads[best] += 1
+        host_leads[host[best]] += 1
+        if best != nodes[0]:
+            moves.append(
+                ReplicaMove(topic=name, partition=partition.index, replicas=_led_by(best, partition.replicas))
+            )
+    return moves
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -227,8 +270,8 @@ def plan_leaders(
     """Plan transfers of leadership to each partition's preferred replica, if that is in sync.
 
     The preferred replica is the first one, or the first in a rack of the topic's
-    `redpanda.leaders.preference`. The allocator spreads preferred replicas evenly, so no other balancing is
-    needed. `leaders` and `in_sync` are keyed by log id.
+    `redpanda.leaders.preference`. The allocator and `plan_preferred_leaders` spread the preferred replicas.
+    `leaders` and `in_sync` are keyed by log id.
 
     Brokers with a `full` disk reject produce requests, so they give up every user partition that another
     replica can lead. With `only_full`, only those transfers are planned.

@@ -1,74 +1,125 @@
-"""Pure, deterministic allocation of new partitions' replicas to brokers.
+"""Pure, deterministic choice of brokers for replicas and preferred leaders.
 
-Offline brokers are used last, so that a new partition gets a leader immediately. A partition's replicas are
-spread over racks first, then over hosts (the shards of a host fail together), and then go to the brokers with
-the fewest replicas. Preferred leaders, the first of each list, are spread in the same way.
+A replica never goes to a host that has another replica of its partition. Among the other hosts, offline brokers are
+used last, so that a new partition gets a leader immediately. Then unused racks are preferred, then the broker with the
+fewest replicas, then the host with the fewest per shard.
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
-from engine.base.errors import invariant
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Candidate:
-    """A broker that may take replicas."""
-
-    node_id: int
-    host: str
-    rack: str | None = None
-    """None if unknown; such a broker is never treated as sharing a rack."""
-    held: int = 0
-    """The number of replicas that the broker currently has."""
-    offline: bool = False
-    """An offline broker is used only if there are too few others."""
+from engine.base.errors import InvariantError
+from engine.controller.tables.brokers import Broker, HostKey
 
 
-def allocate(
-    candidates: Sequence[Candidate], partitions: int, replication_factor: int
-) -> list[tuple[int, ...]]:
-    """Return the replica lists of `partitions` new partitions, preferred leader first.
+@dataclass(slots=True, eq=False)
+class _Pool:
+    """The shards of a host that differ only in load. A choice compares pools, so its cost follows the hosts."""
 
-    `replication_factor` must be from 1 to the number of candidates. Racks and hosts repeat only if there are
-    too few.
-    """
-    invariant(
-        1 <= replication_factor <= len(candidates),
-        f"cannot put {replication_factor} replicas on {len(candidates)} brokers",
-    )
-    order = sorted(candidates, key=lambda candidate: candidate.node_id)
-    held = {candidate.node_id: candidate.held for candidate in order}
-    leads = dict.fromkeys(held, 0)
-    return [_place(order, held, leads, replication_factor, turn) for turn in range(partitions)]
+    host: HostKey
+    rack: str | None
+    offline: bool
+    nodes: list[int] = field(default_factory=list)
+    replicas: int = 0
+    emptiest: int | None = None
+    """The shard with the fewest replicas; None after a count changed."""
 
 
-def _place(
-    order: Sequence[Candidate], held: dict[int, int], leads: dict[int, int], replicas: int, turn: int
-) -> tuple[int, ...]:
-    chosen: list[Candidate] = []
-    while len(chosen) < replicas:
-        racks = {candidate.rack for candidate in chosen if candidate.rack is not None}
-        hosts = {candidate.host for candidate in chosen}
+class Allocator:
+    """Chooses among the `eligible` brokers. In every method, empty `racks` allow any rack."""
 
-        def cost(at: int) -> tuple[bool, bool, bool, int, int, int]:
-            candidate = order[at]
-            return (
-                candidate.offline,
-                candidate.rack in racks,  # noqa: B023 - called only within this turn of the loop
-                candidate.host in hosts,  # noqa: B023 - as above
-                0 if chosen else leads[candidate.node_id],
-                held[candidate.node_id],
-                (at - turn) % len(order),
-            )
+    def __init__(
+        self, eligible: Iterable[Broker], held: Mapping[int, int], offline: Collection[int] = ()
+    ) -> None:
+        self.held = Counter(held)
+        """Replica counts by node id. Modified only by `count`."""
+        pools: dict[object, _Pool] = {}
+        self._pool_of: dict[int, _Pool] = {}
+        for broker in sorted(eligible, key=lambda broker: broker.node_id):
+            key = (broker.host_key, broker.rack, broker.node_id in offline)
+            pool = self._pool_of[broker.node_id] = pools.get(key) or pools.setdefault(key, _Pool(*key))
+            pool.nodes.append(broker.node_id)
+            pool.replicas += self.held.setdefault(broker.node_id, 0)
+        self._pools = list(pools.values())
 
-        free = [at for at, candidate in enumerate(order) if candidate not in chosen]
-        best = order[min(free, key=cost)]
-        if not chosen:
-            leads[best.node_id] += 1
-        held[best.node_id] += 1
-        chosen.append(best)
-    return tuple(candidate.node_id for candidate in chosen)
+    def count(self, nodes: Iterable[int], step: int) -> None:
+        """Add `step` to the replica count of each of `nodes`."""
+        for node in nodes:
+            self.held[node] += step
+            if pool := self._pool_of.get(node):
+                pool.replicas += step
+                pool.emptiest = None
+
+    def next_to(self, others: Collection[Broker], racks: Collection[str]) -> int | None:
+        """Choose a broker for a replica besides those on `others`. Return None if no other host has one."""
+        hosts = {broker.host_key for broker in others}
+        pools = [pool for pool in self._within(racks) if pool.host not in hosts]
+        return self._best(pools, {broker.rack for broker in others}) if pools else None
+
+    def allocate(
+        self, partitions: int, factor: int, leads: Counter[int], racks: Collection[str]
+    ) -> list[tuple[int, ...]]:
+        """Return the replica lists of new partitions, preferred leader first, without counting them.
+
+        `leads` has the cluster's preferred leaderships by node id. `factor` must not exceed the number of hosts.
+        """
+        pools = self._within(racks)
+        leading = [pool for pool in pools if not pool.offline] or pools
+        pool_leads = {pool: sum(leads[node] for node in pool.nodes) for pool in leading}
+        waiting: dict[_Pool, list[int]] = {}
+        placed = []
+        for turn in range(partitions):
+            # Every broker leads once per round, so that the topic is spread even if the cluster is unbalanced.
+            waiting = waiting or {pool: pool.nodes.copy() for pool in leading}
+            leader = self._take_leader(waiting, leads, pool_leads)
+            # Rotation varies the followers, which take over when the leader fails.
+            start = turn % len(pools)
+            placed.append(self._with_followers(leader, factor, pools[start:] + pools[:start]))
+            self.count(placed[-1], 1)
+        for replicas in placed:
+            self.count(replicas, -1)
+        return placed
+
+    def _take_leader(
+        self, waiting: dict[_Pool, list[int]], leads: Counter[int], pool_leads: dict[_Pool, int]
+    ) -> int:
+        *_, leader = min(
+            (leads.get(node, 0), pool_leads[pool] / len(pool.nodes), self.held[node], node)
+            for pool, nodes in waiting.items()
+            for node in nodes
+        )
+        pool = self._pool_of[leader]
+        pool_leads[pool] += 1
+        waiting[pool].remove(leader)
+        if not waiting[pool]:
+            del waiting[pool]
+        return leader
+
+    def _with_followers(self, leader: int, factor: int, pools: Sequence[_Pool]) -> tuple[int, ...]:
+        chosen = [leader]
+        while len(chosen) < factor:
+            taken = self._pool_of[chosen[-1]].host
+            pools = [pool for pool in pools if pool.host != taken]
+            if not pools:
+                raise InvariantError(f"cannot put {factor} replicas on {len(chosen)} hosts")
+            chosen.append(self._best(pools, {self._pool_of[node].rack for node in chosen}))
+        return tuple(chosen)
+
+    def _within(self, racks: Collection[str]) -> list[_Pool]:
+        return [pool for pool in self._pools if not racks or pool.rack in racks]
+
+    def _best(self, pools: Iterable[_Pool], used_racks: Collection[str | None]) -> int:
+        def cost(pool: _Pool) -> tuple[bool, bool, int, float]:
+            shares_rack = pool.rack is not None and pool.rack in used_racks
+            return pool.offline, shares_rack, self.held[self._emptiest(pool)], pool.replicas / len(pool.nodes)
+
+        return self._emptiest(min(pools, key=cost))
+
+    def _emptiest(self, pool: _Pool) -> int:
+        if pool.emptiest is None:
+            pool.emptiest = min(pool.nodes, key=self.held.__getitem__)
+        return pool.emptiest
 
 
 def odd_factor(requested: int, hosts: int) -> int:
@@ -79,35 +130,3 @@ def odd_factor(requested: int, hosts: int) -> int:
     majority.
     """
     return requested if requested <= hosts else max(1, hosts - 1 + hosts % 2)
-
-
-def replacement(candidates: Sequence[Candidate], remaining: Sequence[Candidate]) -> int | None:
-    """Choose a broker for an additional replica, given the replicas on `remaining`. Return None if no other broker
-    exists.
-    """
-    taken = {candidate.node_id for candidate in remaining}
-    racks = {candidate.rack for candidate in remaining if candidate.rack is not None}
-    hosts = {candidate.host for candidate in remaining}
-    free = [candidate for candidate in candidates if candidate.node_id not in taken]
-    if not free:
-        return None
-    best = min(
-        free, key=lambda one: (one.offline, one.rack in racks, one.host in hosts, one.held, one.node_id)
-    )
-    return best.node_id
-
-
-def keeps_spread(
-    known: Mapping[int, Candidate], replicas: tuple[int, ...], source: int, destination: int
-) -> bool:
-    """Return whether the move leaves the partition on at least as many racks and hosts as before."""
-    before = [known[node] for node in replicas if node in known]
-    after = [
-        known[destination if node == source else node]
-        for node in replicas
-        if (destination if node == source else node) in known
-    ]
-
-    return len({candidate.rack for candidate in after}) >= len(
-        {candidate.rack for candidate in before}
-    ) and len({candidate.host for candidate in after}) >= len({candidate.host for candidate in before})

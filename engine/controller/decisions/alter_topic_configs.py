@@ -77,7 +77,7 @@ def decide_alter_topic_configs(
             _check_mode(topic.configs.get(STORAGE_MODE, "unset"), configs.get(STORAGE_MODE, "unset"))
             if any(change.name == ICEBERG_MODE for change in request.changes):
                 check_iceberg(state, configs)
-            allowed = placement.within(state, configs)
+            allowed = placement.within(configs)
             replicas = (
                 None
                 if _is_config_sync(topic, request)

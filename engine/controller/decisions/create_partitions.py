@@ -6,7 +6,7 @@ from dataclasses import replace
 from engine.controller.decisions.commands import CreatePartitions, NewPartitions, TopicOutcome
 from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import Limits
-from engine.controller.decisions.placement import Placement
+from engine.controller.decisions.placement import Placement, check_hosts
 from engine.controller.decisions.state_topics import check_state_partitions
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
@@ -77,14 +77,8 @@ def _grow(
     if not topic.follows:
         check_state_partitions(current.name, topic.count)
     factor = current.replication_factor
-    allowed = placement.within(state, current.configs)
-    allowed.check_racks(factor)
-    brokers = len(allowed.candidates)
-    if factor > brokers:
-        raise TopicChangeRefused(
-            ErrorCode.INVALID_REPLICATION_FACTOR,
-            f"replication factor {factor} needs {factor} brokers; the cluster has {brokers}",
-        )
+    allowed = placement.within(current.configs)
+    check_hosts(factor, allowed, explicit=topic.assignments is not None)
     allowed.check_capacity(added_count, factor, limits)
     if topic.assignments is None:
         replica_lists = allowed.choose(added_count, factor)
@@ -96,7 +90,7 @@ def _grow(
             )
         replica_lists = list(topic.assignments)
         for replicas in replica_lists:
-            allowed.check_assignment(replicas)
+            allowed.check_assignment(replicas, explicit=True)
             if len(replicas) != factor:
                 raise TopicChangeRefused(
                     ErrorCode.INVALID_REPLICA_ASSIGNMENT,

@@ -120,7 +120,7 @@ def _create(
     check_object_storage(state, configs)
     check_iceberg(state, configs)
     requested = configs.pop(REPLICATION_FACTOR, None)
-    allowed = placement.within(state, configs)
+    allowed = placement.within(configs)
     if topic.assignments:
         replica_lists = _manual_assignment(topic, allowed)
         if requested is not None and int(requested) != len(replica_lists[0]):
@@ -135,8 +135,7 @@ def _create(
         if READ_REPLICA in configs and topic.replication_factor == UNSET:
             requested = "1"
         factor = _replication_factor(topic.replication_factor, requested, allowed, limits, internal=internal)
-        # Internal topics are created on first use, and users' topics must not crowd them out.
-        (replace(allowed, held=Counter()) if internal else allowed).check_capacity(partitions, factor, limits)
+        allowed.check_capacity(partitions, factor, limits, internal=internal)
         replica_lists = allowed.choose(partitions, factor)
     if topic.archived is not None:
         _check_count(topic.archived, len(replica_lists))
@@ -260,7 +259,7 @@ def _manual_assignment(topic: NewTopic, placement: Placement) -> list[tuple[int,
         )
     replica_lists = [by_index[index] for index in range(len(by_index))]
     for replicas in replica_lists:
-        placement.check_assignment(replicas)
+        placement.check_assignment(replicas, explicit=True)
         if len(replicas) != len(replica_lists[0]):
             raise TopicChangeRefused(
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT,

@@ -7,13 +7,12 @@ that an old log is never mistaken for it.
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from uuid import UUID
 
-from engine.controller.decisions.allocator import Candidate, replacement
 from engine.controller.decisions.commands import ForceRecovery, MoveOutcome
 from engine.controller.decisions.decision import Decision, TopicChangeRefused
-from engine.controller.decisions.racks import allowed_nodes
+from engine.controller.decisions.placement import Placement
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import ForcedPartition, PartitionMetadata, ReplicasForced, TopicMetadata
@@ -92,17 +91,8 @@ class _Planner:
         self._state = state
         self._dead = set(command.dead)
         self._alive = set(command.alive)
-        self._replica_counts = dict(state.topics.replicas_by_node)
         self._next_log_id = state.topics.next_log_id
-        self._candidates: dict[int, Candidate] = {
-            broker.node_id: Candidate(node_id=broker.node_id, host=broker.failure_domain, rack=broker.rack)
-            for broker in state.brokers.by_id.values()
-        }
-        self._destinations = [
-            broker.node_id
-            for broker in state.brokers.by_id.values()
-            if broker.node_id in command.alive and broker.node_id not in self._dead and not broker.draining
-        ]
+        self._placement = Placement.of(state, only=self._alive - self._dead)
 
     def plan(self, name: str, index: int, term: int) -> tuple[TopicMetadata, ForcedPartition]:
         """Plan the recovery of one partition. Raises `TopicChangeRefused`."""
@@ -145,16 +135,7 @@ class _Planner:
         )
 
     def _target(self, topic: TopicMetadata, survivors: tuple[int, ...], count: int) -> tuple[int, ...]:
-        allowed = allowed_nodes(self._state, topic.configs, self._destinations)
-        chosen = list(survivors[:count])
-        while len(chosen) < count:
-            remaining = [self._candidates[node] for node in chosen if node in self._candidates]
-            candidates = [
-                replace(self._candidates[node], held=self._replica_counts.get(node, 0)) for node in allowed
-            ]
-            new_node = replacement(candidates, remaining)
-            if new_node is None or new_node in chosen:
-                break
-            self._replica_counts[new_node] = self._replica_counts.get(new_node, 0) + 1
-            chosen.append(new_node)
-        return tuple(chosen)
+        # Both ends of a move between the shards of a host may have survived.
+        surplus = self._state.brokers.colocated(sorted(survivors, key=lambda node: node not in self._alive))
+        kept = tuple(node for node in survivors if node not in surplus)
+        return self._placement.within(topic.configs).grow(kept[:count], count)

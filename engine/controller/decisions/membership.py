@@ -11,6 +11,7 @@ from engine.controller.tables.brokers import (
     BrokerRemoved,
     BrokerStateSet,
     NodeIdsUsed,
+    count_hosts,
 )
 from engine.controller.tables.features import ClusterFounded, ClusterVersionSet
 from engine.controller.tables.records import Record
@@ -138,7 +139,7 @@ def decide_maintenance(state: ClusterState, command: SetMaintenance) -> Decision
 def decide_decommission(state: ClusterState, command: SetDecommission) -> Decision:
     """Start or cancel a decommission. Idempotent.
 
-    Rejects the last remaining broker, and a broker whose replicas no other broker can take.
+    Rejects the last remaining broker, and a broker without which a topic would have more replicas than hosts.
     """
     broker = state.brokers.by_id.get(NodeId(command.node_id))
     if broker is None:
@@ -148,20 +149,29 @@ def decide_decommission(state: ClusterState, command: SetDecommission) -> Decisi
         return _refused(f"broker {broker.node_id} is the last one that is not being decommissioned")
     if broker.draining == command.enabled:
         return Decision(records=[])
-    if command.enabled:
-        remaining_count = len(staying) - 1
-        for topic, partition in state.topics.held_by(broker.node_id):
-            if len(partition.replicas) > remaining_count:
-                return _refused(
-                    f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(partition.replicas)} replicas, and"
-                    f" {remaining_count} broker(s) would be left; add a broker first, or give the topic fewer replicas"
-                )
-        if refusal := decommission_refusal(state, broker):
-            return _refused(refusal)
+    if command.enabled and (
+        refusal := _host_shortage(state, broker, staying) or decommission_refusal(state, broker)
+    ):
+        return _refused(refusal)
     records: list[Record] = [
         BrokerStateSet(node_id=broker.node_id, draining=command.enabled, maintenance=broker.maintenance)
     ]
     return Decision(records=records)
+
+
+def _host_shortage(state: ClusterState, broker: Broker, staying: list[Broker]) -> str | None:
+    hosts = count_hosts(other for other in staying if other is not broker)
+    # A host's last shard may be empty, and still be the only destination for the replicas of the other shards.
+    is_last_shard = hosts < count_hosts(staying)
+    unit = "host" if state.brokers.sharded else "broker"
+    for topic in state.topics.by_name.values():
+        for partition in topic.partitions:
+            if len(partition.replicas) > hosts and (is_last_shard or broker.node_id in partition.holders):
+                return (
+                    f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(partition.replicas)} replicas, "
+                    f"and {hosts} {unit}(s) would be left; add a {unit} first, or give the topic fewer replicas"
+                )
+    return None
 
 
 def decide_remove_broker(state: ClusterState, command: RemoveBroker) -> Decision:

@@ -51,7 +51,7 @@ def decide_moves(state: ClusterState, command: MoveReplicas) -> Decision:
                 )
             seen.add((move.topic, move.partition))
             topic = state.topics.by_name.get(move.topic)
-            checked = check_move(state, move, placement.within(state, topic.configs if topic else {}))
+            checked = check_move(state, move, placement.within(topic.configs if topic else {}))
         except TopicChangeRefused as refusal:
             outcomes.append(
                 MoveOutcome(
@@ -115,7 +115,7 @@ def check_move(state: ClusterState, move: ReplicaMove, placement: Placement) -> 
             ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "no move of the partition is in progress"
         )
     # Replicas move one by one: one that is to be removed may stay for now.
-    placement.check_assignment(move.replicas, kept=current.replicas)
+    placement.check_assignment(move.replicas, kept=current.replicas, explicit=True)
     if READ_REPLICA in topic.configs and len(move.replicas) != 1:
         raise TopicChangeRefused(ErrorCode.INVALID_REPLICATION_FACTOR, ONE_REPLICA)
     if current.previous:

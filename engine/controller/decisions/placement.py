@@ -1,13 +1,15 @@
-"""Placement of new replicas within one command, and validation of requested assignments and replication factors."""
+"""Placement of replicas within one command or plan. Every new replica list passes `Placement.check_assignment`."""
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 
-from engine.controller.decisions.allocator import Candidate, allocate, odd_factor
+from engine.controller.decisions.allocator import Allocator, odd_factor
 from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.racks import allowed_racks, describe
+from engine.controller.tables.brokers import Broker, Brokers, count_hosts
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import PartitionMetadata
 from engine.wire.error_codes import ErrorCode
@@ -19,52 +21,55 @@ ONE_REPLICA = "a read replica has one replica of each partition: the records are
 class Placement:
     """Brokers and their replica counts, including what earlier topics of the same command have placed."""
 
-    candidates: tuple[Candidate, ...]
-    held: Counter[int]
-    """Replica counts by node id."""
-    next_log_id: int
+    brokers: Brokers
+    candidates: Mapping[int, Broker]
+    """The brokers that may receive replicas, by node id."""
     hosts: int
-    """Number of failure domains: a host's shards count once."""
+    """The number of the candidates' hosts."""
+    offline: Collection[int]
+    allocator: Allocator
+    leads: Callable[[], Counter[int]]
+    """Returns the shared counts of preferred leaderships by node id. The first call visits every partition."""
+    next_log_id: int
     racks: frozenset[str] = frozenset()
     """The racks to which the candidates are restricted; empty if they are not."""
 
     @classmethod
-    def of(cls, state: ClusterState, offline: Collection[int] = ()) -> "Placement":
-        """Create a placement from the state before the command. The `offline` brokers are used last."""
-        held = Counter(state.topics.replicas_by_node)
-        staying = [broker for broker in state.brokers.by_id.values() if not broker.draining]
+    def of(
+        cls, state: ClusterState, offline: Collection[int] = (), *, only: Collection[int] | None = None
+    ) -> "Placement":
+        """Create a placement from the state before the command.
+
+        The `offline` brokers are used last. Draining brokers, and those not in `only`, are never used.
+        """
+        candidates: dict[int, Broker] = {
+            node: broker
+            for node, broker in state.brokers.by_id.items()
+            if not broker.draining and (only is None or node in only)
+        }
+        topics = state.topics.by_name.values() if len(candidates) > 1 else ()
         return cls(
-            candidates=tuple(
-                Candidate(
-                    node_id=broker.node_id,
-                    host=broker.failure_domain,
-                    rack=broker.rack,
-                    offline=broker.node_id in offline,
-                )
-                for broker in staying
-            ),
-            held=held,
+            brokers=state.brokers,
+            candidates=candidates,
+            hosts=count_hosts(candidates.values()),
+            offline=offline,
+            allocator=Allocator(candidates.values(), state.topics.replicas_by_node, offline),
+            leads=cache(lambda: Counter([each.replicas[0] for topic in topics for each in topic.partitions])),
             next_log_id=state.topics.next_log_id,
-            hosts=len({broker.host_key for broker in staying}),
         )
 
-    def within(self, state: ClusterState, configs: Mapping[str, str]) -> "Placement":
+    @property
+    def held(self) -> Mapping[int, int]:
+        """Replica counts by node id."""
+        return self.allocator.held
+
+    def within(self, configs: Mapping[str, str]) -> "Placement":
         """Return a view restricted to the topic's racks. It shares the replica counts; call `place` on the original."""
         racks = allowed_racks(configs)
         if not racks:
             return self
-        return replace(
-            self,
-            candidates=tuple(item for item in self.candidates if item.rack in racks),
-            hosts=len(
-                {
-                    broker.host_key
-                    for broker in state.brokers.by_id.values()
-                    if broker.rack in racks and not broker.draining
-                }
-            ),
-            racks=racks,
-        )
+        candidates = {node: broker for node, broker in self.candidates.items() if broker.rack in racks}
+        return replace(self, candidates=candidates, hosts=count_hosts(candidates.values()), racks=racks)
 
     def check_racks(self, factor: int) -> None:
         """Raise `TopicChangeRefused` (38) if the topic's racks have fewer than `factor` hosts."""
@@ -77,12 +82,51 @@ class Placement:
 
     def choose(self, partitions: int, replication_factor: int) -> list[tuple[int, ...]]:
         """Allocate replica lists based on the current replica counts."""
-        candidates = [replace(item, held=self.held[item.node_id]) for item in self.candidates]
-        return allocate(candidates, partitions, replication_factor)
+        replica_lists = self.allocator.allocate(partitions, replication_factor, self.leads(), self.racks)
+        for replicas in replica_lists:
+            self.check_assignment(replicas)
+        return replica_lists
 
-    def check_assignment(self, replicas: Sequence[int], kept: Collection[int] = ()) -> None:
-        """Raise `TopicChangeRefused` (39) for an invalid manual assignment. The brokers in `kept` already
-        have replicas.
+    def grow(self, replicas: tuple[int, ...], count: int) -> tuple[int, ...]:
+        """Add and count replicas until there are `count`, or no host is left."""
+        while len(replicas) < count and (node := self.destination(replicas)) is not None:
+            self.check_assignment((*replicas, node), kept=replicas)
+            self.allocator.count((node,), 1)
+            replicas = (*replicas, node)
+        return replicas
+
+    def destination(self, replicas: Sequence[int], source: int | None = None) -> int | None:
+        """Return the best broker for another replica or for the one on `source`, or None if no host is left."""
+        return self.allocator.next_to(
+            self.brokers.of(node for node in replicas if node != source), self.racks
+        )
+
+    def move(self, replicas: tuple[int, ...], source: int, destination: int) -> tuple[int, ...]:
+        """Validate and count the move of one replica, and return the new list."""
+        moved = tuple(destination if node == source else node for node in replicas)
+        self.check_assignment(moved, kept=replicas)
+        self.allocator.count((source,), -1)
+        self.allocator.count((destination,), 1)
+        return moved
+
+    def keeps_spread(self, replicas: Sequence[int], source: int, destination: int) -> bool:
+        """Return whether the moved replica has a host to itself, and the partition at least as many racks as before."""
+        after = [*(node for node in replicas if node != source), destination]
+        old_racks, new_racks = (
+            {broker.rack for broker in self.brokers.of(each)} for each in (replicas, after)
+        )
+        return (
+            destination not in replicas
+            and destination not in self.brokers.colocated(after)
+            and len(new_racks) >= len(old_racks)
+        )
+
+    def check_assignment(
+        self, replicas: Sequence[int], kept: Collection[int] = (), *, explicit: bool = False
+    ) -> None:
+        """Raise `TopicChangeRefused` (39) for an invalid replica list. The brokers in `kept` already have replicas.
+
+        Only an `explicit` list may add a replica to a host that has one: Kafka's tools cannot see hosts.
         """
         if not replicas:
             raise TopicChangeRefused(
@@ -93,7 +137,7 @@ class Placement:
                 ErrorCode.INVALID_REPLICA_ASSIGNMENT,
                 f"a manual assignment names a broker twice: {list(replicas)[:20]}",
             )
-        known = {item.node_id for item in self.candidates}
+        known = self.candidates
         for node in replicas:
             if node not in known and node not in kept:
                 scope = describe(self.racks) if self.racks else "the cluster"
@@ -101,10 +145,21 @@ class Placement:
                     ErrorCode.INVALID_REPLICA_ASSIGNMENT,
                     f"a manual assignment names broker {node}, but {scope} has brokers {sorted(known)}",
                 )
+        if explicit:
+            return
+        for node in self.brokers.colocated(sorted(replicas, key=lambda node: node not in kept)):
+            if node not in kept:
+                raise TopicChangeRefused(
+                    ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+                    f"broker {node} shares its host with another of the replicas {list(replicas)[:20]}",
+                )
 
-    def check_capacity(self, partitions: int, replication_factor: int, limits: Limits) -> None:
+    def check_capacity(
+        self, partitions: int, replication_factor: int, limits: Limits, *, internal: bool = False
+    ) -> None:
         """Raise `TopicChangeRefused` (37) if the brokers' shards cannot take that many more partitions."""
-        room = self.room(limits)
+        # Internal topics are created on first use, and users' topics must not crowd them out.
+        room = limits.partitions_per_shard * len(self.candidates) if internal else self.room(limits)
         if partitions * replication_factor > room:
             raise TopicChangeRefused(
                 ErrorCode.INVALID_PARTITIONS,
@@ -115,7 +170,7 @@ class Placement:
 
     def room(self, limits: Limits) -> int:
         """Return how many more replicas the brokers can take."""
-        held = sum(self.held[item.node_id] for item in self.candidates) if self.racks else self.held.total()
+        held = sum(self.held[node] for node in (self.candidates if self.racks else self.held))
         return max(0, limits.partitions_per_shard * len(self.candidates) - held)
 
     def place(self, first_index: int, replica_lists: Sequence[tuple[int, ...]]) -> list[PartitionMetadata]:
@@ -134,7 +189,8 @@ class Placement:
                 )
             )
             self.next_log_id += 1
-            self.held.update(replicas)
+            self.allocator.count(replicas, 1)
+            self.leads()[replicas[0]] += 1
         return placed
 
 
@@ -145,27 +201,32 @@ def internal_factor(limits: Limits, placement: Placement) -> int:
 
 def check_factor(factor: int, placement: Placement, limits: Limits) -> None:
     """Raise `TopicChangeRefused` (38) if the replication factor is not allowed."""
-    brokers, hosts = len(placement.candidates), placement.hosts
     if factor < 1:
         raise TopicChangeRefused(
             ErrorCode.INVALID_REPLICATION_FACTOR,
             f"the replication factor must be at least 1, or -1 for the default; it is {factor}",
         )
-    placement.check_racks(factor)
-    if factor > brokers and brokers == hosts:
-        raise TopicChangeRefused(
-            ErrorCode.INVALID_REPLICATION_FACTOR,
-            f"replication factor {factor} needs {factor} brokers; the cluster has {brokers}",
-        )
-    if factor > hosts:
-        raise TopicChangeRefused(
-            ErrorCode.INVALID_REPLICATION_FACTOR,
-            f"replication factor {factor} needs {factor} hosts; the cluster has {hosts}: the shards of a host "
-            f"fail together, so a second replica there protects nothing; use at most {hosts}, or add hosts",
-        )
+    check_hosts(factor, placement)
     if factor < limits.minimum_replication_factor:
         raise TopicChangeRefused(
             ErrorCode.INVALID_REPLICATION_FACTOR,
             f"replication factor {factor} is below the minimum, {limits.minimum_replication_factor} "
             "(minimum_topic_replications)",
+        )
+
+
+def check_hosts(factor: int, placement: Placement, *, explicit: bool = False) -> None:
+    """Raise `TopicChangeRefused` (38) unless each replica can have a host or, if assigned explicitly, a broker."""
+    brokers, hosts = len(placement.candidates), placement.hosts
+    placement.check_racks(factor)
+    if factor > brokers and (explicit or brokers == hosts):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_REPLICATION_FACTOR,
+            f"replication factor {factor} needs {factor} brokers; the cluster has {brokers}",
+        )
+    if factor > hosts and not explicit:
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_REPLICATION_FACTOR,
+            f"replication factor {factor} needs {factor} hosts; the cluster has {hosts}: the shards of a host "
+            f"fail together, so a second replica there protects nothing; use at most {hosts}, or add hosts",
         )

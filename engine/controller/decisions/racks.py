@@ -1,8 +1,8 @@
 """The topic config `placement.racks`: which brokers may hold a topic's replicas."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
-from engine.controller.tables.brokers import Broker
+from engine.controller.tables.brokers import Broker, count_hosts
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import TopicMetadata
 
@@ -12,12 +12,6 @@ PLACEMENT_RACKS = "placement.racks"
 def allowed_racks(configs: Mapping[str, str]) -> frozenset[str]:
     """Return the racks to which the topic is restricted; empty means any broker, with or without a rack."""
     return frozenset(filter(None, map(str.strip, configs.get(PLACEMENT_RACKS, "").split(","))))
-
-
-def allowed_nodes(state: ClusterState, configs: Mapping[str, str], nodes: Iterable[int]) -> list[int]:
-    """Return the members of `nodes` that may hold replicas of a topic with these configs."""
-    outside = misplaced_nodes(state, configs)
-    return [node for node in nodes if node not in outside]
 
 
 def misplaced_nodes(state: ClusterState, configs: Mapping[str, str]) -> set[int]:
@@ -89,7 +83,7 @@ def _shortage(state: ClusterState, broker: Broker, new_rack: str | None) -> str 
         if broker.rack not in racks or new_rack in racks:
             continue
         replicas = max(len(partition.replicas) for partition in topic.partitions)
-        host_count = len({broker.host_key for broker in staying if broker.rack in racks})
+        host_count = count_hosts(other for other in staying if other.rack in racks)
         if replicas > host_count:
             return f"topic {topic.name} has {replicas} replica(s), and {host_count} host(s) would be left in {describe(racks)}"
     return None

@@ -1,13 +1,10 @@
 """Decisions for changes of `replication.factor`, which is altered like a config but moves replicas.
 
-Raising it keeps the existing replicas. Lowering it removes replicas on offline brokers first, and keeps as
-many racks and hosts as possible, and the preferred leader. The brokers then change each Raft group one member
-at a time (`balancer.reconfiguration`).
+Raising it keeps the existing replicas. Lowering it keeps as many hosts as possible, then removes replicas on offline
+brokers first, and keeps as many racks as possible, and the preferred leader. The brokers then change each Raft group
+one member at a time (`balancer.reconfiguration`).
 """
 
-from dataclasses import replace
-
-from engine.controller.decisions.allocator import replacement
 from engine.controller.decisions.commands import (
     ConfigChange,
     ConfigOperation,
@@ -19,6 +16,7 @@ from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.move_replicas import check_move
 from engine.controller.decisions.placement import Placement, check_factor, internal_factor
 from engine.controller.decisions.topic_configs import REPLICATION_FACTOR
+from engine.controller.tables.brokers import count_hosts
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import PartitionMetadata, ReplicasSet, TopicMetadata
 from engine.model.topic_config import InvalidConfig, parse_topic_config
@@ -94,33 +92,24 @@ def _requested_factor(
 
 def _replicas(partition: PartitionMetadata, factor: int, placement: Placement) -> tuple[int, ...]:
     """Return the partition's replicas, grown or shrunk to `factor`, preferred leader first."""
-    known = {candidate.node_id: candidate for candidate in placement.candidates}
-    replicas = partition.replicas
-    while len(replicas) < factor:
-        candidates = [
-            replace(candidate, held=placement.held[candidate.node_id]) for candidate in placement.candidates
-        ]
-        node = replacement(candidates, [known[node_id] for node_id in replicas if node_id in known])
-        if node is None:
-            raise TopicChangeRefused(
-                ErrorCode.INVALID_REPLICATION_FACTOR, "no broker is available for another replica"
-            )
-        placement.held[node] += 1
-        replicas = (*replicas, node)
+    replicas = placement.grow(partition.replicas, factor)
+    if len(replicas) < factor:
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_REPLICATION_FACTOR, "no broker is available for another replica"
+        )
+
+    def rank(node: int) -> tuple[int, bool, int, bool, int]:
+        rest = placement.brokers.of(other for other in replicas if other != node)
+        return (
+            count_hosts(rest),
+            node not in placement.candidates or node in placement.offline,
+            len({broker.rack for broker in rest if broker.node_id in placement.candidates}),
+            node != replicas[0],
+            placement.held[node],
+        )
+
     while len(replicas) > factor:
-        now = replicas
-
-        def rank(node: int) -> tuple[bool, int, int, bool, int]:
-            rest = [known[other] for other in now if other != node and other in known]  # noqa: B023 - called in this turn
-            return (
-                node not in known or known[node].offline,
-                len({candidate.rack for candidate in rest}),
-                len({candidate.host for candidate in rest}),
-                node != now[0],  # noqa: B023 - as above
-                placement.held[node],
-            )
-
         node = max(replicas, key=rank)
-        placement.held[node] -= 1
+        placement.allocator.count((node,), -1)
         replicas = tuple(node_id for node_id in replicas if node_id != node)
     return replicas

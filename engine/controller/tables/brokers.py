@@ -4,7 +4,7 @@ A broker keeps its node id over restarts because its host uuid (a file in its da
 are never reused, not even those of removed brokers.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from uuid import UUID
 
@@ -21,6 +21,8 @@ from engine.controller.tables.records import (
 )
 from engine.controller.tables.versions import BASELINE, BASELINE_ONLY, FEATURES, HOST_SHARDS, VersionRange
 from engine.model.ids import NodeId
+
+HostKey = UUID | NodeId
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +52,7 @@ class Broker:
     host_uuid: UUID
     """Identifies the broker's data directory. It differs between the shards of a host."""
     host: str
-    """Failure domain below the rack: replicas of a partition avoid sharing it."""
+    """The machine's name, which need not be unique. `host_key` identifies the host."""
     rack: str | None
     endpoints: tuple[Endpoint, ...]
     rpc: Endpoint | None = None
@@ -69,20 +71,20 @@ class Broker:
     """The id of the broker process that registered, which is new at each start."""
 
     @property
-    def failure_domain(self) -> str:
-        """The failure domain below the rack: the host id for shards, otherwise the host name."""
-        return self.host if self.place is None else self.place.host_id.hex
-
-    @property
-    def host_key(self) -> "UUID | NodeId":
-        """A key that groups the shards of one host. Separately started brokers have different keys, even on
-        one machine.
+    def host_key(self) -> HostKey:
+        """Identifies the host, the unit of failure: the shards that were started together. Separately started brokers
+        are different hosts, even on one machine.
         """
         return self.node_id if self.place is None else self.place.host_id
 
     def endpoint(self, listener: str) -> Endpoint | None:
         """Return the address advertised to clients of `listener`, or None."""
         return next((item for item in self.endpoints if item.name == listener), None)
+
+
+def count_hosts(brokers: Iterable[Broker]) -> int:
+    """Return the number of hosts that run these brokers."""
+    return len({broker.host_key for broker in brokers})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -186,6 +188,22 @@ class Brokers:
     def by_uuid(self, host_uuid: UUID) -> Broker | None:
         """Return the broker with this data directory uuid, or None."""
         return next((broker for broker in self.by_id.values() if broker.host_uuid == host_uuid), None)
+
+    def of(self, nodes: Iterable[int]) -> list[Broker]:
+        """Return the registered brokers among `nodes`, in their order."""
+        return [broker for node in nodes if (broker := self.by_id.get(NodeId(node))) is not None]
+
+    def colocated(self, replicas: Sequence[int]) -> list[int]:
+        """Return the replicas that share a host with an earlier one in the list."""
+        first: dict[HostKey, Broker] = {}
+        return [
+            each.node_id for each in self.of(replicas) if first.setdefault(each.host_key, each) is not each
+        ]
+
+    @property
+    def sharded(self) -> bool:
+        """Whether any host has several brokers."""
+        return count_hosts(self.by_id.values()) < len(self.by_id)
 
     def replay(self, record: Record) -> bool:
         """Apply a record, or return False if it belongs to another table."""

@@ -54,7 +54,7 @@ def finish(state, moves):
 
 def spread_of(state, replicas):
     brokers = [state.brokers.by_id[NodeId(node)] for node in replicas]
-    return len({broker.rack for broker in brokers}), len({broker.failure_domain for broker in brokers})
+    return len({broker.rack for broker in brokers}), len({broker.host_key for broker in brokers})
 
 
 def disks_of(state, sizes, other_bytes):

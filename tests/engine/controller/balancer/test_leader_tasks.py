@@ -5,13 +5,17 @@ import inspect
 from types import SimpleNamespace
 from uuid import UUID
 
+import pytest
+
 from engine.controller.balancer import leader_tasks
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.plans import MovePlan
-from engine.controller.decisions.commands import CreateTopics, NewTopic
+from engine.controller.decisions.commands import CreateTopics, MoveReplicas, NewTopic
 from engine.controller.decisions.decide import decide
 from engine.controller.decisions.limits import Limits
 from engine.controller.leaders import Leader
+from engine.controller.tables.brokers import BrokerRegistered
+from tests.engine.controller.helpers import execute
 
 
 def test_muted_leadership_is_not_balanced_until_the_mute_expires(brokers, monkeypatch):
@@ -85,3 +89,39 @@ def test_balancers_plan_again_only_after_a_change(brokers, monkeypatch):
         assert await planned(0) == ["moves", "leaders"]
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(("event", "leaders"), [("restart", {0}), ("join", {0, 1}), ("request", {0, 1})])
+def test_preferred_leaders_change_only_in_a_rebalance(brokers, monkeypatch, event, leaders):
+    monkeypatch.setattr(leader_tasks, "SETTLED_S", -1.0)
+    state = brokers(2)
+    topic = NewTopic(name="t", topic_id=UUID(int=7), assignments=((0, (0, 1)), (1, (0, 1))))
+    execute(state, CreateTopics(topics=(topic,)))
+
+    async def move_replicas(moves):
+        return execute(state, MoveReplicas(moves=tuple(moves))).moves
+
+    controller = SimpleNamespace(
+        applied=0,
+        leading=True,
+        brokers=state.brokers.by_id,
+        topics=state.topics.by_name,
+        state=state,
+        move_replicas=move_replicas,
+    )
+
+    async def scenario():
+        unused = dict.fromkeys(inspect.signature(LeaderTasks).parameters)
+        used = {"controller": controller, "autobalancer": SimpleNamespace(excluded=tuple), "properties": dict}
+        tasks = LeaderTasks(**unused | used)
+        tasks._leadership_changed(True)
+        if event == "request":
+            tasks.rebalance_requested = True
+        else:
+            tasks._on_records(
+                [BrokerRegistered(broker=brokers(3).brokers.by_id[2 if event == "join" else 1])]
+            )
+        await tasks._balance(frozenset((0, 1)))
+
+    asyncio.run(scenario())
+    assert {partition.replicas[0] for partition in state.topics.by_name["t"].partitions} == leaders
