@@ -302,9 +302,7 @@ class Cluster:
             logger.warning(
                 "waiting for a majority of the cluster's brokers; unreachable: %s%s",
                 "; ".join(missing) or "none",
-                lost_metadata_hint(
-                    self.network.identity.node_id, local_metadata_state(self._storage), others
-                ),
+                lost_metadata_hint(self.network.identity.node_id, self._storage, others),
             )
             await asyncio.sleep(UNREACHABLE_LOG_INTERVAL_S)
 

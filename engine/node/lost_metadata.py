@@ -106,19 +106,24 @@ def check_single_recovery(own_id: int, others: Mapping[int, MetadataStatus], dir
         )
 
 
-def lost_metadata_hint(own_id: int, own: str, others: Mapping[int, MetadataStatus]) -> str:
+def lost_metadata_hint(own_id: int, storage: Storage, others: Mapping[int, MetadataStatus]) -> str:
     """Return a log message suffix that names the brokers without metadata and the remedy; empty if there are none."""
-    by_state = {own_id: own, **{node_id: metadata.state for node_id, metadata in others.items()}}
+    by_state = {
+        own_id: local_metadata_state(storage),
+        **{node_id: metadata.state for node_id, metadata in others.items()},
+    }
     lost = sorted(node_id for node_id, state in by_state.items() if state == LOST)
     intact = sorted(node_id for node_id, state in by_state.items() if state != LOST)
     if not lost:
         return ""
     where = "broker " + ", ".join(map(str, intact)) if intact else "the broker that ran last"
-    command = "rpk redpanda recover" + (" --majority-lost" if intact else "")
+    log = storage.logs.get(CONTROLLER_LOG_ID)
+    has_records = log is not None and log.end_offset > log.start_offset
+    command = "rpk redpanda recover" + (" --majority-lost" if intact or has_records else "")
     return (
         f"; the cluster's metadata (redpanda/ in the data directory) is gone on broker {', '.join(map(str, lost))}: "
         f"restore it; if that is impossible, stop all brokers, run on {where if len(intact) < 2 else f'one of {where}'}: "
-        f"{command}, start that one, then the others"
+        f"{command}, start that one, then the others (it also counts as gone after wal/ or the checkpoint was lost)"
     )
 
 
