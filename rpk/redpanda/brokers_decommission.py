@@ -5,11 +5,15 @@ from __future__ import annotations
 import time
 from typing import Annotated
 
-from typer import Argument, Option
+from typer import Option
 
 from rpk.client import admin
+from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
+from rpk.cluster.decommission import decommission_status, set_decommission
+from rpk.cluster.maintenance.drain import host_status
 from rpk.cluster.partitions import move_progress
-from rpk.cluster.partitions.names import node_id
+from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, Target, find_target, remaining_shards
 from rpk.config.durations import parse_duration
 from rpk.config.run import Run, current
 from rpk.out.errors import NotFound, OperationFailed, TransientError
@@ -18,13 +22,14 @@ from rpk.out.output import DONE_FIELDS
 EXAMPLES = (
     ("rpk redpanda admin brokers decommission 4", "move its replicas to other brokers and remove it"),
     ("rpk redpanda admin brokers decommission-status 4", "check progress"),
+    ("rpk cluster brokers decommission 10.0.0.4 --force", "remove all shards of a host that is down"),
 )
-OUTPUT = {**DONE_FIELDS, "broker": "integer"}
+OUTPUT = {**DONE_FIELDS, **TARGET_FIELDS}
 DRY_RUN = True
 
 
 def command(
-    broker: Annotated[str, Argument(metavar="BROKER-ID", help="Broker ID.")],
+    broker: BrokerOrHost,
     force: Annotated[
         bool,
         Option(
@@ -43,48 +48,58 @@ def command(
 
     Moves the broker's replicas to other brokers and removes it from the cluster, after which you can stop its
     process. Returns immediately. A broker that is down or in maintenance mode requires --force.
+
+    Given a host, decommissions all its shards, or none if one of them cannot leave. A broker ID selects one shard.
     """
     run = current()
-    node = node_id(broker)
     limit_s = parse_duration(wait_timeout, option_name="--wait-timeout")
     pause_s = parse_duration(poll_interval, option_name="--poll-interval")
     with admin.connect(run) as client:
+        brokers = client.brokers.all()
+        target = find_target(brokers, broker)
         if not force:
-            target = next((each for each in client.brokers.all() if each["node_id"] == node), None)
-            if target is None:
-                raise NotFound(f"broker {node} does not exist")
-            if not target.get("is_alive"):
-                raise OperationFailed(f"broker {node} is down", hint="use --force to decommission it anyway")
-            if (target.get("maintenance_status") or {}).get("draining"):
-                raise OperationFailed(
-                    f"broker {node} is in maintenance mode",
-                    hint=f"run rpk cluster maintenance disable {node}, or use --force",
-                )
-        client.brokers.decommission(node)
+            _require_serving(brokers, target)
+        set_decommission(client, target, enabled=True)
+    if remaining := remaining_shards(brokers, target, leaving=True):
+        run.out.warning(remaining)
+    follow = f"rpk {'cluster' if target.host else 'redpanda admin'} brokers decommission-status "
+    follow += broker if target.host else str(target.node)
     if wait and not run.options.dry_run:
-        wait_until_removed(run, node, limit_s, pause_s)
-        run.out.done(f"Broker {node} is decommissioned.", broker=node)
+        _wait_until_removed(run, target, follow, limit_s, pause_s)
+        run.out.done(f"{target.title} is decommissioned.", **target.fields)
         return
     run.out.done(
-        f"Success, broker {node} decommission started. Use `rpk redpanda admin brokers decommission-status {node}` "
-        "to follow it.",
-        broker=node,
+        f"Success, {target.name} decommission started. Use `{follow}` to follow it.", **target.fields
     )
 
 
-def wait_until_removed(run: Run, node: int, limit_s: float, pause_s: float) -> None:
-    """Wait until the broker has left the cluster. Raises TransientError after `limit_s` seconds; 0 means no limit."""
+def _require_serving(brokers: list[Json], target: Target) -> None:
+    own = [each for each in brokers if each["node_id"] in target.nodes]
+    if not own:
+        raise NotFound(f"{target.name} does not exist")
+    if down := [each["node_id"] for each in own if not each.get("is_alive")]:
+        subject = Hosts([target.host] if target.host else ()).subject(down)
+        raise OperationFailed(f"{subject} down", hint="use --force to decommission it anyway")
+    if host_status(own).get("draining"):
+        raise OperationFailed(
+            f"{target.name} is in maintenance mode",
+            hint=f"run rpk cluster maintenance disable {target.node}, or use --force",
+        )
+
+
+def _wait_until_removed(run: Run, target: Target, follow: str, limit_s: float, pause_s: float) -> None:
+    """Wait until the target has left the cluster. Raises TransientError after `limit_s` seconds; 0 means no limit."""
     begin = time.monotonic()
-    with move_progress.showing_progress(run, f"moving replicas off broker {node}") as progress:
+    with move_progress.showing_progress(run, f"moving replicas off {target.name}") as progress:
         while True:
             with admin.connect(run) as client:
-                status = client.brokers.decommission_status(node)
+                status = decommission_status(client, target)
             if status["finished"]:
                 return
             progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
             if limit_s and time.monotonic() - begin + pause_s > limit_s:
                 raise TransientError(
-                    f"broker {node} is still being decommissioned",
-                    hint=f"check progress with rpk redpanda admin brokers decommission-status {node}",
+                    f"{target.name} is still being decommissioned",
+                    hint=f"check progress with {follow}",
                 )
             time.sleep(pause_s)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from typer import Argument, Option
+from typer import Option
 
 from rpk.client import admin
 from rpk.client.admin import Json
-from rpk.cluster.partitions.names import node_id
+from rpk.cluster.decommission import decommission_status
+from rpk.cluster.targets import BrokerOrHost, find_target, remaining_shards
 from rpk.config.run import current
 from rpk.config.shared_flags import HumanReadable
 from rpk.out.sizes import human_size
@@ -28,7 +29,7 @@ OUTPUT = {
 
 
 def command(
-    broker: Annotated[str, Argument(metavar="BROKER-ID", help="Broker ID.")],
+    broker: BrokerOrHost,
     detailed: Annotated[bool, Option("--detailed", "-d", help="Include bytes moved and remaining.")] = False,
     human_readable: HumanReadable = False,
 ) -> None:
@@ -38,12 +39,16 @@ def command(
     they are listed, and block the decommission until you run `rpk cluster partitions enable`.
     """
     run = current()
-    node = node_id(broker)
     with admin.connect(run) as client:
-        status = client.brokers.decommission_status(node)
+        brokers = client.brokers.all()
+        target = find_target(brokers, broker)
+        status = decommission_status(client, target)
+    if remaining := remaining_shards(brokers, target, leaving=True):
+        run.out.warning(remaining)
     data = _redpanda_shape(status, detailed=detailed) if run.out.compatible else status
     if status["finished"]:
-        run.out.document(data, Text(f"Node {node} is decommissioned successfully."))
+        name = target.title if target.host else f"Node {target.node}"
+        run.out.document(data, Text(f"{name} is decommissioned successfully."))
         return
     shown = human_size if human_readable else int
     rows = []

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
-from typer import Argument
-
 from rpk.client import admin
-from rpk.cluster.partitions.names import node_id
+from rpk.cluster.decommission import set_decommission
+from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_target, remaining_shards
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 
@@ -15,18 +12,22 @@ EXAMPLES = (
     ("rpk redpanda admin brokers recommission 4", "cancel a decommission in progress"),
     ("rpk redpanda admin brokers list", "verify that the broker is active again"),
 )
-OUTPUT = {**DONE_FIELDS, "broker": "integer"}
+OUTPUT = {**DONE_FIELDS, **TARGET_FIELDS}
 DRY_RUN = True
 
 
-def command(broker: Annotated[str, Argument(metavar="BROKER-ID", help="Broker ID.")]) -> None:
+def command(broker: BrokerOrHost) -> None:
     """Cancel the decommission of a broker.
 
-    Moves in progress are reverted. Replicas that have already moved stay on their new brokers.
+    Moves in progress are reverted. Replicas that have already moved stay on their new brokers. Given a host,
+    recommissions all its shards that have not been removed yet.
     """
     run = current()
-    node = node_id(broker)
     with admin.connect(run) as client:
-        client.brokers.describe(node)
-        client.brokers.recommission(node)
-    run.out.done(f"Success, broker {node} has been recommissioned.", broker=node)
+        brokers = client.brokers.all()
+        target = find_target(brokers, broker)
+        client.brokers.describe(target.node)
+        set_decommission(client, target, enabled=False)
+    if remaining := remaining_shards(brokers, target, leaving=False):
+        run.out.warning(remaining)
+    run.out.done(f"Success, {target.name} has been recommissioned.", **target.fields)

@@ -32,6 +32,13 @@ def find_broker(state: ClusterView, node_id: int) -> BrokerView:
     raise ApiError(404, f"broker with id {node_id} not found")
 
 
+def local_shards(state: ClusterView) -> list[BrokerView]:
+    """List the brokers of this host."""
+    brokers = state.brokers()
+    host_of = {each.node_id: each.shard.host_id if each.shard else each.node_id for each in brokers}
+    return [each for each in brokers if host_of[each.node_id] == host_of.get(state.node_id)]
+
+
 def broker_json(state: ClusterView, broker: BrokerView) -> dict[str, object]:
     fields: dict[str, object] = {
         "node_id": broker.node_id,

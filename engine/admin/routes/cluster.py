@@ -24,7 +24,11 @@ def _hosts(brokers: Sequence[BrokerView]) -> list[dict[str, object]]:
     for broker in brokers:
         if broker.shard is not None:
             hosts.setdefault((broker.shard.host, str(broker.shard.host_id)), []).append(broker.node_id)
-    return [{"host": name, "host_id": uuid, "nodes": nodes} for (name, uuid), nodes in hosts.items()]
+    addresses = {broker.node_id: broker.rpc_host for broker in brokers}
+    return [
+        {"host": name, "host_id": uuid, "address": addresses[nodes[0]], "nodes": nodes}
+        for (name, uuid), nodes in hosts.items()
+    ]
 
 
 @routes.add("GET", "/v1/cluster/health_overview")

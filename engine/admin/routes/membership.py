@@ -1,12 +1,15 @@
 """Decommissioning and maintenance mode."""
 
+from uuid import UUID
+
 from starlette.requests import Request
 
-from engine.admin.routes.brokers import broker_id, find_broker, maintenance_status
+from engine.admin.errors import ApiError
+from engine.admin.routes.brokers import broker_id, find_broker, local_shards, maintenance_status
 from engine.admin.routes.partition_moves import cancellations_json, move_json
 from engine.admin.routing import Routes
-from engine.admin.services.operations import ClusterOperations, MoveView
-from engine.admin.services.state import ClusterView
+from engine.admin.services.operations import ClusterOperations, DecommissionView, MoveView
+from engine.admin.services.state import ClusterView, DrainView
 
 routes = Routes()
 
@@ -20,7 +23,10 @@ def _move_json(move: MoveView, node_id: int) -> dict[str, object]:
 async def decommission_status(request: Request, operations: ClusterOperations) -> object:
     """Report the progress of a broker's decommission."""
     node_id = broker_id(request)
-    status = operations.decommission(node_id)
+    return _status_json(operations.decommission(node_id), node_id)
+
+
+def _status_json(status: DecommissionView, node_id: int = -1) -> dict[str, object]:
     return {
         "finished": status.finished,
         "replicas_left": status.replicas_left,
@@ -42,10 +48,36 @@ async def recommission(request: Request, operations: ClusterOperations) -> None:
     await operations.set_decommission(broker_id(request), enabled=False)
 
 
+def _host_id(request: Request) -> UUID:
+    raw = request.path_params["host_id"]
+    try:
+        return UUID(raw)
+    except ValueError:
+        raise ApiError(400, f"host id must be a UUID, not '{raw[:50]}'") from None
+
+
+@routes.add("GET", "/v1/hosts/{host_id}/decommission")
+async def host_decommission_status(request: Request, operations: ClusterOperations) -> object:
+    """Report the progress of a host's decommission; 404 once the host is removed."""
+    return _status_json(operations.host_decommission(_host_id(request)))
+
+
+@routes.add("PUT", "/v1/hosts/{host_id}/decommission", dry_run=True)
+async def decommission_host(request: Request, operations: ClusterOperations) -> None:
+    """Decommission all shards of a host, or none."""
+    await operations.set_host_decommission(_host_id(request), enabled=True)
+
+
+@routes.add("PUT", "/v1/hosts/{host_id}/recommission", dry_run=True)
+async def recommission_host(request: Request, operations: ClusterOperations) -> None:
+    """Cancel the decommission of a host's remaining shards."""
+    await operations.set_host_decommission(_host_id(request), enabled=False)
+
+
 @routes.add("DELETE", "/v1/brokers/{node_id}/maintenance", dry_run=True)
 @routes.add("PUT", "/v1/brokers/{node_id}/maintenance", dry_run=True)
 async def set_maintenance(request: Request, operations: ClusterOperations) -> None:
-    """Enable (PUT) or disable (DELETE) maintenance mode on a broker."""
+    """Enable (PUT) or disable (DELETE) maintenance mode on a broker's host."""
     await operations.set_maintenance(broker_id(request), enabled=request.method == "PUT")
 
 
@@ -59,12 +91,23 @@ async def cancel_moves(request: Request, state: ClusterView, operations: Cluster
 
 @routes.add("GET", "/v1/maintenance")
 async def own_maintenance(state: ClusterView) -> object:
-    """Report this broker's maintenance status."""
-    return maintenance_status(find_broker(state, state.node_id).drain)
+    """Report this host's maintenance status."""
+    shards = local_shards(state)
+    live = [each.drain for each in shards if each.alive]
+    total = DrainView(
+        draining=any(each.drain.draining for each in shards),
+        finished=all(each.drain.draining for each in shards) and all(each.finished for each in live),
+        errors=any(each.errors for each in live),
+        partitions=sum(each.partitions for each in live),
+        eligible=sum(each.eligible for each in live),
+        transferring=sum(each.transferring for each in live),
+        failed=sum(each.failed for each in live),
+    )
+    return maintenance_status(total)
 
 
 @routes.add("DELETE", "/v1/maintenance")
 @routes.add("PUT", "/v1/maintenance")
 async def set_own_maintenance(request: Request, state: ClusterView, operations: ClusterOperations) -> None:
-    """Enable (PUT) or disable (DELETE) maintenance mode on this broker."""
+    """Enable (PUT) or disable (DELETE) maintenance mode on this host."""
     await operations.set_maintenance(state.node_id, enabled=request.method == "PUT")

@@ -1,10 +1,10 @@
 """Collects the active conditions of all brokers (`engine.base.conditions`)."""
 
-import asyncio
 import logging
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from engine.admin.services.fan_out import fan_out
 from engine.base import conditions
 from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 from engine.kafka.permissions import Authorizer, Permissions
@@ -52,7 +52,7 @@ class ClusterConditions:
     async def collect(self) -> Collected:
         """Query all live brokers concurrently."""
         nodes = sorted({*self._controller.brokers, self._controller.node_id})
-        responses = dict(zip(nodes, await asyncio.gather(*map(self._query, nodes)), strict=True))
+        responses = dict(zip(nodes, await fan_out(nodes, self._query), strict=True))
         return Collected(
             {node: listed for node, listed in responses.items() if listed is not None},
             [node for node, listed in responses.items() if listed is None],

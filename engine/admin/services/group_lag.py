@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from engine.admin.services.fan_out import fan_out
 from engine.base.pace import Pacer
 from engine.metrics.sources import GroupSample
 
@@ -71,8 +72,8 @@ class GroupLag:
             if now - self._fetched_at < CACHE_TTL_S:
                 return
             logs_by_leader = await self._remote_logs_by_leader()
-            responses = await asyncio.gather(
-                *(self._requests.ends(node, sorted(logs)) for node, logs in logs_by_leader.items())
+            responses = await fan_out(
+                logs_by_leader, lambda node: self._requests.ends(node, sorted(logs_by_leader[node]))
             )
             self._remote_ranges = {
                 log_id: offset_range for each in responses for log_id, offset_range in each.items()

@@ -2,8 +2,11 @@
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
+from uuid import UUID
 
+from engine.admin.services.hosts import check_decommission, switch_all
 from engine.admin.services.partition_health import can_elect
 from engine.admin.services.state import (
     CONTROLLER_PARTITION,
@@ -26,6 +29,7 @@ from engine.controller.peers.balancer_requests import BalancerRequests
 from engine.controller.peers.requests import PeerRequests
 from engine.controller.peers.unsafe_recovery import UnsafeRecovery
 from engine.controller.runtime import Controller
+from engine.controller.tables.brokers import Broker
 from engine.controller.tables.topics import PartitionMetadata
 from engine.model.ids import NodeId
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
@@ -115,14 +119,39 @@ class ClusterOperations:
         """Decommission a broker, or recommission it and cancel the moves off it."""
         await self.controller.set_decommission(node_id, enabled=enabled, timeout_ms=TIMEOUT_MS)
         if not enabled:
-            moves = [
-                move for move in self.moves() if node_id in move.previous and node_id not in move.current
-            ]
-            await self.cancel_moves(moves)
+            await self._cancel_moves_off({node_id})
+
+    async def set_host_decommission(self, host_id: UUID, *, enabled: bool) -> None:
+        """Decommission or recommission all shards of a host, or none."""
+        shards = self._shards(host_id)
+        nodes = [each.node_id for each in shards]
+        unchanged = {each.node_id for each in shards if each.draining == enabled}
+        if enabled and len(unchanged) < len(nodes):
+            await check_decommission(self.controller.state, shards)
+        switch = partial(self.controller.set_decommission, timeout_ms=TIMEOUT_MS)
+        await switch_all(switch, nodes, enabled=enabled, unchanged=unchanged)
+        if not enabled:
+            await self._cancel_moves_off(set(nodes))
+
+    async def _cancel_moves_off(self, nodes: set[int]) -> None:
+        await self.cancel_moves(move for move in self.moves() if nodes & ({*move.previous} - {*move.current}))
 
     async def set_maintenance(self, node_id: int, *, enabled: bool) -> None:
-        """Enable or disable maintenance mode on a broker."""
-        await self.controller.set_maintenance(node_id, enabled=enabled, timeout_ms=TIMEOUT_MS)
+        """Enable or disable maintenance mode on all shards of a broker's host, or on none."""
+        broker = self.controller.brokers.get(NodeId(node_id))
+        shards = [] if broker is None else self._shards(broker.host_key)
+        await switch_all(
+            partial(self.controller.set_maintenance, timeout_ms=TIMEOUT_MS),
+            [node_id, *(each.node_id for each in shards if each.node_id != node_id)],
+            enabled=enabled,
+            unchanged={each.node_id for each in shards if each.maintenance == enabled},
+        )
+
+    def _shards(self, host_key: UUID | NodeId) -> list[Broker]:
+        shards = [each for each in self.controller.brokers.values() if each.host_key == host_key]
+        if not shards:
+            raise ChangeRefused(404, f"host {host_key} not found")
+        return shards
 
     async def move(self, topic: str, partition: int, replicas: Sequence[int]) -> None:
         """Move a partition's replicas."""
@@ -208,9 +237,17 @@ class ClusterOperations:
             if node_id in self.controller.state.brokers.removed:
                 return DecommissionView(finished=True, replicas_left=0, moves=(), failures=())
             raise ChangeRefused(404, f"broker {node_id} does not exist")
-        if not broker.draining:
-            raise ChangeRefused(400, f"Node {node_id} is not decommissioning")
-        held = self.controller.state.topics.held_by(node_id)
+        return self._progress([broker])
+
+    def host_decommission(self, host_id: UUID) -> DecommissionView:
+        """Report the progress of a host's decommission. The host is unknown once it has finished."""
+        return self._progress(self._shards(host_id))
+
+    def _progress(self, brokers: Sequence[Broker]) -> DecommissionView:
+        for broker in brokers:
+            if not broker.draining:
+                raise ChangeRefused(400, f"Node {broker.node_id} is not decommissioning")
+        held = [each for broker in brokers for each in self.controller.state.topics.held_by(broker.node_id)]
         moves = [self._view(topic.name, each) for topic, each in held if each.previous]
         disabled = [f"{KAFKA_NAMESPACE}/{topic.name}/{each.index}" for topic, each in held if each.disabled]
         stuck = [f"{KAFKA_NAMESPACE}/{topic}/{index}" for topic, index in self._unplaceable()]

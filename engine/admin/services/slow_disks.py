@@ -1,10 +1,10 @@
 """Detection of slow disks."""
 
-import asyncio
 import logging
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from engine.admin.services.fan_out import fan_out
 from engine.rpc.errors import RpcError
 from engine.rpc.methods import Method
 from engine.storage.disk_probe import SLOW_MS, WAIT_S, DiskProbe
@@ -34,7 +34,7 @@ class SlowDisks:
     async def find(self) -> Mapping[int, int]:
         """Return the sync latency in milliseconds by node id, for the slow brokers."""
         nodes = [node for node in sorted(self._controller.brokers) if self._controller.alive(node)]
-        latencies = await asyncio.gather(*map(self._request_probe, nodes))
+        latencies = await fan_out(nodes, self._request_probe)
         return {node: ms[0] for node, ms in zip(nodes, latencies, strict=True) if ms and ms[0] >= SLOW_MS}
 
     async def _probe_local(self) -> tuple[int, ...]:

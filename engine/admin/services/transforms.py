@@ -9,6 +9,7 @@ from uuid import UUID, uuid4
 
 from msgspec import Meta, Struct
 
+from engine.admin.services.fan_out import fan_out
 from engine.admin.services.state import TIMEOUT_MS
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused, OperatingError
@@ -257,10 +258,10 @@ class TransformService:
             return []
         local = int(controller.node_id)
         others = [int(node) for node in controller.brokers if node != local and controller.alive(node)]
-        replies = await asyncio.gather(self._manager.statuses(), *map(self._request_statuses, others))
+        own, replies = await asyncio.gather(self._manager.statuses(), fan_out(others, self._request_statuses))
         reported = {
             (status.transform, status.partition): (node_id, status)
-            for node_id, reply in zip((local, *others), replies, strict=True)
+            for node_id, reply in zip((local, *others), (own, *replies), strict=True)
             for status in reply
         }
 

@@ -41,6 +41,14 @@ class Brokers(Area):
         """Cancel a decommission."""
         self._client.put(path("brokers", node_id, "recommission"))
 
+    def set_host_decommission(self, host_id: str, *, enabled: bool) -> None:
+        """Decommission or recommission all shards of a host, or none."""
+        self._client.put(path("hosts", host_id, "decommission" if enabled else "recommission"))
+
+    def host_decommission_status(self, host_id: str) -> Json:
+        """Return the progress of all shards. Raises NotFound once the host is removed."""
+        return self._get("hosts", host_id, "decommission")
+
     def set_maintenance(self, node_id: int, *, enabled: bool) -> None:
         self._client.request("PUT" if enabled else "DELETE", path("brokers", node_id, "maintenance"))
 

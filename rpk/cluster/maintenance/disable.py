@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated
-
-from typer import Argument
-
 from rpk.client import admin
-from rpk.cluster.partitions.names import node_id
+from rpk.cluster.maintenance.drain import host_status, set_maintenance
+from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_host
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 
@@ -15,23 +12,25 @@ EXAMPLES = (
     ("rpk cluster maintenance disable 1", "after the maintenance work"),
     ("rpk cluster maintenance status", "verify the result"),
 )
-OUTPUT = DONE_FIELDS
+OUTPUT = {**DONE_FIELDS, **TARGET_FIELDS}
 DRY_RUN = True
 
 
 def command(
-    broker: Annotated[str, Argument(metavar="BROKER-ID", help="Broker ID.")],
+    broker: BrokerOrHost,
 ) -> None:
     """Disable maintenance mode for a broker.
 
-    Partition leadership is rebalanced automatically. Exits 0 if the broker is not in maintenance mode.
+    Applies to all shards of the broker's host. Partition leadership is rebalanced automatically.
+    Exits 0 if the broker is not in maintenance mode.
     """
     run = current()
-    node = node_id(broker)
     with admin.connect(run) as client:
-        before = client.brokers.describe(node)["maintenance_status"]
-        client.brokers.set_maintenance(node, enabled=False)
-    if before["draining"]:
-        run.out.done(f"Successfully disabled maintenance mode for broker {node}.", broker=node)
+        brokers = client.brokers.all()
+        target = find_host(brokers, broker)
+        client.brokers.describe(target.node)
+        set_maintenance(client, target, enabled=False)
+    if host_status([each for each in brokers if each["node_id"] in target.nodes])["draining"]:
+        run.out.done(f"Successfully disabled maintenance mode for {target.name}.", **target.fields)
     else:
-        run.out.done(f"Broker {node} was not in maintenance mode; nothing was changed.", broker=node)
+        run.out.done(f"{target.title} was not in maintenance mode; nothing was changed.", **target.fields)

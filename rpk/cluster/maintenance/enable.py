@@ -5,39 +5,40 @@ from __future__ import annotations
 import time
 from typing import Annotated
 
-from typer import Argument, Option
+from typer import Option
 
 from rpk.client import admin
-from rpk.cluster.partitions.names import node_id
+from rpk.cluster.maintenance.drain import host_status, set_maintenance
+from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_host
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 
 EXAMPLES = (
     ("rpk cluster maintenance enable 1", "before maintenance work on the host"),
-    ("rpk cluster maintenance enable 1 --wait", "wait until the broker leads no partitions"),
+    ("rpk cluster maintenance enable 1 --wait", "wait until the host leads no partitions"),
 )
-OUTPUT = DONE_FIELDS
+OUTPUT = {**DONE_FIELDS, **TARGET_FIELDS}
 DRY_RUN = True
 POLL_S = 0.5
 
 
 def command(
-    broker: Annotated[str, Argument(metavar="BROKER-ID", help="Broker ID.")],
+    broker: BrokerOrHost,
     wait: Annotated[bool, Option("--wait", "-w", help="Wait for completion.")] = False,
 ) -> None:
     """Enable maintenance mode, draining a broker's partition leadership.
 
-    Other replicas take over leadership, so producers and consumers keep working. Only one broker can be in
-    maintenance mode at a time. Exits 0 if the mode is already enabled.
+    Other replicas take over leadership, so producers and consumers keep working. All shards of the broker's
+    host are drained. Only one host can be in maintenance mode at a time. Exits 0 if the mode is already enabled.
     """
     run = current()
-    node = node_id(broker)
     with admin.connect(run) as client:
-        client.brokers.describe(node)
-        client.brokers.set_maintenance(node, enabled=True)
+        target = find_host(client.brokers.all(), broker)
+        client.brokers.describe(target.node)
+        set_maintenance(client, target, enabled=True)
         while wait and not client.dry_run:
-            member = next(each for each in client.brokers.all() if each["node_id"] == node)
-            if member["maintenance_status"].get("finished"):
+            shards = [each for each in client.brokers.all() if each["node_id"] in target.nodes]
+            if host_status(shards).get("finished"):
                 break
             time.sleep(POLL_S)
-    run.out.done(f"Successfully enabled maintenance mode for broker {node}.", broker=node)
+    run.out.done(f"Successfully enabled maintenance mode for {target.name}.", **target.fields)

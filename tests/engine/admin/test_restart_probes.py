@@ -29,7 +29,7 @@ NO_WRITES, UNAVAILABLE = "full_acks_produce_unavailable", "unavailable"
 )
 def test_risks_of_restarting_broker_0(replicas, fields, min_insync, risks):
     item = PartitionView("kafka", "t", 0, replicas[0], replicas, 1, internal=False, **fields)
-    assert restart_risks(item, 0, lambda: min_insync) == risks
+    assert restart_risks(item, {0}, lambda: min_insync) == risks
 
 
 def test_probe_routes_on_a_single_broker(tmp_path):

@@ -1,0 +1,39 @@
+"""Maintenance mode of a whole host."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from rpk.client.admin import AdminClient, Json
+    from rpk.cluster.targets import Target
+
+_COUNTS = ("partitions", "eligible", "transferring", "failed")
+
+
+def set_maintenance(client: AdminClient, target: Target, *, enabled: bool) -> None:
+    """Enable or disable maintenance mode on all brokers of the target."""
+    client.brokers.set_maintenance(target.node, enabled=enabled)
+    if target.host is None or client.dry_run:
+        return
+    for each in client.brokers.all():  # earlier releases change only the named shard
+        if each["node_id"] in target.nodes and each["maintenance_status"]["draining"] != enabled:
+            client.brokers.set_maintenance(each["node_id"], enabled=enabled)
+
+
+def host_status(shards: Sequence[Json]) -> Json:
+    """Combine the maintenance statuses of a host's brokers. A shard that is down leads nothing."""
+    statuses = [each.get("maintenance_status") or {"draining": False} for each in shards]
+    if len(statuses) == 1:
+        return statuses[0]
+    if not any(each["draining"] for each in statuses):
+        return {"draining": False}
+    live = [status for status, each in zip(statuses, shards, strict=True) if each["is_alive"]]
+    return {
+        "draining": True,
+        "finished": all(each["draining"] for each in statuses) and all(each["finished"] for each in live),
+        "errors": any(each.get("errors") for each in live),
+        **{key: sum(each.get(key, 0) for each in live) for key in _COUNTS},
+    }
