@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 
 from rpk.client.admin_errors import no_response_error, status_error
 from rpk.client.deadline import Deadline
-from rpk.client.fan_out import fan_out
+from rpk.client.fan_out import alternating_hosts, fan_out
 from rpk.client.http.client import GATEWAY_UNAVAILABLE, HttpApi, gateway_error, start_deadline
 from rpk.client.http.messages import NoResponse, Response
 from rpk.client.http.proxies import add_proxy_to_error
@@ -164,7 +164,7 @@ class AdminClient:
         self._user = login.user if login else ""
         self._api = HttpApi(
             "admin.hosts",
-            sorted(self.addresses, key=lambda address: address in self._silent),
+            sorted(alternating_hosts(self.addresses), key=lambda address: address in self._silent),
             self._tls,
             login,
             dial_timeout_s=self._dial_timeout_s,

@@ -6,14 +6,24 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from itertools import zip_longest
 from typing import TypeVar
 
 from rpk.out.errors import RpkError
 
-THREADS_MAX = 64
+THREADS_MAX = 128
+"""More than the shards of a large host, so that a silent host costs one timeout and does not delay the others."""
 
 K = TypeVar("K")
 V = TypeVar("V")
+
+
+def alternating_hosts(addresses: Iterable[str]) -> list[str]:
+    """Order addresses for failover: each host's first one, then each host's second one, and so on."""
+    by_host: dict[str, list[str]] = {}
+    for address in addresses:
+        by_host.setdefault(address.rpartition(":")[0], []).append(address)
+    return [address for turn in zip_longest(*by_host.values()) for address in turn if address is not None]
 
 
 def fan_out(keys: Iterable[K], call: Callable[[K], V]) -> dict[K, V | RpkError]:

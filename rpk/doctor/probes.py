@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.fan_out import THREADS_MAX
 from rpk.cluster.health.views import BrokerView, combine, most_reliable_view
 from rpk.doctor.finding import WARNING, Finding
 from rpk.out.errors import RpkError
@@ -22,7 +23,6 @@ PROBE_TIMEOUT_S = 3.0
 """Timeout of the first request to an address."""
 SETTLE_S = 2.0
 """How long after the first probes a cluster in transition is probed again."""
-THREADS_MAX = 64
 CERTIFICATE_DAYS = 30
 """A certificate that expires within this many days is reported."""
 DAY_S = 86400

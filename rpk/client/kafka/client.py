@@ -15,6 +15,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.deadline import Deadline
+from rpk.client.fan_out import alternating_hosts
 from rpk.client.kafka.errors import (
     UNKNOWN_TOPIC_OR_PARTITION,
     RequiredAcls,
@@ -94,7 +95,7 @@ class KafkaClient:
         self.silent_brokers = SilentBrokers(self)
         self._bootstrap_lock = threading.Lock()
         self._bootstrap: Connection | None = None
-        self._addresses = list(settings.brokers)
+        self._addresses = alternating_hosts(settings.brokers)
         """Bootstrap addresses, in the order to try them."""
         self._has_connected = False
         self._nodes: dict[int, Connection] = {}
@@ -192,7 +193,7 @@ class KafkaClient:
         )
         brokers = [Broker(each.node_id, each.host or "", each.port, each.rack) for each in response.brokers]
         self._brokers = {broker.node_id: broker for broker in brokers}
-        self._addresses += [each.address for each in brokers if each.address not in self._addresses]
+        self._addresses += alternating_hosts(b.address for b in brokers if b.address not in self._addresses)
         self._controller_id = response.controller_id
         described = [
             _topic(raw, self.required_acls(topic=("describe", raw.name or ""))) for raw in response.topics

@@ -9,6 +9,7 @@ from rpk.client.admin import AdminClient, Json
 from rpk.client.fan_out import fan_out
 from rpk.cluster.health.problems import Problem, counted, name_brokers
 from rpk.cluster.health.views import BrokerView, most_reliable_view
+from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, RpkError
 from rpk.out.escape import one_line
 
@@ -48,6 +49,8 @@ def query_conditions(connect: Callable[[str], AdminClient], views: Sequence[Brok
     listed, hidden = list(response["conditions"]), response["hidden_count"]
     unchecked = set(response["unchecked_nodes"])
     others = [view.address for view in views if view is not best and view.node_id in (None, *unchecked)]
+    if best.overview.get("hosts"):  # each request reaches all shards, so one per host is enough
+        others = list({split_address(address)[0]: address for address in others}.values())
     if unchecked:
         responses = [each for each in fan_out(others, query).values() if not isinstance(each, RpkError)]
         for other in responses:

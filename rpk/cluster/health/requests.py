@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from rpk.client.admin import AdminClient, Json, connect_to
 from rpk.client.deadline import Deadline
+from rpk.client.fan_out import alternating_hosts, fan_out
 from rpk.client.same_cluster import ADMIN, require_same_cluster
 from rpk.client.storage_problems import storage_problems
 from rpk.cluster.health.views import BrokerView, mark_unhealthy
@@ -30,7 +31,7 @@ def query_brokers(run: Run, deadline: Deadline) -> tuple[list[BrokerView], int]:
     If none responds, raises the first error, preferring one that is not transient.
     """
     require_same_cluster(run, ADMIN)
-    addresses = list(dict.fromkeys(run.settings.admin_addresses))
+    addresses = alternating_hosts(dict.fromkeys(run.settings.admin_addresses))
     if len(addresses) == 1:
         return [_view(connect_to(run, addresses, deadline))], 0
     with run.waiting(", ".join(addresses)):
@@ -49,14 +50,17 @@ def _gather(clients: list[AdminClient], deadline: Deadline) -> dict[str, BrokerV
 
     results: queue.SimpleQueue[tuple[str, BrokerView | Exception]] = queue.SimpleQueue()
 
+    is_over = threading.Event()
+
     def request(client: AdminClient) -> None:
+        if is_over.is_set():
+            return
         try:
             results.put((client.addresses[0], _view(client)))
         except Exception as error:  # noqa: BLE001 - handed to the main thread
             results.put((client.addresses[0], error))
 
-    for client in clients:
-        threading.Thread(target=request, args=(client,), daemon=True).start()
+    threading.Thread(target=fan_out, args=(clients, request), daemon=True).start()
     by_address: dict[str, BrokerView | Exception] = {}
     until: float | None = None
     while len(by_address) < len(clients):
@@ -69,6 +73,7 @@ def _gather(clients: list[AdminClient], deadline: Deadline) -> dict[str, BrokerV
             wait_s = WAIT_AFTER_MAJORITY_S if result.has_majority else WAIT_AFTER_MINORITY_S
             end = time.monotonic() + min(wait_s, deadline.remaining_s() / 2)
             until = end if until is None else min(until, end)
+    is_over.set()
     return by_address
 
 

@@ -13,10 +13,11 @@ from typing import NotRequired, TypedDict
 from prometheus_client.parser import text_string_to_metric_families
 
 from rpk.client import admin, registry
+from rpk.client.fan_out import THREADS_MAX
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.model import LATEST
-from rpk.client.members import members
+from rpk.client.members import call_members, members
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.console.api.topics import ConfigList, describe_configs, is_internal
@@ -28,7 +29,6 @@ from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import AuthError, RpkError
 
 PROBE_S = 2
-PROBES_MAX = 8
 _TIMEOUT_ERRORS = ("TIMED_OUT", "DIAL_TIMED_OUT")
 _BYTES = "redpanda_kafka_request_bytes_total"
 _LATENCY = "redpanda_kafka_request_latency_seconds_bucket"
@@ -202,13 +202,12 @@ def _from_metrics(run: Run) -> Traffic:
     run.check_addresses(run, ADMIN)
     with admin.connect_to(run, _responding_addresses(run), run.timeout_s(POLL_S)) as client:
         listed = members(client, probe_down_brokers=False)
-        counters = {
-            each.node_id: _counters(client.diagnostics.metrics(address=each.address))
-            for each in listed
-            if each.address
-        }
-    missing = [each.node_id for each in listed if not each.address]
-    return {"time": time.time(), "brokers": counters, "missing": missing}
+        counters, errors = call_members(
+            listed, lambda each: _counters(client.diagnostics.metrics(address=each.address))
+        )
+    if not counters:
+        raise next(iter(errors.values()))
+    return {"time": time.time(), "brokers": counters, "missing": list(errors)}
 
 
 def _responding_addresses(run: Run) -> Sequence[str]:
@@ -222,7 +221,7 @@ def _responding_addresses(run: Run) -> Sequence[str]:
             return bool(client.brokers.node_config(address))
         return False
 
-    with ThreadPoolExecutor(PROBES_MAX) as pool:
+    with ThreadPoolExecutor(THREADS_MAX) as pool:
         return list(compress(addresses, pool.map(responds, addresses))) or addresses
 
 
