@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Any
 
 from typer import Argument, Option
 
+from rpk.client.hosts import NO_HOSTS, Hosts, id_ranges
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import Metadata, Topic
 from rpk.client.kafka.topic_view import TOPIC_COLUMNS, detailed_views, partition_rows, topic_row
 from rpk.cluster import broker_details
+from rpk.cluster.host_lookup import look_up_hosts
 from rpk.config.run import current
 from rpk.out.tables import Column, Table, Text, View
 
@@ -48,11 +50,14 @@ def command(
             help="Like --detailed, and include the UUIDs of decommissioned brokers.",
         ),
     ] = False,
+    shards: Annotated[bool, Option("--shards", help="Show each shard instead of each host.")] = False,
 ) -> None:
     """Show brokers and topics.
 
-    Sends one Metadata request. The controller is marked with an asterisk. If no section is selected, all
+    The controller is marked with an asterisk. If no section is selected, all
     sections are shown, including internal topics.
+
+    A host with several shards has one row if the Admin API is accessible. JSON, YAML and CSV list every shard.
     """
     run = current()
     with connect(run) as client:
@@ -74,12 +79,16 @@ def command(
     if print_cluster or not has_selection:
         sections.append(("CLUSTER", [Text(metadata.cluster_id or "-")]))
     if print_brokers or with_details or not has_selection:
-        table = brokers_table(brokers, metadata.controller_id, as_csv=run.out.format == "csv")
+        hosts = NO_HOSTS if shards or compatible or run.out.structured else look_up_hosts(run, metadata)
+        rows = _host_rows(brokers, hosts, metadata.controller_id) if hosts else brokers
+        table = brokers_table(rows, metadata.controller_id, as_csv=run.out.format == "csv")
         sections.append(("BROKERS", [table]))
         if with_details:
             table.columns = [*table.columns, *broker_details.COLUMNS]
+        if hosts:
+            table.columns = [*table.columns, Column("SHARDS-UP", "shards_up"), Column("NODES", "nodes")]
         if detailed_brokers:
-            sections.append(("DISK SPACE", [broker_details.disks_table(brokers)]))
+            sections.append(("DISK SPACE", [broker_details.disks_table(rows)]))
     if print_topics or topics or print_internal_topics or detailed or not has_selection:
         sections.append(("TOPICS", topic_views(shown, detailed=detailed)))
     titled = len(sections) > 1
@@ -124,6 +133,24 @@ def broker_rows(metadata: Metadata) -> list[dict[str, object]]:
         {"id": each.node_id, "host": each.host, "port": each.port, "node_id": each.node_id, "rack": each.rack}
         for each in metadata.brokers
     ]
+
+
+def _host_rows(brokers: list[dict[str, Any]], hosts: Hosts, controller_id: int) -> list[dict[str, object]]:
+    """Return one row per host: that of the controller, or else of its first live shard."""
+    rows = []
+    for own in hosts.group(brokers, lambda row: row["id"]):
+        live = [row for row in own if row["host"] is not None and row.get("is_alive", True)]
+        shown = min(live or own, key=lambda row: (row["id"] != controller_id, row["id"]))
+        host = hosts.of(shown["id"])
+        nodes = host.nodes if host else (shown["id"],)
+        row = {**shown, "shards_up": f"{len(live)}/{len(nodes)}", "nodes": id_ranges(nodes)}
+        if host:
+            row["host"] = shown["host"] or host.name
+        if host and "cores" in shown:
+            row["cores"] = sum(each["cores"] or 0 for each in own)
+            row["membership"] = ",".join(sorted({each["membership"] for each in own}))
+        rows.append(row)
+    return rows
 
 
 def brokers_table(brokers: list[dict[str, object]], controller_id: int, *, as_csv: bool) -> Table:

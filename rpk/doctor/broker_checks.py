@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.hosts import Hosts
 from rpk.cluster.health.hints import NETWORK_FIX, broker_hint
-from rpk.cluster.health.problems import name_brokers
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.doctor.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
 from rpk.doctor.cluster_checks import OUTAGE_EFFECTS
@@ -40,6 +40,7 @@ class BrokerChecks:
         self._probes = probes
         self._overview = overview or {}
         self._brokers = {each["node_id"]: each for each in probes.brokers} if overview else {}
+        self._hosts = Hosts.from_overview(self._overview)
         self._local = local
         self._processes = self._local_processes()
         failures = [(address, each.error, True) for address, each in probes.seeds.items()]
@@ -146,10 +147,8 @@ class BrokerChecks:
         return [each for each in self._overview.get("refused_nodes") or () if each.startswith(prefixes)]
 
     def _down_finding(self, state: str, nodes: list[int], failures: Sequence[_Failure]) -> Finding:
-        subject = f"{name_brokers(nodes)} {'are' if len(nodes) > 1 else 'is'}"
-        evidence = [each.error.message for each in failures if each.is_seed] or [
-            each.error.message for each in failures
-        ]
+        subject = self._hosts.subject(nodes)
+        evidence = self._messages([each for each in failures if each.is_seed] or failures)
         evidence += [
             f"broker {node}: {reason}"
             for node in nodes
@@ -168,7 +167,7 @@ class BrokerChecks:
             return finding._replace(
                 finding=f"{subject} running, but rejected by the cluster",
                 evidence="; ".join(self._refusals(nodes)),
-                fix=f"correct this on {name_brokers(nodes)} and restart it",
+                fix=f"correct this on {self._hosts.name(nodes)} and restart it",
             )
         if state == "isolated":
             text = f"{subject} running but isolated from the other brokers"
@@ -177,6 +176,13 @@ class BrokerChecks:
             text = f"the cluster is not healthy, in a partial view: {self._overview['partial_view']}"
             return finding._replace(area="cluster", finding=text, fix=broker_hint(self._overview) or "")
         return self._with_restart(finding, state, subject)
+
+    def _messages(self, failures: Sequence[_Failure]) -> list[str]:
+        """Return the error messages, or only the first of each host if hosts have several shards."""
+        first: dict[object, str] = {}
+        for each in failures:
+            first.setdefault(split_address(each.address)[0] if self._hosts else each, each.error.message)
+        return list(first.values())
 
     def _with_restart(self, finding: Finding, state: str, subject: str) -> Finding:
         """Complete the finding of brokers that need to be started or resumed."""
@@ -246,9 +252,7 @@ class BrokerChecks:
                 yield cause
                 yield from self._other_failures(others)
             else:
-                yield self._address_finding(first)._replace(
-                    effects=tuple(each.error.message for each in others)
-                )
+                yield self._address_finding(first)._replace(effects=tuple(self._messages(others)))
 
     def _address_finding(self, failure: _Failure) -> Finding:
         finding = finding_of(failure.error, "broker" if failure.is_seed else "admin api")
@@ -259,7 +263,9 @@ class BrokerChecks:
                 fix = "other seed brokers respond: start the broker at this address, or correct it with rpk profile set brokers=…"
                 return finding._replace(fix=fix, kinds=(FAILED_SEED,))
             return finding
-        finding = finding._replace(kinds=(UNRESPONSIVE,), nodes=(failure.node,))
+        finding = finding._replace(
+            kinds=(UNRESPONSIVE,), nodes=(failure.node,), shard_check=(failure.error.name, failure.node)
+        )
         if not self._overview or failure.error.name not in (REFUSED, *TIMEOUTS):
             return finding
         listener = "kafka_api and advertised_kafka_api" if failure.is_seed else "admin"
@@ -289,6 +295,7 @@ class BrokerChecks:
                 # A full accept queue drops connections too.
                 kinds=(UNRESPONSIVE,),
                 nodes=() if failure.node is None else (failure.node,),
+                shard_check=None if failure.node is None else ("firewall", failure.node),
             )
         addresses = {int(each["node_id"]): _kafka_address(each, host) for host, each in configs.items()}
         for broker in self._probes.brokers:

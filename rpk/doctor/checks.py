@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.admin import AdminClient
+from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
@@ -20,7 +21,7 @@ from rpk.doctor import client_side
 from rpk.doctor.broker_checks import BrokerChecks
 from rpk.doctor.causes import FAILED_SEED, UNRESPONSIVE, fold
 from rpk.doctor.cluster_checks import LEADERLESS, NAMED_MAX, cluster_findings
-from rpk.doctor.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, ranked
+from rpk.doctor.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.doctor.probes import Probes, probe
 from rpk.doctor.topic_checks import topic_findings
 from rpk.out.errors import RpkError
@@ -84,10 +85,12 @@ def diagnose(
     local: LocalCluster | None = None,
     *,
     is_host_checked: bool = False,
+    shards: bool = False,
 ) -> list[Finding]:
     """Check the settings, every broker, the cluster's health and `topics`; return one finding per cause, fatal first.
 
     local: the `rpk container` cluster that the settings refer to. is_host_checked: the caller checks this host's tuning.
+    shards: report each shard of a host separately.
     """
     settings = clients.settings
     try:
@@ -98,6 +101,8 @@ def diagnose(
     uses_admin = not settings.is_default("admin.hosts")
     other = _other_cluster(clients) if probes.views else None
     overview = None if other else probes.overview()
+    if overview and shards:
+        overview["hosts"] = []
     brokers = BrokerChecks(probes, overview, local, uses_admin=uses_admin)
     admin_host = most_reliable_view(probes.views).address if overview else None
     with ThreadPoolExecutor(1) as pool:
@@ -115,7 +120,7 @@ def diagnose(
         *_skipped_admin_checks(probes, other, uses_admin=uses_admin),
         *_unchecked_hosts(probes, is_host_checked=is_host_checked),
     ]
-    return ranked(fold(list(dict.fromkeys(findings))))
+    return ranked(fold(merge_shards(findings, Hosts.from_overview(overview or {}))))
 
 
 def _other_cluster(clients: Clients) -> OtherCluster | None:
@@ -149,7 +154,10 @@ def _kafka_findings(
         findings = list(map(_linked, client_side.findings(clients, client, admin_host, down)))
     with clients.kafka(seed) as client:
         findings += topic_findings(client, topics)
-    return [*findings, *(finding for each in probes.seeds.values() for finding in each.expiring)]
+    advertised = {each._replace(shard_check=None) for each in findings}
+    return findings + [
+        each for seed in probes.seeds.values() for each in seed.expiring if each not in advertised
+    ]
 
 
 def _linked(finding: Finding) -> Finding:
@@ -180,7 +188,7 @@ def _admin_findings(clients: Clients, probes: Probes, overview: Json) -> list[Fi
     return [
         *cluster_findings(overview, probes.brokers),
         *transforms.result(),
-        *_clocks(offsets_s),
+        *_clocks(offsets_s, {view.address: view.node_id for view in probes.views}),
         *(Finding("conditions", NOT_CHECKED, each["check"], each["reason"]) for each in not_checked),
     ]
 
@@ -256,13 +264,14 @@ def _transforms(client: AdminClient) -> list[Finding]:
     ]
 
 
-def _clocks(clock_offset_s: dict[str, float]) -> Iterator[Finding]:
+def _clocks(clock_offset_s: dict[str, float], node_at: dict[str, int | None]) -> Iterator[Finding]:
     """Report brokers whose clock differs from this host's."""
     skewed = {
         host: seconds for host, seconds in clock_offset_s.items() if abs(seconds) > CLOCK_SKEW_WARNING_S
     }
     for host, seconds in skewed.items():
         direction = "ahead of" if seconds > 0 else "behind"
+        node = node_at.get(host)
         yield Finding(
             "clock",
             FATAL if seconds < -CLOCK_SKEW_FATAL_S else WARNING,
@@ -274,6 +283,7 @@ def _clocks(clock_offset_s: dict[str, float]) -> Iterator[Finding]:
                 else ""
             ),
             "on this host and on the broker's: timedatectl set-ntp true, then timedatectl timesync-status or chronyc tracking",
+            shard_check=None if node is None else ("clock", node),
         )
 
 

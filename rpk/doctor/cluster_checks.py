@@ -6,16 +6,16 @@ import re
 from collections.abc import Iterator, Sequence
 
 from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health import hints
-from rpk.cluster.health.conditions import describe_condition
+from rpk.cluster.health.conditions import describe_condition, one_per_host, subject_brokers
 from rpk.cluster.health.problems import (
     counted,
     describe_slow_disk,
     describe_unusable_partitions,
     disk_failure_fix,
     join_names,
-    name_brokers,
 )
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import STALLED_MS
@@ -84,7 +84,7 @@ def cluster_findings(overview: Json, brokers: Sequence[Json]) -> list[Finding]:
         *_network(overview),
         *_disks(overview, brokers),
         *_replicas(overview),
-        *_conditions(overview["conditions"]),
+        *_conditions(overview["conditions"], Hosts.from_overview(overview)),
         *_partitions(overview),
         *_others(overview),
     ]
@@ -105,11 +105,12 @@ def _network(overview: Json) -> Iterator[Finding]:
         yield Finding(
             "network",
             FATAL,
-            hints.describe_unreachable(each),
+            hints.describe_unreachable(each, overview),
             fix="set its redpanda.advertised_rpc_api to a reachable address, or open the port",
             kinds=("unreachable_nodes",),
             explains=(*OUTAGE_EFFECTS, STALLED, "broken_links"),
             nodes=(each["node_id"],),
+            shard_check=("unreachable", each["node_id"]),
         )
     if links := overview["broken_links"]:
         yield Finding(
@@ -126,7 +127,7 @@ def _network(overview: Json) -> Iterator[Finding]:
         yield Finding(
             "broker",
             FATAL,
-            f"recovery mode is enabled on {name_brokers(nodes)}",
+            f"recovery mode is enabled on {Hosts.from_overview(overview).name(nodes)}",
             "a broker in recovery mode serves no partitions",
             hints.RECOVERY_MODE_FIX,
             kinds=("nodes_in_recovery_mode",),
@@ -143,11 +144,12 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
     ]
     free_space = f"free disk space: {hints.FULL_DISK_FIX}; a shorter retention.ms keeps it free"
     if full:
+        shown = {own[0] for own in Hosts.from_overview(overview).group(full, int)}
         yield Finding(
             "disk",
             FATAL,
-            f"the disk of {name_brokers(full)} is full and rejects writes",
-            "; ".join(dict.fromkeys(_describe_space(disk) for node, disk in disks if node in full)),
+            f"the disk of {Hosts.from_overview(overview).name(full)} is full and rejects writes",
+            "; ".join(dict.fromkeys(_describe_space(disk) for node, disk in disks if node in shown)),
             hints.stalled_uploads_hint(overview) or free_space,
             kinds=("high_disk_usage_nodes",),
             explains=("unusable_disk_full", STALLED, UNDER_REPLICATED),
@@ -161,6 +163,7 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
                 f"the disk of broker {node} is nearly full",
                 _describe_space(disk),
                 free_space,
+                shard_check=("disk space", node),
             )
     yield from _disk_failures(overview.get("disk_failures") or ())
     for disk in overview["slow_disks"]:
@@ -173,6 +176,7 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
             slow.fix,
             kinds=("slow_disks",),
             nodes=(disk["node_id"],),
+            shard_check=("slow disk", disk["node_id"]),
         )
         if disk["sync_ms"] >= STALLED_MS:
             finding = finding._replace(
@@ -200,6 +204,7 @@ def _disk_failures(failures: Sequence[str]) -> Iterator[Finding]:
             kinds=("disk_failures",),
             explains=("unusable_storage_failed", LEADERLESS, UNDER_REPLICATED, STALLED),
             nodes=(node,),
+            shard_check=(disk_failure_fix(errors), node),
             as_effect=f"{counted(len(errors), 'storage failure')} on broker {node}: {errors[0]}",
         )
 
@@ -235,28 +240,27 @@ def _replicas(overview: Json) -> Iterator[Finding]:
         yield _listed(overview, "unverified_replicas", WARNING, "write-cached replica", state, wait)
 
 
-def _conditions(conditions: Sequence[Json]) -> Iterator[Finding]:
+def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
     """Report the brokers' conditions. Beyond `SUBJECTS_MAX` of a kind, the subjects are only counted."""
     by_kind: dict[str, list[Json]] = {}
-    for each in conditions:
+    for each in one_per_host(conditions, hosts):
         by_kind.setdefault(each["kind"], []).append(each)
     for group in by_kind.values():
         if len(group) <= SUBJECTS_MAX:
-            yield from map(_condition, group)
+            yield from (_condition(each, hosts) for each in group)
             continue
         first, *others = sorted(group, key=lambda each: -each["count"])
         subjects = join_names([each["subject"] for each in others], limit=NAMED_MAX)
-        finding = _condition(first)
+        finding = _condition(first, hosts)
         yield finding._replace(
             evidence=f"{finding.evidence}; likewise {subjects}, which rpk cluster health lists",
-            nodes=tuple(sorted({node for each in group for node in _condition(each).nodes})),
+            nodes=tuple(sorted({node for each in group for node in _condition(each, hosts).nodes})),
             as_effect=f"{finding.finding} (and {len(others)} more of this kind)",
         )
 
 
-def _condition(condition: Json) -> Finding:
-    problem, kind, subject = describe_condition(condition), condition["kind"], condition["subject"]
-    is_about_peer = subject.isdecimal() and f"broker {subject}" in condition["summary"]
+def _condition(condition: Json, hosts: Hosts) -> Finding:
+    problem, kind = describe_condition(condition, hosts), condition["kind"]
     return Finding(
         condition["area"],
         FATAL if problem.is_fatal else WARNING,
@@ -265,7 +269,7 @@ def _condition(condition: Json) -> Finding:
         problem.fix,
         kinds=(kind, CUT_OFF) if kind in _CUT_OFF_KINDS else (kind,),
         explains=(*condition["explains"], *_ALSO_EXPLAINS.get(kind, ())),
-        nodes=(int(subject),) if is_about_peer else tuple(condition["nodes"]),
+        nodes=subject_brokers(condition) or tuple(condition["nodes"]),
     )
 
 
@@ -320,11 +324,21 @@ def _others(overview: Json) -> Iterator[Finding]:
             severity = FATAL if stored.is_fatal else WARNING
             yield Finding("object storage", severity, stored.finding, stored.evidence, stored.fix)
     for problem in overview.get("certificate_problems") or ():
-        yield Finding("tls", WARNING, "a certificate needs attention", str(problem), "rpk security status")
+        match = _FAILURE.fullmatch(str(problem))
+        check = ("certificate", int(match[1])) if match else None
+        yield Finding(
+            "tls",
+            WARNING,
+            "a certificate needs attention",
+            str(problem),
+            "rpk security status",
+            shard_check=check,
+        )
     for node, seconds in (overview.get("clock_jumps") or {}).items():
         yield Finding(
             "clock",
             WARNING,
             f"the clock of broker {node} jumped by {seconds:+d} s",
             fix="run a time service such as chrony on its host",
+            shard_check=("clock jump", int(node)),
         )

@@ -42,6 +42,7 @@ def command(
     ] = None,
     strict: Annotated[bool, Option("--strict", help="Exit 10 for warnings too.")] = False,
     root: Annotated[str, Option("--root", metavar="DIR", help="Use DIR as the host's root directory.")] = "",
+    shards: Annotated[bool, Option("--shards", help="Show each shard instead of each host.")] = False,
 ) -> None:
     """Diagnose problems and suggest fixes.
 
@@ -52,9 +53,9 @@ def command(
     Exits 10 on a fatal finding. Changes nothing unless --fix is given and confirmed.
     """
     run = current()
-    findings = _collect(run, root, topic or ())
+    findings = _collect(run, root, topic or (), shards=shards)
     if fix and _apply_fixes(run, findings) and not run.options.dry_run:
-        findings = _collect(run, root, topic or ())
+        findings = _collect(run, root, topic or (), shards=shards)
     findings, not_checked = split_not_checked(findings)
     bad = [each for each in findings if strict or each.severity == FATAL]
     run.out.document(
@@ -75,7 +76,7 @@ def command(
         )
 
 
-def _collect(run: Run, root: str, topics: Sequence[str]) -> list[Finding]:
+def _collect(run: Run, root: str, topics: Sequence[str], *, shards: bool) -> list[Finding]:
     """Diagnose the cluster of this run's settings, and this host."""
     on_host = _check_host(run, root)
     try:
@@ -88,7 +89,7 @@ def _collect(run: Run, root: str, topics: Sequence[str]) -> list[Finding]:
             settings, timeout_s, run.debug, run.waiting, lambda: run.check_addresses(run, ADMIN)
         )
         local = find_local_cluster(run.environment, settings)
-        findings = diagnose(clients, topics, local, is_host_checked=on_host is not None)
+        findings = diagnose(clients, topics, local, is_host_checked=on_host is not None, shards=shards)
     return ranked([*findings, *(on_host or ())])
 
 

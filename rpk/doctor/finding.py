@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from rpk.client.hosts import Hosts
+from rpk.cluster.health.problems import for_shards
 from rpk.out.errors import NotFound, RpkError
 
 FATAL, WARNING = "fatal", "warning"
@@ -38,6 +40,8 @@ class Finding(NamedTuple):
     """The brokers that have the problem, if they are known."""
     as_effect: str = ""
     """The line for this finding below its cause, if it is not `finding`."""
+    shard_check: tuple[str, int] | None = None
+    """The check and the broker, if each shard of a host can have this finding."""
 
     def as_data(self) -> dict[str, object]:
         """Return the fields of the JSON output."""
@@ -56,6 +60,21 @@ class Finding(NamedTuple):
 def ranked(findings: Iterable[Finding]) -> list[Finding]:
     """Remove duplicates and put fatal findings first."""
     return sorted(dict.fromkeys(findings), key=lambda each: each.severity != FATAL)
+
+
+def merge_shards(findings: Iterable[Finding], hosts: Hosts) -> list[Finding]:
+    """Replace the findings of one check on the shards of a host by the most severe one."""
+    groups: dict[object, list[Finding]] = {}
+    for each in findings:
+        host = hosts.of(each.shard_check[1]) if each.shard_check else None
+        groups.setdefault((each.shard_check[0], host) if each.shard_check and host else each, []).append(each)
+    merged = []
+    for group in groups.values():
+        worst = ranked(group)[0]
+        shards = sorted({each.shard_check[1] for each in group if each.shard_check})
+        nodes = tuple(dict.fromkeys(node for each in group for node in each.nodes))
+        merged.append(worst._replace(finding=for_shards(worst.finding, shards, hosts), nodes=nodes))
+    return merged
 
 
 def split_not_checked(findings: Sequence[Finding]) -> tuple[list[Finding], list[Finding]]:

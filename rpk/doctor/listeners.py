@@ -115,9 +115,9 @@ def listener_findings(probes: Sequence[Probe], metadata: Metadata, bootstrap: st
         elif first not in local and not first.is_usable(metadata):
             yield _unusable(
                 first, metadata, bootstrap, others_respond=any(each.error is None for each in probes)
-            )
+            )._replace(shard_check=("listener", first.broker.node_id))
         if first.certificate_expiry_s is not None:
-            yield from _expiring(first.broker.address, first.certificate_expiry_s)
+            yield from _expiring(first.broker, first.certificate_expiry_s)
 
 
 def _is_local_only(broker: Broker, bootstrap: str) -> bool:
@@ -193,13 +193,14 @@ def _unreachable(
     return finding_of(error, "listeners")
 
 
-def _expiring(address: str, expiry_s: float) -> Iterator[Finding]:
+def _expiring(broker: Broker, expiry_s: float) -> Iterator[Finding]:
     days = int((expiry_s - time.time()) // DAY_S)
     if days < CERTIFICATE_DAYS:
         yield Finding(
             "tls",
             WARNING,
-            f"the certificate of {address} expires in {days} days",
+            f"the certificate of {broker.address} expires in {days} days",
             time.strftime("valid until %Y-%m-%d %H:%M UTC", time.gmtime(expiry_s)),
             "run rpk security rotate certificates if rpk security enable issued it; otherwise replace the broker's certificate file",
+            shard_check=("certificate expiry", broker.node_id),
         )

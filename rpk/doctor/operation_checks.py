@@ -29,6 +29,7 @@ def broker_findings(brokers: Sequence[Json]) -> Iterator[Finding]:
                 "its replicas must move to other brokers first",
                 f"rpk cluster brokers decommission-status {node} shows what is left; "
                 f"rpk cluster brokers recommission {node} cancels it",
+                shard_check=("decommission", node),
             )
         elif (broker.get("maintenance_status") or {}).get("draining"):
             yield Finding(
@@ -37,6 +38,7 @@ def broker_findings(brokers: Sequence[Json]) -> Iterator[Finding]:
                 f"broker {node} is in maintenance mode",
                 "the other brokers carry its load",
                 f"when the work is done: rpk cluster maintenance disable {node}",
+                shard_check=("maintenance", node),
             )
     versions: dict[str, list[int]] = {}
     for broker in brokers:

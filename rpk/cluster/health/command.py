@@ -9,17 +9,18 @@ from typing import Annotated
 from typer import Option
 
 from rpk.client.admin import Json, connect_to
+from rpk.client.hosts import NO_HOSTS, Hosts, id_ranges
 from rpk.client.http.client import start_deadline
 from rpk.client.storage_problems import describe_problem
-from rpk.cluster.health.conditions import describe_condition, query_conditions
+from rpk.cluster.health.conditions import describe_condition, one_per_host, query_conditions
 from rpk.cluster.health.hints import main_hint
-from rpk.cluster.health.problems import describe_unusable_partitions
+from rpk.cluster.health.problems import describe_unusable_partitions, for_shards
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import add_details, query_brokers
 from rpk.cluster.health.views import combine, mark_unhealthy, most_reliable_view
 from rpk.config.run import Run, current
 from rpk.out.errors import TransientError, Unhealthy
-from rpk.out.tables import Pairs, Text, View
+from rpk.out.tables import Column, Pairs, Table, Text, View
 
 EXAMPLES = (
     ("rpk cluster health", "exits 10 if the cluster is unhealthy"),
@@ -33,7 +34,7 @@ OUTPUT = {
     "unhealthy_reasons": "list of strings",
     "controller_id": "integer",
     "all_nodes": "list of integers",
-    "hosts": "list of {host, host_id, nodes}; only for hosts with several shards",
+    "hosts": "list of {host, host_id, address, nodes}; only for hosts with several shards",
     "nodes_down": "list of integers",
     "isolated_nodes": "list of integers; nodes in nodes_down that are running and respond to rpk",
     "broken_links": "list of strings; brokers that cannot reach other live brokers",
@@ -86,6 +87,7 @@ def command(
     expect_brokers: Annotated[
         int, Option("--expect-brokers", min=0, help="Minimum number of live brokers for a healthy cluster.")
     ] = 0,
+    shards: Annotated[bool, Option("--shards", help="Show each shard instead of each host.")] = False,
 ) -> None:
     """Check cluster health.
 
@@ -99,7 +101,7 @@ def command(
     run = current()
     if not watch and not exit_when_healthy:
         overview = fetch_overview(run, expect_brokers)
-        show(run, overview)
+        show(run, overview, shards=shards)
         if not overview["is_healthy"]:
             raise Unhealthy(
                 "the cluster is not healthy",
@@ -107,10 +109,10 @@ def command(
                 hint=main_hint(overview),
             )
         return
-    follow(run, expect_brokers, until_healthy=exit_when_healthy)
+    follow(run, expect_brokers, until_healthy=exit_when_healthy, shards=shards)
 
 
-def follow(run: Run, expect_brokers: int, *, until_healthy: bool) -> None:
+def follow(run: Run, expect_brokers: int, *, until_healthy: bool, shards: bool = False) -> None:
     """Print the overview whenever it changes, until --timeout expires or, with `until_healthy`, the cluster
     is healthy.
     """
@@ -126,7 +128,7 @@ def follow(run: Run, expect_brokers: int, *, until_healthy: bool) -> None:
         else:
             state = _without_measurements(overview)
             if state != before:
-                show(run, overview)
+                show(run, overview, shards=shards)
                 run.out.stdout.flush()
                 before = state
             if until_healthy and overview["is_healthy"]:
@@ -169,14 +171,15 @@ def fetch_overview(run: Run, expect_brokers: int) -> Json:
     return overview
 
 
-def show(run: Run, overview: Json) -> None:
+def show(run: Run, overview: Json, *, shards: bool = False) -> None:
     """Print the overview, followed by hints for storage problems and single-replica topics."""
+    hosts = NO_HOSTS if shards or run.out.structured else Hosts.from_overview(overview)
     pairs: list[tuple[str, object]] = [
         ("Healthy:", overview["is_healthy"]),
         ("Unhealthy reasons:", overview["unhealthy_reasons"]),
         ("Controller ID:", overview.get("controller_id", -1)),
         ("All nodes:", overview["all_nodes"]),
-        *((f"Shards of {each['host']}:", each["nodes"]) for each in overview.get("hosts") or ()),
+        *((f"Shards of {each['host']}:", each["nodes"]) for each in overview.get("hosts") or () if not hosts),
         ("Nodes down:", overview["nodes_down"]),
         ("Nodes in recovery mode:", overview["nodes_in_recovery_mode"]),
     ]
@@ -189,7 +192,13 @@ def show(run: Run, overview: Json) -> None:
             pairs.append((label, overview[key]))
     if unreachable := overview.get("unreachable_nodes"):
         pairs.append(
-            ("Unreachable nodes:", [f"{each['node_id']} at {each['address']}" for each in unreachable])
+            (
+                "Unreachable nodes:",
+                _per_host(
+                    {each["node_id"]: f"{each['node_id']} at {each['address']}" for each in unreachable},
+                    hosts,
+                ),
+            )
         )
     if refused := overview.get("refused_nodes"):
         pairs.append(("Refused nodes:", refused))
@@ -197,15 +206,25 @@ def show(run: Run, overview: Json) -> None:
         partitions = overview.get(f"{key}_partitions") or []
         count = overview.get(f"{key}_count", len(partitions))
         pairs.append((f"{label} partitions ({count}):", partitions))
-    pairs += _storage_pairs(overview)
+    pairs += _storage_pairs(overview, hosts)
     if certificates := overview.get("certificate_problems"):
         pairs.append(("Certificates:", certificates))
     if jumps := overview.get("clock_jumps"):
-        pairs.append(("Clocks that were set:", [f"node {node} by {s:+d} s" for node, s in jumps.items()]))
+        pairs.append(
+            (
+                "Clocks that were set:",
+                _per_host({int(node): f"node {node} by {s:+d} s" for node, s in jumps.items()}, hosts),
+            )
+        )
     storage = [describe_problem(each) for each in overview["object_storage_problems"]]
     if storage:
         pairs.append(("Object storage:", [str(each) for each in storage]))
-    run.out.document(overview, Pairs(pairs, title="CLUSTER HEALTH OVERVIEW"), *_condition_views(overview))
+    run.out.document(
+        overview,
+        Pairs(pairs, title="CLUSTER HEALTH OVERVIEW"),
+        *_host_views(overview, hosts),
+        *_condition_views(overview, hosts),
+    )
     for each in storage:
         run.out.notice(f"{each.finding}: {each.fix}")
     if single := overview.get("single_replica_topics"):
@@ -214,11 +233,33 @@ def show(run: Run, overview: Json) -> None:
         )
 
 
-def _condition_views(overview: Json) -> list[View]:
+def _per_host(texts: dict[int, str], hosts: Hosts) -> list[str]:
+    return [for_shards(texts[own[0]], own, hosts) for own in hosts.group(texts, int)]
+
+
+def _host_views(overview: Json, hosts: Hosts) -> list[View]:
+    """Return a table of the hosts, if any has several shards."""
+    if not hosts:
+        return []
+    rows = []
+    for own in hosts.group(overview["all_nodes"], int):
+        host, up = hosts.of(own[0]), len(set(own).difference(overview["nodes_down"]))
+        rows.append(
+            {
+                "host": host and host.name,
+                "state": "up" if up == len(own) else "degraded" if up else "down",
+                "shards-up": f"{up}/{len(own)}",
+                "nodes": id_ranges(own),
+            }
+        )
+    return [Table([Column(key.upper(), key) for key in rows[0]], rows, title="HOSTS")]
+
+
+def _condition_views(overview: Json, hosts: Hosts) -> list[View]:
     """Return the section about the brokers' conditions, if they report any."""
     lines = []
-    for condition in overview["conditions"]:
-        problem = describe_condition(condition)
+    for condition in one_per_host(overview["conditions"], hosts):
+        problem = describe_condition(condition, hosts)
         lines += [
             f"{condition['severity']}: {problem.finding}",
             f"  {problem.evidence}",
@@ -230,7 +271,7 @@ def _condition_views(overview: Json) -> list[View]:
     return [Text(*lines, title="CONDITIONS")]
 
 
-def _storage_pairs(overview: Json) -> list[tuple[str, object]]:
+def _storage_pairs(overview: Json, hosts: Hosts) -> list[tuple[str, object]]:
     """Return the overview's lines about partition and disk problems, omitting empty ones."""
     pairs: list[tuple[str, object]] = []
     for group in overview.get("unusable_partitions") or ():
@@ -252,9 +293,8 @@ def _storage_pairs(overview: Json) -> list[tuple[str, object]]:
     if failures := overview.get("disk_failures"):
         pairs.append(("Disk failures:", failures))
     if slow := overview.get("slow_disks"):
-        pairs.append(
-            ("Slow disks:", [f"node {each['node_id']}: {each['sync_ms']} ms a sync" for each in slow])
-        )
+        texts = {each["node_id"]: f"node {each['node_id']}: {each['sync_ms']} ms a sync" for each in slow}
+        pairs.append(("Slow disks:", _per_host(texts, hosts)))
     if set_aside := overview.get("set_aside_logs"):
         pairs.append((f"Logs set aside ({overview['set_aside_count']}):", set_aside))
     return pairs

@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from rpk.client.admin import AdminClient, Json
 from rpk.client.fan_out import fan_out
-from rpk.cluster.health.problems import Problem, counted, name_brokers
+from rpk.client.hosts import NO_HOSTS, Hosts
+from rpk.cluster.health.problems import Problem, counted, for_shards
 from rpk.cluster.health.views import BrokerView, most_reliable_view
 from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, RpkError
@@ -58,14 +59,16 @@ def query_conditions(connect: Callable[[str], AdminClient], views: Sequence[Brok
                 listed += [each for each in other["conditions"] if each["node_id"] in added]
                 hidden = max(hidden, other["hidden_count"])  # the responses may overlap
                 unchecked -= added
-    return Conditions(merge(listed), _not_checked(sorted(unchecked), hidden))
+    return Conditions(
+        merge(listed), _not_checked(sorted(unchecked), hidden, Hosts.from_overview(best.overview))
+    )
 
 
-def _not_checked(nodes: Sequence[int], hidden: int) -> list[Json]:
+def _not_checked(nodes: Sequence[int], hidden: int, hosts: Hosts) -> list[Json]:
     items = []
     if nodes:
         reason = "down, not responding, or on an earlier release"
-        items.append({"check": f"the conditions of {name_brokers(nodes)}", "reason": reason})
+        items.append({"check": f"the conditions of {hosts.name(nodes)}", "reason": reason})
     if hidden:
         reason = "this user lacks the DESCRIBE permission on their resources"
         items.append({"check": counted(hidden, "hidden condition"), "reason": reason})
@@ -99,7 +102,32 @@ def _merged(group: list[Json]) -> Json:
     }
 
 
-def describe_condition(condition: Json) -> Problem:
+def subject_brokers(condition: Json) -> tuple[int, ...]:
+    """Return the brokers that a condition is about, if its subject is a broker."""
+    subject = condition["subject"]
+    if subject.isdecimal() and f"broker {subject}" in condition["summary"]:
+        return tuple(condition.get("shards", (int(subject),)))
+    return ()
+
+
+def one_per_host(conditions: Sequence[Json], hosts: Hosts) -> list[Json]:
+    """Combine the conditions of one kind about the shards of a host. The result lists them as `shards`."""
+    groups: dict[object, list[Json]] = {}
+    for index, each in enumerate(conditions):
+        host = next(map(hosts.of, subject_brokers(each)), None)
+        groups.setdefault((each["kind"], host) if host else index, []).append(each)
+    combined = []
+    for group in groups.values():
+        first, shards = dict(group[0]), sorted({node for each in group for node in subject_brokers(each)})
+        if len(group) > 1:
+            first["summary"] = for_shards(first["summary"], shards, hosts)
+            first["nodes"] = sorted({node for each in group for node in each["nodes"]})
+            first["shards"] = shards
+        combined.append(first)
+    return combined
+
+
+def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Problem:
     """Describe a merged condition with its brokers and its history. One that has not recurred reads as past."""
     summary, count, age = condition["summary"], condition["count"], _duration(condition["age_s"])
     is_repeated = count > len(condition["nodes"])  # a lasting state counts once on each broker
@@ -108,7 +136,7 @@ def describe_condition(condition: Json) -> Problem:
         when = f"happened {count} times, first {age} ago" if is_repeated else f"first seen {age} ago"
     else:
         when = f"{count} times in the last {age}" if is_repeated else f"first seen {age} ago"
-    history = f"on {name_brokers(condition['nodes'])}; {when}"
+    history = f"on {hosts.name(condition['nodes'])}; {when}"
     evidence = f"{condition['cause']} ({history})" if condition["cause"] else history
     return Problem(summary, evidence, condition["fix"], condition["severity"] == CRITICAL)
 

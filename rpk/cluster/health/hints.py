@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.problems import describe_slow_disk, describe_unusable_partitions, disk_failure_fix
 
@@ -31,43 +34,48 @@ _CAUSES_FIRST = (
 def main_hint(overview: Json) -> str | None:
     """Return a hint for the problem that most likely causes the others."""
     for each in overview.get("unreachable_nodes") or ():
-        return f"{describe_unreachable(each)}: set its redpanda.advertised_rpc_api to a reachable address, or open the port"
+        return f"{describe_unreachable(each, overview)}: set its redpanda.advertised_rpc_api to a reachable address, or open the port"
     for refused in overview.get("refused_nodes") or ():
         return f"the cluster rejects {refused}"
     return broker_hint(overview) or _condition_hint(overview) or _storage_hint(overview)
 
 
-def describe_unreachable(item: Json) -> str:
+def describe_unreachable(item: Json, overview: Json) -> str:
     """Describe an item of `unreachable_nodes`."""
-    others = ", ".join(map(str, item["from"]))
-    return f"broker {item['node_id']} is running, but broker {others} cannot connect to {item['address']}"
+    others = _name(overview, item["from"])
+    return f"broker {item['node_id']} is running, but {others} cannot connect to {item['address']}"
 
 
 def broker_hint(overview: Json) -> str | None:
     """Return the hint for brokers that are down or cannot reach each other, if there are any."""
     isolated = overview.get("isolated_nodes") or ()
-    down = ", ".join(str(node) for node in overview["nodes_down"] if node not in isolated)
+    nodes = [node for node in overview["nodes_down"] if node not in isolated]
+    down = _name(overview, nodes)
     if partial := overview.get("partial_view"):
         return (
             f"this view is partial: {partial}, and may be cut off from a working majority. Query another broker "
-            f"with -X admin.hosts=HOST:9644; if none responds, restart broker {down}"
+            f"with -X admin.hosts=HOST:9644; if none responds, restart {down}"
         )
     if down and any(each["reason"] == "unverified" for each in overview.get("unusable_partitions") or ()):
         return (
-            f"restart broker {down} (local cluster: rpk container start): write-cached partitions wait for it, because "
+            f"restart {down} (local cluster: rpk container start): write-cached partitions wait for it, because "
             "their other replicas may have lost records in a crash. If it is permanently lost, continue with the "
-            f"remaining data: rpk cluster partitions unsafe-recover --from-nodes {down.replace(' ', '')}"
+            f"remaining data: rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, nodes))}"
         )
     if down:
         return (
-            f"restart broker {down} (local cluster: rpk container start) and check its log for the cause; if "
+            f"restart {down} (local cluster: rpk container start) and check its log for the cause; if "
             "it is running, the other brokers cannot reach it"
         )
     if isolated:
-        return f"broker {', '.join(map(str, isolated))} is running but isolated from the other brokers: {NETWORK_FIX}"
+        return f"{_name(overview, isolated)} is running but isolated from the other brokers: {NETWORK_FIX}"
     if links := overview.get("broken_links"):
         return f"{'; '.join(links)}: {NETWORK_FIX}"
     return None
+
+
+def _name(overview: Json, nodes: Sequence[int]) -> str:
+    return Hosts.from_overview(overview).name(nodes, plural="broker")
 
 
 def _condition_hint(overview: Json) -> str | None:
@@ -126,8 +134,7 @@ def _storage_hint(overview: Json) -> str | None:
         return hint
     if full := overview.get("high_disk_usage_nodes"):
         return (
-            stalled_uploads_hint(overview)
-            or f"free disk space on broker {', '.join(map(str, full))}: {FULL_DISK_FIX}"
+            stalled_uploads_hint(overview) or f"free disk space on {_name(overview, full)}: {FULL_DISK_FIX}"
         )
     if failures := overview.get("disk_failures"):
         return disk_failure_fix(failures)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
 
 LISTED_PARTITIONS_MAX = 128
 """The maximum number of partitions named in text output; JSON output has more."""
@@ -99,9 +100,11 @@ def _disk_failure_fix(failure: str) -> str:
     return "check the broker's log and dmesg for the cause of the failed writes, and restart the broker"
 
 
-def name_brokers(nodes: Sequence[int]) -> str:
-    """Return "broker 1" or "brokers 1, 2"."""
-    return f"broker{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}"
+def for_shards(text: str, shards: Sequence[int], hosts: Hosts) -> str:
+    """Extend the description of one shard's problem to all `shards` of its host that have it."""
+    if len(shards) < 2:
+        return text
+    return f"{hosts.name(shards)}: {text} (likewise {counted(len(shards) - 1, 'more shard')})"
 
 
 def counted(count: int, noun: str) -> str:

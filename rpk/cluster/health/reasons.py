@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
 
 _CONDITIONS = {
     "no_elected_controller": "no controller is elected",
@@ -33,9 +34,7 @@ def describe_reasons(overview: Json) -> str | None:
 def _describe(reason: str, overview: Json) -> str:
     items = overview.get(reason) or ()
     if reason in _BROKER_STATES and items:
-        ids = ", ".join(map(str, items))
-        subject = f"broker {ids} is" if len(items) == 1 else f"brokers {ids} are"
-        return f"{subject} {_BROKER_STATES[reason]}"
+        return f"{Hosts.from_overview(overview).subject(items)} {_BROKER_STATES[reason]}"
     if reason in _PARTITION_STATES and items:
         count = overview.get(reason.replace("_partitions", "_count")) or len(items)
         return f"{count} {'partition is' if count == 1 else 'partitions are'} {_PARTITION_STATES[reason]}"

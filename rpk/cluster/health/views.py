@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from rpk.client.admin import Json
+from rpk.client.hosts import Hosts
 
 
 class BrokerView(NamedTuple):
@@ -63,13 +64,10 @@ def combine(views: Sequence[BrokerView], refused: int) -> Json:
         {view.node_id for view in views if view.node_id in best.down and view.node_id is not None}
     )
     overview["isolated_nodes"] = isolated
-    overview["broken_links"] = [
-        f"{view.name} cannot reach broker {', '.join(map(str, missed))}"
-        for view in views
-        if view.node_id not in isolated
-        and (view.has_majority or not best.down)
-        and (missed := [node for node in view.down if node not in best.down])
+    connected = [
+        view for view in views if view.node_id not in isolated and (view.has_majority or not best.down)
     ]
+    overview["broken_links"] = _broken_links(connected, best)
     if overview["broken_links"]:
         mark_unhealthy(overview, "broken_links")
     overview["partial_view"] = None
@@ -79,6 +77,21 @@ def combine(views: Sequence[BrokerView], refused: int) -> Json:
         )
         mark_unhealthy(overview, "partial_view")
     return overview
+
+
+def _broken_links(views: Sequence[BrokerView], best: BrokerView) -> list[str]:
+    """Describe the live brokers that each view misses, once for the shards of a host that agree."""
+    hosts, down = Hosts.from_overview(best.overview), set(best.down)
+    links: dict[tuple[object, tuple[int, ...]], list[BrokerView]] = {}
+    for view in views:
+        if missed := tuple(node for node in view.down if node not in down):
+            host = None if view.node_id is None else hosts.of(view.node_id)
+            links.setdefault((host or view.address, missed), []).append(view)
+    lines = []
+    for (_, missed), own in links.items():
+        source = hosts.name({view.node_id for view in own if view.node_id is not None}) or own[0].name
+        lines.append(f"{source} cannot reach {hosts.name(missed, plural='broker')}")
+    return lines
 
 
 def mark_unhealthy(overview: Json, reason: str) -> None:

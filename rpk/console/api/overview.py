@@ -14,10 +14,12 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from rpk.client import admin, registry
 from rpk.client.fan_out import THREADS_MAX
+from rpk.client.hosts import Hosts
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.model import LATEST
 from rpk.client.members import call_members, members
+from rpk.cluster.host_lookup import look_up_hosts
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.console.api.topics import ConfigList, describe_configs, is_internal
@@ -61,9 +63,17 @@ class BrokerRow(TypedDict):
     free_bytes: int
 
 
+class HostRow(BrokerRow):
+    """A host's totals, with the id, address and disk of its first live shard."""
+
+    shards: int
+    shards_up: int
+
+
 class ClusterState(TypedDict):
     cluster_id: str | None
     brokers: list[BrokerRow]
+    hosts: NotRequired[list[HostRow]]
     topics: int
     partitions: int
     leaderless: int
@@ -177,13 +187,29 @@ def brokers(call: Call, _params: Params) -> ClusterState:
                 "free_bytes": sum(disk.usable_bytes for disk in sized),
             }
         )
-    return {
+    state: ClusterState = {
         "cluster_id": metadata.cluster_id,
         "brokers": rows,
         "topics": sum(not is_internal(topic) for topic in metadata.topics),
         "partitions": len(partitions),
         "leaderless": leaders[-1],
         "under_replicated": sum(len(each.in_sync) < len(each.replicas) for each in partitions),
+    }
+    if hosts := look_up_hosts(call.run, metadata):
+        state["hosts"] = [_host_row(own, hosts) for own in hosts.group(rows, lambda row: row["id"])]
+    return state
+
+
+def _host_row(shards: list[BrokerRow], hosts: Hosts) -> HostRow:
+    first = max(shards, key=lambda row: row["up"])
+    host = hosts.of(first["id"])
+    return {
+        **first,
+        "address": first["address"] or (host.name if host else None),
+        "leaders": sum(row["leaders"] for row in shards),
+        "replicas": sum(row["replicas"] for row in shards),
+        "shards": len(host.nodes) if host else 1,
+        "shards_up": sum(row["up"] for row in shards),
     }
 
 

@@ -149,6 +149,24 @@ def consume(host, group, count):
     return {int(each) for each in result}
 
 
+def test_commands_and_probes_cover_the_host(host):
+    host.start()
+
+    def lines(command):
+        argv = [sys.executable, "-m", "rpk.cli.main", *command.split()]
+        env = {**os.environ, "RPK_BROKERS": host.bootstrap, "RPK_ADMIN_HOSTS": f"127.0.0.1:{host.admin}"}
+        result = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=60, check=True)
+        return result.stdout.splitlines()
+
+    wait_until(lambda: all_alive(host), "both shards")
+    _, row = lines("cluster info -b")
+    assert "2/2" in row
+    assert len(lines("cluster info -b --shards")) == 3
+    lines("topic create t -p 4")
+    at_risk = host.get("/v1/broker/pre_restart_probe")["risks"]["rf1_offline"]
+    assert {f"kafka/t/{index}" for index in range(4)} <= set(at_risk)
+
+
 def test_two_shards_are_two_brokers_of_one_host(host):
     host.start()
     brokers = host.get("/v1/brokers")

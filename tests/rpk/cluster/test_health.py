@@ -324,3 +324,39 @@ def test_stalled_iceberg_table_is_reported_from_the_majority_view(admin_api, hea
     responses = {OVERVIEW: overview([0]), "/v1/cloud_storage/problems": {"problems": [table]}}
     for result in health_and_doctor(admin_api(0, {OVERVIEW: ISOLATED}), admin_api(1, responses)):
         assert "topic t is not being written to its Iceberg table: stuck" in result.stdout
+
+
+HOSTS = [
+    {"host": "box", "host_id": name, "address": name, "nodes": list(range(96 * at, 96 * at + 96))}
+    for at, name in enumerate("abc")
+]
+
+
+def test_a_dead_host_is_one_row_and_one_finding(admin_api, health_and_doctor):
+    health, doctor = health_and_doctor(
+        admin_api(0, {OVERVIEW: overview(range(191, 288), nodes=288, hosts=HOSTS)})
+    )
+    assert [line.split() for line in health.stdout.splitlines()[-3:]] == [
+        ["a", "up", "96/96", "0-95"],
+        ["b", "degraded", "95/96", "96-191"],
+        ["c", "down", "0/96", "192-287"],
+    ]
+    for result in (health, doctor):
+        assert "host c and broker 191 on host b are down" in result.stderr
+
+
+def test_a_problem_of_all_shards_is_reported_once(admin_api, health_and_doctor):
+    shards = HOSTS[1]["nodes"]
+    listed = conditions(
+        *(condition(node, subject=str(node), summary=f"broker {node} rests") for node in shards)
+    )
+    slow = [{"node_id": node, "sync_ms": 200} for node in shards]
+    host = admin_api(
+        0, {OVERVIEW: overview(nodes=288, hosts=HOSTS), "/v1/cluster/slow_disks": slow, **listed}
+    )
+    health, doctor = health_and_doctor(host)
+    assert (health.stdout.count("rests"), health.stdout.count("a sync")) == (1, 1)
+    assert "host b: broker 96 rests (likewise 95 more shards)" in doctor.stdout
+    assert doctor.stdout.count("a sync") == 1
+    health, doctor = health_and_doctor(host, as_json=True, flags=["--shards"])
+    assert len(health["conditions"]) == sum(each["area"] == "disk" for each in doctor["findings"]) == 96

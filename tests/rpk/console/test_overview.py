@@ -5,6 +5,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from rpk.client.hosts import Host, Hosts
 from rpk.client.same_cluster import require_same_cluster
 from rpk.config.run import Options, Run
 from rpk.config.settings import Settings, Value
@@ -124,3 +125,13 @@ def test_findings_name_topics_instead_of_many_partitions():
 )
 def test_advice_names_no_flags(advice, expected):
     assert without_flags(advice) == expected
+
+
+def test_a_host_row_counts_the_shards_that_are_down(broker, monkeypatch):
+    call = call_with({"brokers": (broker.bootstrap, "RPK_BROKERS")})
+    state = overview.brokers(call, Params())
+    assert "hosts" not in state
+    (row,) = state["brokers"]
+    monkeypatch.setattr(overview, "look_up_hosts", lambda *_: Hosts([Host("id", "a", (row["id"], 99))]))
+    (host,) = overview.brokers(call, Params())["hosts"]
+    assert (host["shards_up"], host["shards"], host["address"]) == (1, 2, row["address"])

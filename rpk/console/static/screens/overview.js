@@ -36,10 +36,12 @@ export function Overview() {
 
 /** @param {{ state: Queries["brokers"] }} props */
 function Summary({ state }) {
-  const { brokers, topics, partitions, under_replicated: underReplicated, leaderless } = state;
+  const { hosts, topics, partitions, under_replicated: underReplicated, leaderless } = state;
+  const brokers = hosts ?? state.brokers;
   const up = brokers.filter((broker) => broker.up).length;
+  const label = hosts ? "Hosts up" : "Brokers up";
   const items = [
-    ["Brokers up", html`<span class=${up < brokers.length ? "bad" : ""}>${up} of ${brokers.length}</span>`],
+    [label, html`<span class=${up < brokers.length ? "bad" : ""}>${up} of ${brokers.length}</span>`],
     ["Topics", html`<a href=${href(["topics"])}>${count(topics)}</a>`],
     ["Partitions (with internal)", count(partitions), "Including those of internal topics"],
     ["Under-replicated", html`<span class=${underReplicated ? "warn" : ""}>${count(underReplicated)}</span>`],
@@ -60,12 +62,16 @@ function SkippedChecks({ checks }) {
 /** @param {{ state: Queries["brokers"] }} props */
 function Brokers({ state }) {
   const hasAdmin = features.use()?.admin;
+  const { shards } = route.use().query;
+  const hosts = shards ? undefined : state.hosts;
+  const toggle = html`<p><a href=${withQuery({ shards: hosts ? 1 : null })}>Show ${hosts ? "shards" : "hosts"}</a></p>`;
   return html`<div class="charts">
       ${hasAdmin !== undefined && html`<${Traffic} metrics=${hasAdmin} />`}
       <${Disks} state=${state} />
     </div>
-    <h2>Brokers</h2>
-    ${table("Brokers", BROKER_COLUMNS, state.brokers)} ${hasAdmin && html`<${Moves} />`}`;
+    <h2>${hosts ? "Hosts" : "Brokers"}</h2>
+    ${hosts ? table("Hosts", HOST_COLUMNS, hosts) : table("Brokers", BROKER_COLUMNS, state.brokers)}
+    ${state.hosts && toggle} ${hasAdmin && html`<${Moves} />`}`;
 }
 
 /** @param {{ broker: string }} props */
@@ -117,6 +123,16 @@ const BROKER_COLUMNS = [
       up && html`<a href=${withQuery({ broker: id })} aria-label="Configuration of broker ${id}">Configuration</a>`,
     kind: "buttons",
   },
+];
+
+/** @type {Column<NonNullable<Queries["brokers"]["hosts"]>[number]>[]} */
+const HOST_COLUMNS = [
+  {
+    title: "Shards up",
+    cell: ({ shards, shards_up: up }) => html`<span class=${up < shards ? "bad" : ""}>${up} of ${shards}</span>`,
+    sort: (host) => host.shards_up,
+  },
+  ...BROKER_COLUMNS.slice(1),
 ];
 
 /** @param {{ metrics: boolean }} props */
@@ -177,7 +193,7 @@ function growth(before, after) {
 /** @param {{ state: Queries["brokers"] }} props */
 function Disks({ state }) {
   const sample = useMemo(() => {
-    const sized = state.brokers.filter((broker) => broker.disk_bytes);
+    const sized = (state.hosts ?? state.brokers).filter((broker) => broker.disk_bytes);
     const used = new Map(
       sized.map((broker) => [broker.id, 100 - (100 * broker.free_bytes) / (broker.disk_bytes ?? 1)]),
     );
@@ -186,7 +202,8 @@ function Disks({ state }) {
   const samples = remember("disks", sample);
   const fullest = [...sample.used].sort(([, a], [, b]) => b - a).slice(0, 6);
   const ids = fullest.map(([id]) => id).sort((a, b) => a - b);
-  const lines = ids.map((id) => ({ label: `Broker ${id}`, values: samples.map(({ used }) => used.get(id) ?? null) }));
+  const label = (/** @type {number} */ id) => state.hosts?.find((host) => host.id === id)?.address ?? `Broker ${id}`;
+  const lines = ids.map((id) => ({ label: label(id), values: samples.map(({ used }) => used.get(id) ?? null) }));
   return (
     lines.length > 0 &&
     html`<${Chart} title="Disk used" times=${samples.map(({ time }) => time)} lines=${lines} ceiling=${100}

@@ -18,6 +18,18 @@ interface Queries {
       up: boolean;
     }>;
     cluster_id: string | null;
+    hosts?: Array<{
+      address: string | null;
+      disk_bytes: number | null;
+      free_bytes: number;
+      id: number;
+      leaders: number;
+      rack: string | null;
+      replicas: number;
+      shards: number;
+      shards_up: number;
+      up: boolean;
+    }>;
     leaderless: number;
     partitions: number;
     topics: number;
