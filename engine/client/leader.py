@@ -82,7 +82,7 @@ class PartitionLeaders:
             return await self._append_locally(
                 local, bytearray(batch), timeout_ms
             )  # copied, since the append modifies it
-        unreachable = self._unreachable_reason(location.leader)
+        unreachable = await self._unreachable_reason(location.leader)
         if unreachable:
             return AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_APPENDED, unreachable)
         request = AppendRequest(location.log_id, timeout_ms, batch)
@@ -110,7 +110,7 @@ class PartitionLeaders:
         local = self._partitions.get(topic, partition)
         if local is not None:
             return await self._append_locally(local, bytearray(batch), timeout_ms, offset)
-        unreachable = self._unreachable_reason(location.leader)
+        unreachable = await self._unreachable_reason(location.leader)
         if unreachable:
             return AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_APPENDED, unreachable)
         request = AppendAtRequest(location.log_id, offset, timeout_ms, batch)
@@ -174,7 +174,7 @@ class PartitionLeaders:
         local = self._partitions.get(topic, partition)
         if local is not None:
             return await self._local_committed_range(local, timeout_ms)
-        if self._unreachable_reason(location.leader):
+        if await self._unreachable_reason(location.leader):
             return CommittedRange(ErrorCode.NOT_LEADER_OR_FOLLOWER, -1, -1)
         try:
             return await Method.COMMITTED_RANGE.call(
@@ -222,7 +222,7 @@ class PartitionLeaders:
         local = self._partitions.get(topic, partition)
         if local is not None:
             return await self._read_locally(local, request)
-        unreachable = self._unreachable_reason(location.leader)
+        unreachable = await self._unreachable_reason(location.leader)
         if unreachable:
             return _read_error(ErrorCode.NOT_LEADER_OR_FOLLOWER, unreachable)
         try:
@@ -279,11 +279,11 @@ class PartitionLeaders:
             finally:
                 self._waiting_reads.cancel(waiting)
 
-    def _unreachable_reason(self, leader: int) -> bytes:
+    async def _unreachable_reason(self, leader: int) -> bytes:
         """Return why the leader cannot be called now, or empty bytes if it can."""
         if leader < 0:
             return b"the partition has no leader"
-        if not self._network.is_up(leader):
+        if not await self._network.reach(leader):
             return b"broker %d, which leads the partition, cannot be reached" % leader
         return b""
 

@@ -74,19 +74,26 @@ class RemoteController:
             raise NotController(
                 "the controller has no leader: a majority of its voters is down or unreachable"
             )
-        if not self._network.is_up(leader):
+        if not await self._network.reach(leader):
             raise NotController(f"the controller leader, broker {leader}, is unreachable")
         return await self._call(leader, Method.SUBMIT_COMMAND, command, timeout_ms)
 
     async def relay(self, command: Command, timeout_ms: int) -> Decision:
         refused = NotController("no reachable broker knows the controller leader")
-        for node_id in self._network.peers():
-            if self._network.is_up(node_id):
+        for node_id in self._relays():
+            if await self._network.reach(node_id):
                 try:
                     return await self._call(node_id, Method.FORWARD_COMMAND, command, timeout_ms)
                 except NotController as error:
                     refused = error
         raise refused
+
+    def _relays(self) -> list[int]:
+        """Return the connected brokers, which may all be on this host, and then the first one at each address."""
+        peers = self._network.peers()
+        connected = [node_id for node_id in peers if self._network.is_up(node_id)]
+        first = {peers[node_id].host: node_id for node_id in sorted(peers, reverse=True)}
+        return list(dict.fromkeys((*connected, *first.values())))
 
     async def _call(
         self,

@@ -8,14 +8,21 @@ class RpcConfig:
     """RPC timeouts in milliseconds, and size limits in bytes."""
 
     connect_timeout_ms: int = 1_000
-    """Timeout for connecting and the handshake together."""
+    """Timeout for the TCP connection, which the peer's kernel accepts however busy the peer is."""
+    handshake_timeout_ms: int = 8_000
+    """Timeout for the TLS and RPC handshakes together, which need CPU time on both sides."""
+    forget_ms: int = 5_000
+    """A peer's connection error is forgotten when nothing has used the peer for this time."""
     backoff_min_ms: int = 20
     backoff_max_ms: int = 500
     """Maximum reconnect backoff. The delay doubles from the minimum, and jitter shortens it by up to half."""
     ping_ms: int = 1_000
-    """A ping is sent after this time without received data."""
+    """A ping is sent when a sign of life has been awaited for this time."""
     idle_timeout_ms: int = 4_000
-    """A connection is closed after this time without received data, or without a completed handshake."""
+    """A connection is closed when a sign of life has been awaited for this time."""
+    held_bytes_max: int = 1 << 20
+    """Limit of the messages that wait for a connection attempt. Once it is reached, messages are dropped."""
+    held_messages_max: int = 256
     queued_bytes_max: int = 64 << 20
     """Limit of a peer's send queue. Beyond it, messages are dropped and calls are rejected."""
     queued_parts_max: int = 65_536
@@ -25,10 +32,10 @@ class RpcConfig:
     """Maximum concurrently served requests from one peer."""
     frames_bytes_max: int = 256 << 20
     """Total memory for partially received large frames from all peers."""
-    unauthenticated_max: int = 256
+    unauthenticated_max: int = 1_024
     """Maximum connections that are not authenticated as members. Beyond it, the oldest is closed."""
-    unauthenticated_per_address_max: int = 64
-    """Maximum unauthenticated connections per address. Beyond it, new ones are closed."""
+    unauthenticated_per_address_max: int = 256
+    """Maximum unauthenticated connections per address, which all shards of a host share. Beyond it, new ones are closed."""
     guest_requests_max: int = 4
     """Maximum concurrently served requests from one non-member."""
     guest_ms: int = 30_000

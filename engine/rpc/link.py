@@ -1,4 +1,4 @@
-"""One connection between two brokers, inbound or outbound: framing, keepalive pings and a bounded send queue.
+"""One connection between two brokers, inbound or outbound: framing, liveness checks and a bounded send queue.
 
 Frames written in one event loop iteration are sent in a single gathered write. The link's owner interprets
 the frames: `peer.py` for outbound connections and `server.py` for inbound ones.
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 _DIRECT_BYTES_MIN = 32 * 1024
 """If at least this much of a frame is missing, it is read directly into the frame's buffer, saving a copy."""
 _KEEPALIVE_KINDS = (Kind.PING, Kind.PONG)
+_TCP_KEEPALIVE = {"TCP_KEEPIDLE": 120, "TCP_KEEPALIVE": 120, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
+"""Keeps NAT entries, and ends idle connections to vanished hosts. TCP_KEEPALIVE is macOS's TCP_KEEPIDLE."""
 UNBUDGETED_FRAME_BYTES = 1 << 20
 """Frames up to this size bypass the shared memory budget, since a connection receives only one at a time."""
 
@@ -31,6 +33,11 @@ class LinkOwner(Protocol):
     @property
     def node_id(self) -> int:
         """The peer's node id, or -1 if it is not known yet."""
+        ...
+
+    @property
+    def awaits_response(self) -> bool:
+        """Whether a call on this link is in flight."""
         ...
 
     def link_made(self, link: "Link") -> None:
@@ -52,6 +59,7 @@ class Link(asyncio.BufferedProtocol):
     """The asyncio protocol of one RPC connection. Event loop thread only."""
 
     __slots__ = (
+        "_awaited_since",
         "_close_reason",
         "_connected_at",
         "_cut_since",
@@ -66,6 +74,7 @@ class Link(asyncio.BufferedProtocol):
         "_transport",
         "_unparsed",
         "closed",
+        "closed_by_peer",
         "handshake_complete",
         "mute",
         "pinged_at",
@@ -88,7 +97,11 @@ class Link(asyncio.BufferedProtocol):
         self._dirty = False
         self._close_reason = "the peer closed the connection"
         self._cut_since = 0.0
+        self._awaited_since: float | None = None
+        """Loop time since which a sign of life is awaited."""
         self.closed = False
+        self.closed_by_peer = False
+        """Whether the peer ended the connection, as opposed to a timeout or a decision on this side."""
         self.handshake_complete = False
         """Whether the handshake is complete. Until then, frames must be small and there are no pings."""
         self.mute = False
@@ -168,6 +181,7 @@ class Link(asyncio.BufferedProtocol):
         """
         self.mute = True
         self._cut_since = self._cut_since or self._shared.loop.time()
+        self.watch()
 
     def close_after_flush(self, reason: str) -> None:
         """Close the connection after sending the queued frames, such as a rejection."""
@@ -185,21 +199,42 @@ class Link(asyncio.BufferedProtocol):
         self._splitter = FrameSplitter(self._admit, frame_bytes_max)
         self.handshake_complete = True
 
+    def watch(self) -> None:
+        """Await a sign of life: if none arrives, the peer is pinged and then disconnected."""
+        if self._awaited_since is None and not self.closed:
+            self._awaited_since = self._shared.loop.time()
+            self._shared.watched.add(self)
+
+    def ping(self) -> None:
+        """Request a sign of life now. A host that has rebooted responds by resetting the connection."""
+        self.pinged_at = self._shared.loop.time()
+        self.write(Kind.PING, 0, 0, ())
+        self.watch()
+
+    def excuse_silence(self, now: float) -> None:
+        """Restart the wait for a sign of life, because this side has not been reading."""
+        if self._awaited_since is not None:
+            self._awaited_since = now
+
     def check(self, now: float) -> None:
-        """Ping an idle peer, and close the connection if it has timed out. Called periodically."""
+        """Ping a silent peer, and close the connection if it has timed out. Called periodically while watched."""
         config = self._shared.config
         if not self.handshake_complete:
-            if (now - self._connected_at) * 1000 >= config.idle_timeout_ms:
-                self.close(f"no handshake within {config.idle_timeout_ms} ms")
+            if (now - self._connected_at) * 1000 >= config.handshake_timeout_ms:
+                self.close(f"no handshake within {config.handshake_timeout_ms} ms")
             return
+        if self._awaited_since is None:
+            if not (self._owner.awaits_response or self._reserved or self.cut):
+                self._shared.watched.discard(self)
+                return
+            self._awaited_since = self.received_at
         if self._reading_paused:
-            self.received_at = now  # reading is paused here, so the silence is not the peer's fault
-        silent_ms = (now - (self._cut_since or self.received_at)) * 1000
+            self.excuse_silence(now)
+        silent_ms = (now - (self._cut_since or self._awaited_since)) * 1000
         if silent_ms >= config.idle_timeout_ms:
             self.close(f"no data received for {silent_ms:.0f} ms")
         elif silent_ms >= config.ping_ms and (now - self.pinged_at) * 1000 >= config.ping_ms:
-            self.pinged_at = now
-            self.write(Kind.PING, 0, 0, ())
+            self.ping()
 
     # asyncio protocol callbacks.
 
@@ -209,6 +244,10 @@ class Link(asyncio.BufferedProtocol):
         sock = transport.get_extra_info("socket")
         if sock is not None and sock.family in {socket.AF_INET, socket.AF_INET6}:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            for name, value in _TCP_KEEPALIVE.items():
+                if hasattr(socket, name):
+                    sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
         if transport.get_extra_info("sslcontext") is None and sock is not None:
             self._output = DirectOutput(self._shared.loop, sock.fileno(), self.flush)
         else:
@@ -236,6 +275,8 @@ class Link(asyncio.BufferedProtocol):
             self._release()
         if size <= UNBUDGETED_FRAME_BYTES or self._shared.frames.take(self, size):
             self._reserved = size if size > UNBUDGETED_FRAME_BYTES else 0
+            if self._reserved:
+                self.watch()  # a sender that vanishes must not keep the memory
             return True
         if not self._reading_paused and self._transport is not None:
             self._reading_paused = True
@@ -260,6 +301,7 @@ class Link(asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         self.received_at = self._shared.loop.time()
+        self._awaited_since = None
         frames: list[bytearray] = []
         try:
             if self._receiving_in_place:
@@ -300,7 +342,9 @@ class Link(asyncio.BufferedProtocol):
         reason = self._close_reason
         if exc is not None:
             reason = tls_reason(exc) if self.encrypted else str(exc)
+        self.closed_by_peer = not self.closed and not isinstance(exc, TimeoutError)
         self.closed = self.mute = True
+        self._shared.watched.discard(self)
         self._transport = None
         self._output.close()
         self._splitter.frame = None

@@ -26,7 +26,7 @@ from engine.rpc.tls import RpcTls
 logger = logging.getLogger("engine.rpc")
 
 TLS_UPGRADE_INTERVAL_S = 60.0
-REPLACEMENT_TIMEOUT_S = 10.0
+REPLACEMENT_TIMEOUT_S = 30.0
 """Timeout for establishing a replacement connection."""
 REJECTION_REPORTED_S = 60.0
 """How long a rejected handshake is reported. A rejected broker retries every half second."""
@@ -60,7 +60,14 @@ class Network(Protocol):
         ...
 
     def is_up(self, node_id: int) -> bool:
-        """Whether there is a connection to the node."""
+        """Whether there is a connection to the node. A healthy node has none until it is used."""
+        ...
+
+    async def reach(self, node_id: int) -> bool:
+        """Connect if necessary, and return whether there is a connection.
+
+        It waits for at most `connect_timeout_ms`, and not at all while attempts are failing.
+        """
         ...
 
     def version_of(self, node_id: int) -> int:
@@ -132,9 +139,12 @@ class RpcNetwork:
         self._shared.tls = tls
 
     def renew(self) -> None:
-        """Apply changed TLS settings by replacing each peer connection. The new one opens first, so there is no gap."""
-        for node_id in self._peers:
-            self._renew(node_id)
+        """Apply changed TLS settings by replacing each open connection. The new one opens first, so there is no gap."""
+        for node_id, peer in self._peers.items():
+            if peer.up:
+                self._renew(node_id)
+            else:
+                peer.skip_backoff()
 
     def end_plain(self) -> int:
         """Close all remaining plaintext connections, inbound and outbound, and return their number."""
@@ -165,8 +175,9 @@ class RpcNetwork:
         peer = self._peers.get(node_id)
         if peer is None:
             return
+        peer.verify()  # its host may have rebooted
         if not peer.up:
-            peer.connect_now()
+            peer.skip_backoff()
         elif encrypted and self.tls.connects_with_tls and not peer.encrypted:
             self._renew(node_id)  # the peer now has TLS and accepts our certificate
 
@@ -180,7 +191,7 @@ class RpcNetwork:
                         self._renew(node_id)
 
     def set_peer(self, node_id: int, host: str, port: int) -> None:
-        """Set or replace a node's address, and connect to it."""
+        """Set or replace a node's address. The first message or call connects to it."""
         if self._closed:
             return  # called by a request still running after `close`; the connection would leak
         peer = self._peers.get(node_id)
@@ -188,8 +199,7 @@ class RpcNetwork:
             return
         if peer is not None:
             peer.close()
-        peer = self._peers[node_id] = self._make_peer(node_id, host, port)
-        peer.connect()
+        self._peers[node_id] = self._make_peer(node_id, host, port)
 
     def _make_peer(self, node_id: int, host: str, port: int) -> Peer:
         return Peer(
@@ -212,15 +222,12 @@ class RpcNetwork:
     async def _replace(self, node_id: int) -> None:
         old = self._peers.get(node_id)
         if old is None or not old.up:
-            if old is not None:
-                old.connect_now()
             return
         new = self._make_peer(node_id, old.host, old.port)
         try:
             async with asyncio.timeout(REPLACEMENT_TIMEOUT_S):
-                new.connect()
-                while not new.up:  # noqa: ASYNC110  # too rare for a signal of its own
-                    await asyncio.sleep(0.01)
+                while not await new.reach():  # noqa: ASYNC110  # each round requests another attempt
+                    await asyncio.sleep(0.05)
             if self._peers.get(node_id) is not old:
                 return
             if new.encrypted or old.encrypted:
@@ -251,6 +258,10 @@ class RpcNetwork:
         """Whether there is a connection to the node."""
         peer = self._peers.get(node_id)
         return peer is not None and peer.up
+
+    async def reach(self, node_id: int) -> bool:
+        peer = self._peers.get(node_id)
+        return peer is not None and await peer.reach()
 
     def version_of(self, node_id: int) -> int:
         """Return the protocol version of the current or most recent connection to the node."""
@@ -302,8 +313,6 @@ class RpcNetwork:
                 link.cut_off()
             elif link.cut:
                 link.close("disconnected by fault injection")
-        for peer in self._peers.values():
-            peer.connect()
 
     # `Network`.
 

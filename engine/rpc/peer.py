@@ -1,8 +1,8 @@
 """The outbound connection to one peer: reconnection with backoff, one-way messages, and calls with deadlines.
 
-States: idle → connecting → handshake → up → idle again when lost. While the peer is not up, messages are
-dropped (Raft resends them) and calls wait for the connection until their deadline. If this broker has TLS, it
-tries TLS first (`rpc/tls.py`).
+States: idle → connecting → handshake → up → idle again when lost. Only use of the peer starts an attempt.
+Messages wait for that attempt and are dropped if it fails (Raft resends them); calls wait for the connection
+until their deadline. If this broker has TLS, it tries TLS first (`rpc/tls.py`).
 """
 
 import asyncio
@@ -11,6 +11,7 @@ import os
 import socket
 import ssl
 from collections.abc import Callable
+from contextlib import suppress
 from uuid import UUID
 
 from engine.net.acceptor import tls_reason
@@ -37,6 +38,7 @@ logger = logging.getLogger("engine.rpc")
 RETIRE_TIMEOUT_S = 10.0
 """Maximum time that a replaced connection stays open for its in-flight calls."""
 
+_HANDSHAKE_TIMED_OUT = "no response to the handshake"
 _MESSAGE = Kind.MESSAGE  # looking a member up on its enum class is slow
 
 
@@ -76,9 +78,9 @@ class Peer:
         self.host = host
         self.port = port
         self.refused: RpcError | None = None
-        """The error of the last connection attempt, or None while connected."""
+        """The error of the last connection attempt, or None while connected or unused."""
         self.down_since: float | None = None
-        """Event loop time of the first failed connection attempt, or None while connected or before any attempt."""
+        """Event loop time of the first failed connection attempt, or None while connected or unused."""
         self.dropped = 0
         """Messages that could not be sent, since the start."""
         self.version = VERSION_MIN
@@ -101,6 +103,15 @@ class Peer:
         self._connecting: asyncio.Task[None] | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._handshake_timer: asyncio.TimerHandle | None = None
+        self._forget_timer: asyncio.TimerHandle | None = None
+        self._wanted = False
+        """Whether the peer was used since the last attempt began."""
+        self._held: list[tuple[int, bytes]] = []
+        """The method and payload of the messages that wait for the connection."""
+        self._held_bytes = 0
+        self._attempt_ended = asyncio.Event()
+        self._end_turn: Callable[[], None] = lambda: None
+        self._connected_at = 0.0
         self._backoff_ms = 0
         self._handshake: CallerHandshake | None = None
         self._calls: dict[int, _Call] = {}
@@ -112,15 +123,42 @@ class Peer:
         """Whether the connection is established and authenticated."""
         return self._up
 
+    @property
+    def awaits_response(self) -> bool:
+        return bool(self._calls)
+
     def send(self, method: int, payload: Payload, *, now: bool = False) -> bool:
-        """Send a one-way message; False when it was dropped (not connected, or too much queued)."""
+        """Send a one-way message; False when it was dropped because too much is queued."""
         link = self._link
-        if not self._up or link is None or not link.has_capacity:
-            self.dropped += 1
+        if not self._up or link is None:
             self.connect()
+            return self._hold(method, payload)
+        if not link.has_capacity:
+            self.dropped += 1
+            link.watch()
             return False
         link.write(_MESSAGE, method, 0, payload, now=now)
+        link.watch()
         return True
+
+    def _hold(self, method: int, payload: Payload) -> bool:
+        config = self._shared.config
+        if len(self._held) >= config.held_messages_max or self._held_bytes >= config.held_bytes_max:
+            self.dropped += 1
+            return False
+        data = b"".join(payload)
+        self._held.append((method, data))
+        self._held_bytes += len(data)
+        return True
+
+    async def reach(self) -> bool:
+        """See `Network.reach`."""
+        self.connect()
+        if not self._up and self.refused is None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._shared.config.connect_timeout_ms / 1000):
+                    await self._attempt_ended.wait()
+        return self._up
 
     async def call(self, method: int, payload: Payload, timeout_ms: int) -> memoryview:
         """Send a request and return the response payload. Raises `RpcError`."""
@@ -136,6 +174,7 @@ class Peer:
         self._calls[number] = _Call(method, payload, future, deadline)
         if self._up and link is not None:
             link.write(Kind.REQUEST, method, number, payload)
+            link.watch()
         else:
             self.connect()
         try:
@@ -145,17 +184,26 @@ class Peer:
             deadline.cancel()
 
     def connect(self) -> None:
-        """Start connecting, unless already connected, connecting or backing off."""
-        if not self._closed and self._link is None and self._connecting is None and self._retry is None:
+        """Request one connection attempt, after any backoff, unless connected."""
+        if self._closed or self._up:
+            return
+        self._wanted = self._link is not None or self._connecting is not None or self._retry is not None
+        if not self._wanted:
+            if self._forget_timer is not None:
+                self._forget_timer.cancel()
             self._connecting = self._shared.loop.create_task(self._connect())
 
-    def connect_now(self) -> None:
-        """Reset the backoff and connect immediately, because the node is known to be up."""
+    def skip_backoff(self) -> None:
+        """End the backoff, because the next attempt is likely to succeed."""
         self._backoff_ms = 0
         if self._retry is not None:
             self._retry.cancel()
-            self._retry = None
-        self.connect()
+            self._backoff_ended()
+
+    def verify(self) -> None:
+        """Check that an established connection still leads to a running process."""
+        if self._up and self._link is not None:
+            self._link.ping()
 
     @property
     def encrypted(self) -> bool:
@@ -163,7 +211,7 @@ class Peer:
         return self._link is not None and self._link.encrypted
 
     def drop(self, reason: str) -> None:
-        """Close the connection, which triggers a reconnect."""
+        """Close the connection. The next use opens a new one."""
         if self._link is not None:
             self._link.close(reason)
 
@@ -189,7 +237,8 @@ class Peer:
     def close(self) -> None:
         """Close the connection and fail all pending calls."""
         self._closed = True
-        for handle in (self._retry, self._handshake_timer):
+        self._end_attempt()
+        for handle in (self._retry, self._handshake_timer, self._forget_timer):
             if handle is not None:
                 handle.cancel()
         if self._connecting is not None:
@@ -209,15 +258,19 @@ class Peer:
 
     async def _connect(self) -> None:
         config = self._shared.config
+        timeout_reason = f"no connection within {config.connect_timeout_ms} ms"
         try:
             async with asyncio.timeout(config.connect_timeout_ms / 1000):
                 while self.node_id in self._shared.cut:  # noqa: ASYNC110  # packets into nowhere: no answer, no refusal
                     await asyncio.sleep(config.backoff_min_ms / 1000)
-                await self._open()
+                sock = await _connect_socket(self._shared.loop, self.host, self.port)
+            self._connected_at, timeout_reason = self._shared.loop.time(), _HANDSHAKE_TIMED_OUT
+            async with asyncio.timeout(config.handshake_timeout_ms / 1000):
+                await self._open(sock)
         except HelloRefused as refused:
             self._failed(refused)
         except (OSError, TimeoutError) as error:
-            reason = _reason(error) or f"no connection within {config.connect_timeout_ms} ms"
+            reason = _reason(error) or timeout_reason
             if self._link is not None:
                 self._abandon_handshake(self._link, reason)
             else:
@@ -225,24 +278,41 @@ class Peer:
         finally:
             self._connecting = None
 
-    async def _open(self) -> None:
-        """Connect, over TLS where both ends have it. Raises OSError, `HelloRefused`."""
+    async def _open(self, sock: socket.socket) -> None:
+        """Turn the socket into a link, over TLS where both ends have it. Raises OSError, `HelloRefused`."""
         shared, tls = self._shared, self._shared.tls
-        if tls.connects_with_tls and not (self._try_plaintext_next and tls.connects_in_plaintext):
-            sock = await _connect_socket(shared.loop, self.host, self.port)
-            try:
-                await shared.loop.create_connection(
-                    lambda: Link(shared, self), sock=sock, ssl=tls.client, server_hostname=""
-                )
-                return
-            except (ssl.SSLError, ConnectionResetError, ConnectionAbortedError) as error:
-                if isinstance(error, ssl.SSLCertVerificationError):
-                    refused = self._tls_failed(f"its certificate is not valid: {error.verify_message}")
-                    if not tls.connects_in_plaintext:
-                        raise refused from error
-                elif not tls.connects_in_plaintext:
-                    raise ConnectionAbortedError(f"TLS is required, and {tls_reason(error)}") from error
+        pacer = shared.first_attempts if self.refused is None else shared.retries
+        try:
+            # Only after the TCP connection, so that dead peers take no turns.
+            self._end_turn = await pacer.take_turn()
+        except asyncio.CancelledError:
+            sock.close()
+            raise
+        if not tls.connects_with_tls or (self._try_plaintext_next and tls.connects_in_plaintext):
+            await shared.loop.create_connection(lambda: Link(shared, self), sock=sock)
+            return
+        try:
+            await shared.loop.create_connection(
+                lambda: Link(shared, self), sock=sock, ssl=tls.client, server_hostname=""
+            )
+            return
+        except ssl.SSLCertVerificationError as error:
+            refused = self._tls_failed(f"its certificate is not valid: {error.verify_message}")
+            if not tls.connects_in_plaintext:
+                raise refused from error
+        except (ssl.SSLError, ConnectionResetError, ConnectionAbortedError) as error:
+            if self._listener_may_have_timed_out():
+                raise TimeoutError from error
+            if not tls.connects_in_plaintext:
+                raise ConnectionAbortedError(f"TLS is required, and {tls_reason(error)}") from error
         await shared.loop.create_connection(lambda: Link(shared, self), self.host, self.port)
+
+    def _listener_may_have_timed_out(self) -> bool:
+        """A listener closes without a TLS alert both on a bad certificate and on a timeout.
+
+        The shortest handshake deadline of any release is `idle_timeout_ms`.
+        """
+        return (self._shared.loop.time() - self._connected_at) * 1000 >= self._shared.config.idle_timeout_ms
 
     def _tls_failed(self, detail: str) -> HelloRefused:
         """Record and log a problem with either side's certificate, and return the error to raise."""
@@ -269,16 +339,39 @@ class Peer:
             PEER_REFUSED.report(str(self.node_id), f"{self}: {error}", fix=FIXES.get(error.code))
         if self.down_since is None:
             self.down_since = self._shared.loop.time()
+        self.dropped += len(self._held)
+        self._end_attempt()
+        self._back_off()
+
+    def _end_attempt(self) -> None:
+        self._held, self._held_bytes = [], 0
+        self._end_turn()
+        self._attempt_ended.set()
+        self._attempt_ended.clear()
+
+    def _back_off(self) -> None:
         if self._closed or self._retry is not None:
             return
         config = self._shared.config
         self._backoff_ms = min(max(2 * self._backoff_ms, config.backoff_min_ms), config.backoff_max_ms)
         delay_ms = self._backoff_ms * (0.5 + self._shared.jitter.random() / 2)
-        self._retry = self._shared.loop.call_later(delay_ms / 1000, self._reconnect)
+        self._retry = self._shared.loop.call_later(delay_ms / 1000, self._backoff_ended)
 
-    def _reconnect(self) -> None:
+    def _backoff_ended(self) -> None:
         self._retry = None
-        self.connect()
+        if self._connecting is not None:
+            self._back_off()  # the failed attempt's task has not finished
+        elif self._wanted or self._calls:
+            self.connect()
+        else:
+            self._forget_timer = self._shared.loop.call_later(
+                self._shared.config.forget_ms / 1000, self._forget
+            )
+
+    def _forget(self) -> None:
+        self.refused = self.down_since = self.tls_fault = None
+        self._backoff_ms = 0
+        self._try_plaintext_next = False
 
     # `LinkOwner` callbacks.
 
@@ -299,11 +392,11 @@ class Peer:
         link.write(Kind.HELLO, 0, 0, (self._handshake.hello,))
         if self.node_id in self._shared.cut:
             link.cut_off()
-        self._handshake_timer = self._shared.loop.call_later(
-            self._shared.config.connect_timeout_ms / 1000,
+        self._handshake_timer = self._shared.loop.call_at(
+            self._connected_at + self._shared.config.handshake_timeout_ms / 1000,
             self._abandon_handshake,
             link,
-            "no response to the handshake",
+            _HANDSHAKE_TIMED_OUT,
         )
 
     def link_frame(self, link: Link, kind: Kind, method: int, correlation: int, payload: memoryview) -> None:
@@ -363,13 +456,21 @@ class Peer:
                 )
                 return
             self.tls_fault = None
+        self._established(link, result.version)
+
+    def _established(self, link: Link, version: int) -> None:
         self._try_plaintext_next = False
         link.handshake_done(FRAME_BYTES_MAX)
-        self.version = result.version
-        self._up = True
+        self.version = version
+        self._up, self._wanted = True, False
         self._backoff_ms = 0
         self.refused = self.down_since = None
         PEER_REFUSED.clear(str(self.node_id))
+        if self._held or self._calls:
+            link.watch()
+        for method, data in self._held:
+            link.write(_MESSAGE, method, 0, (data,))
+        self._end_attempt()
         for number, call in self._calls.items():
             link.write(Kind.REQUEST, call.method, number, call.payload)
         if self._on_up is not None:
@@ -387,7 +488,7 @@ class Peer:
             self._on_refused(self.node_id, refused)
 
     def link_lost(self, link: Link, reason: str) -> None:
-        """Fail in-flight calls, whose outcome is unknown, and schedule a reconnect."""
+        """Fail in-flight calls, whose outcome is unknown, and back off."""
         self._shared.links.discard(link)
         if link is not self._link:
             return
@@ -395,17 +496,22 @@ class Peer:
         if self._handshake_timer is not None:
             self._handshake_timer.cancel()
             self._handshake_timer = None
-        if self._tls_unconfirmed:
-            self._tls_unconfirmed, self._try_plaintext_next = False, True
+        was_unconfirmed, self._tls_unconfirmed = self._tls_unconfirmed, False
+        if was_unconfirmed and link.closed_by_peer and not self._listener_may_have_timed_out():
+            self._try_plaintext_next = True
             refused = self._tls_failed(f"it refuses this broker's certificate: {reason}")
             if not self._shared.tls.connects_in_plaintext:
                 self.refused = refused
+        if was_up and link.closed_by_peer:
+            # Not an error to keep: the peer may be back before its next use.
+            logger.info("%s: %s", self, reason)
+            self._back_off()
+        elif not self._closed:
+            self._failed(self.refused or PeerUnreachable(f"{self}: {reason}"))
         if was_up:
             self._fail_calls(PeerUnreachable(f"{self}: {reason}"))
             if self._on_down is not None:
                 self._on_down(self.node_id)
-        if not self._closed:
-            self._failed(self.refused or PeerUnreachable(f"{self}: {reason}"))
 
     def _fail_calls(self, error: RpcError) -> None:
         for call in tuple(self._calls.values()):

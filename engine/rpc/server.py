@@ -25,7 +25,7 @@ from engine.rpc.shared import RpcShared
 
 logger = logging.getLogger("engine.rpc")
 
-BACKLOG = 128
+BACKLOG = 1_024
 REFUSALS_MAX = 1_024
 
 MessageHandler = Callable[[int, memoryview], None]
@@ -129,19 +129,26 @@ class RpcServer:
         """Return an error if another process is already connected with the caller's node id, otherwise None.
 
         Two processes with one node id would vote twice, and each would acknowledge records that the other
-        lacks. A dead process does not block its successor: its kernel closes its connections, or they time
-        out if the host is down.
+        lacks. A dead process does not block its successor: after a power loss its idle connections still look
+        open, so the successor is told to retry until a ping has shown whether they are.
         """
         node_id, process = hello.identity.node_id, hello.identity.fields.get(Field.PROCESS)
         if node_id == NO_NODE or not process:
             return None
-        for caller in self.callers:
-            if caller.node_id == node_id and caller.process not in {b"", process}:
+        rivals = [
+            each for each in self.callers if each.node_id == node_id and each.process not in {b"", process}
+        ]
+        for caller in rivals:
+            if caller.probe_for(process):
                 return HelloRefused(
                     Refusal.RUNNING,
                     f"broker {node_id} is already running on {caller.host}, and this is another process with a copy of its "
                     "data directory; to let this host join as a new broker, start with an empty data_directory",
                 )
+        if rivals:
+            return HelloRefused(
+                Refusal.NOT_READY, f"it is checking whether broker {node_id} is already running"
+            )
         return None
 
     def _accept(self) -> Link:
@@ -161,6 +168,8 @@ def is_private(host: str) -> bool:
 class Caller:
     """One inbound connection."""
 
+    awaits_response = False
+
     def __init__(self, server: "RpcServer", shared: RpcShared) -> None:
         self._server = server
         self._shared = shared
@@ -169,6 +178,9 @@ class Caller:
         self._link: Link | None = None
         self._tasks = TaskSet()
         self._guest_timer: asyncio.TimerHandle | None = None
+        self._claimant = b""
+        """The last other process that claimed this caller's node id."""
+        self._claimed_at = 0.0
 
     @property
     def node_id(self) -> int:
@@ -199,8 +211,18 @@ class Caller:
         if self._link is not None:
             self._link.close(reason)
 
+    def probe_for(self, claimant: bytes) -> bool:
+        """Ping the caller, and return whether it has sent data since that process first claimed its node id."""
+        if self._link is None:
+            return False
+        if claimant != self._claimant:
+            self._claimant, self._claimed_at = claimant, self._shared.loop.time()
+        self._link.ping()
+        return self._link.received_at > self._claimed_at
+
     def link_made(self, link: Link) -> None:
-        """Register the connection. The handshake must complete within `idle_timeout_ms`."""
+        """Register the connection. The handshake must complete within `handshake_timeout_ms`."""
+        link.watch()
         self._link = link
         self._shared.links.add(link)
         self._server.callers.add(self)

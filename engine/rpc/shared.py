@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from engine.rpc.config import RpcConfig
 from engine.rpc.hello import VERSION_MAX
+from engine.rpc.pacing import HandshakePacer
 from engine.rpc.secret import Secrets
 from engine.rpc.tls import RpcTls
 
@@ -59,14 +60,17 @@ class RpcShared:
         "_dirty",
         "config",
         "cut",
+        "first_attempts",
         "frames",
         "jitter",
         "links",
         "loop",
         "receive_view",
+        "retries",
         "secrets",
         "tls",
         "version_max",
+        "watched",
     )
 
     def __init__(
@@ -82,6 +86,11 @@ class RpcShared:
         self.receive_view = memoryview(bytearray(RECEIVE_BUFFER_BYTES))
         """One buffer serves all links, because the event loop fills and delivers it in a single step."""
         self.links: set[Link] = set()
+        self.watched: set[Link] = set()
+        """The links that await a sign of life. The others cost no periodic work."""
+        self.first_attempts = HandshakePacer()
+        self.retries = HandshakePacer()
+        """Peers whose last attempt failed queue separately, so that they do not delay the others."""
         self.frames = FrameBudget(config.frames_bytes_max)
         self.secrets = Secrets()
         """The secrets used to authenticate in both directions."""
@@ -120,9 +129,9 @@ class RpcShared:
         now = self.loop.time()
         if now - self._checked_at > 4 * _CHECK_S:
             # This process was stalled, so data that peers sent meanwhile is still unread. Do not time them out.
-            for link in self.links:
-                link.received_at = now
+            for link in self.watched:
+                link.excuse_silence(now)
         self._checked_at = now
-        for link in tuple(self.links):
+        for link in tuple(self.watched):
             link.check(now)
         self._check_timer = self.loop.call_later(_CHECK_S, self._check)

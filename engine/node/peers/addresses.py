@@ -25,6 +25,8 @@ REMOVED_PEER_S = 3.0
 """How long the connection to a removed broker is kept, so that it learns of its removal."""
 DISCOVERY_INTERVAL_S = 1.0
 """Interval between requests to the seeds for the addresses of unreachable brokers."""
+DISCOVERY_INTERVAL_S_MAX = 10.0
+"""The interval grows to this during an outage, because each request costs every seed a handshake."""
 OTHER_CLUSTER_CHECK_S = 60.0
 """How often a single broker checks whether its seeds belong to another cluster."""
 
@@ -62,7 +64,8 @@ class PeerAddresses:
         A single broker with seeds also checks whether they have created another cluster meanwhile.
         """
         network, formation = self._network, self._formation
-        checked_at = asyncio.get_running_loop().time()
+        checked_at = asked_at = asyncio.get_running_loop().time()
+        pause_s = 0.0
         while True:
             await asyncio.sleep(DISCOVERY_INTERVAL_S)
             await self._request_secret()
@@ -75,9 +78,14 @@ class PeerAddresses:
                     logger.error("%s", error)
             removed = self._controller.state.brokers.removed
             unreachable = [
-                node for node in network.peers() if not network.is_up(node) and node not in removed
+                node
+                for node, peer in network.peers().items()
+                if peer.refused is not None and node not in removed
             ]
-            if unreachable:
+            if not unreachable:
+                pause_s = 0.0
+            elif now - asked_at >= pause_s:
+                asked_at, pause_s = now, min(pause_s + DISCOVERY_INTERVAL_S / 2, DISCOVERY_INTERVAL_S_MAX)
                 for node_id, (host, port) in (await formation.addresses()).items():
                     if node_id in unreachable:
                         set_peer(network, node_id, host, port)

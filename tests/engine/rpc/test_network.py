@@ -28,7 +28,9 @@ from engine.rpc.network import RpcNetwork
 from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 CLUSTER = UUID(int=77)
-FAST = RpcConfig(connect_timeout_ms=500, backoff_min_ms=1, backoff_max_ms=20, ping_ms=50, idle_timeout_ms=600)
+FAST = RpcConfig(
+    handshake_timeout_ms=600, backoff_min_ms=1, backoff_max_ms=20, ping_ms=50, idle_timeout_ms=600
+)
 
 
 class Cluster:
@@ -54,6 +56,13 @@ class Cluster:
             await node.close()
 
 
+def used(network, node_id=2):
+    """Return the peer after requesting a connection to it."""
+    peer = network.peers()[node_id]
+    peer.connect()
+    return peer
+
+
 def run(scenario, loop_factory=None):
     async def main():
         cluster = Cluster()
@@ -75,7 +84,7 @@ def test_served_requests_and_their_errors_are_counted():
     async def scenario(cluster):
         node1, node2 = await cluster.pair()
         node2.on_request(7, respond)
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
         await node1.call(2, 7, (b"good",), timeout_ms=20_000)
         for method in (7, 8):
             with pytest.raises(RemoteError):
@@ -94,7 +103,7 @@ def test_send_now_writes_at_once_and_in_order():
         node1, node2 = await cluster.pair()
         messages = []
         node2.on_message(5, lambda node, payload: messages.append(bytes(payload)))
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
         link = node1._peers[2]._link
         assert node1.send(2, 5, (b"first",))
         assert link.queued_bytes > 0
@@ -151,16 +160,16 @@ def test_responses_may_arrive_out_of_order():
 def test_a_second_process_of_a_node_is_refused_while_the_first_is_connected():
     async def scenario(cluster):
         first, other = await cluster.pair()
-        await until(lambda: first.is_up(2))
+        await until(lambda: used(first).up)
         copy = await cluster.add(1)
         copy.set_peer(2, *other.address)
-        await until(lambda: isinstance(copy.peers()[2].refused, HelloRefused))
+        await until(lambda: isinstance(used(copy).refused, HelloRefused))
         refused = copy.peers()[2].refused
         assert refused.code == Refusal.RUNNING
         assert "broker 1 is already running on 127.0.0.1" in str(refused)
         assert first.is_up(2)
         await first.close()
-        await until(lambda: copy.is_up(2))
+        await until(lambda: used(copy).up)
 
     run(scenario)
 
@@ -168,13 +177,13 @@ def test_a_second_process_of_a_node_is_refused_while_the_first_is_connected():
 def test_a_closed_network_makes_no_connections():
     async def scenario(cluster):
         first, other = await cluster.pair()
-        await until(lambda: first.is_up(2))
+        await until(lambda: used(first).up)
         await first.close()
         first.set_peer(2, *other.address)  # as a request still in flight might do
         assert not first.peers()
         again = await cluster.add(1)
         again.set_peer(2, *other.address)
-        await until(lambda: again.is_up(2))
+        await until(lambda: used(again).up)
 
     run(scenario)
 
@@ -239,7 +248,8 @@ def test_client_connects_to_a_late_peer_and_reconnects_after_restart():
         node1.on_up.append(ups.append)
         node1.on_down.append(downs.append)
         node1.set_peer(2, "127.0.0.1", port)
-        assert not node1.send(2, 5, (b"dropped",))
+        node1.send(2, 5, (b"dropped",))
+        await until(lambda: node1.peers()[2].dropped == 1)
 
         async def echo(node, payload):
             return (payload,)
@@ -300,10 +310,10 @@ def test_lasting_handshake_rejection_is_a_condition_until_the_peers_connect(monk
         node1.set_peer(2, *node2.address)
         with pytest.raises(HelloRefused):
             await node1.call(2, 6, (), timeout_ms=2000)
-        await until(both_sides_report)
+        await until(lambda: used(node1).refused and both_sides_report())
         assert all("copy of the data directory" in each.fix for each in TABLE.active())
         refusal[0] = None
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
         assert TABLE.active() == []
 
     run(scenario)
@@ -339,6 +349,7 @@ def test_handshake_with_a_silent_peer_times_out():
 
         server = await asyncio.start_server(mute, "127.0.0.1", 0)
         node1.set_peer(2, *server.sockets[0].getsockname())
+        used(node1)
         await hello.wait()
         await until(lambda: node1.peers()[2].refused is not None)
         assert "no response to the handshake" in str(node1.peers()[2].refused)
@@ -349,19 +360,20 @@ def test_handshake_with_a_silent_peer_times_out():
     run(scenario)
 
 
-@pytest.mark.parametrize("turns", range(5))
+@pytest.mark.parametrize("turns", range(8))
 @pytest.mark.parametrize("loop_factory", [asyncio.new_event_loop, uvloop.new_event_loop])
 def test_connection_succeeds_after_the_event_loop_stalls(loop_factory, turns):
     """A connection that completes and times out in the same loop iteration is retried."""
-    config = replace(FAST, connect_timeout_ms=50)
+    config = replace(FAST, connect_timeout_ms=50, handshake_timeout_ms=50)
 
     async def scenario(cluster):
         node1, node2 = await cluster.add(1, config=config), await cluster.add(2)
         node1.set_peer(2, *node2.address)
+        used(node1)
         for _ in range(turns):
             await asyncio.sleep(0)
         time.sleep(0.1)  # noqa: ASYNC251  # the loop stands still
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
 
     run(scenario, loop_factory)
 
@@ -369,7 +381,7 @@ def test_connection_succeeds_after_the_event_loop_stalls(loop_factory, turns):
 def test_idle_connections_stay_open():
     async def scenario(cluster):
         node1, _node2 = await cluster.pair()
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
         downs = []
         node1.on_down.append(downs.append)
         await asyncio.sleep(1.5)
@@ -411,7 +423,7 @@ def test_queues_are_bounded():
             return ()
 
         node2.on_request(7, never)
-        await until(lambda: node1.is_up(2))
+        await until(lambda: used(node1).up)
         sent = [
             node1.send(2, 5, (bytes(60_000),)) for _ in range(4)
         ]  # nothing is flushed within one loop iteration
@@ -475,6 +487,7 @@ def test_joining_peer_is_reconnected_without_waiting_for_backoff():
         assert not call.done()
         node2.secrets.cluster = b"s" * 32
         node2.set_peer(1, *node1.address)
+        used(node2, 1)
         assert bytes(await call) == b"1 x"
 
     run(scenario)
@@ -482,7 +495,7 @@ def test_joining_peer_is_reconnected_without_waiting_for_backoff():
 
 def test_unauthenticated_connections_are_bounded_in_number_and_time():
     async def scenario(cluster):
-        config = replace(FAST, unauthenticated_per_address_max=3, idle_timeout_ms=300)
+        config = replace(FAST, unauthenticated_per_address_max=3, handshake_timeout_ms=300)
         node2 = await trusted(cluster, 2, config=config)
         streams = [await asyncio.open_connection(*node2.address) for _ in range(5)]
         hello = b"".join(encode_frame(Kind.HELLO, 0, 0, (bytes(50),)))

@@ -157,7 +157,8 @@ def test_invalid_certificate_is_rejected_and_reported(run, caplog, options, expe
         # When plaintext is allowed, the nodes fall back to it and still report the TLS error.
         for node in (good, bad):
             node.tls.listener.mode = TlsMode.BOTH
-        await until(lambda: good.is_up(2) and bad.is_up(1))
+        await until(lambda: good.send(2, 5, ()) and good.is_up(2))
+        await until(lambda: bad.send(1, 5, ()) and bad.is_up(1))
         assert cluster.encrypted() == set()
         assert good.tls_fault_of(2)
 

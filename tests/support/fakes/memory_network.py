@@ -110,6 +110,9 @@ class MemoryNetwork:
     def is_up(self, node_id):
         return self.hub.passes(self.node_id, node_id)
 
+    async def reach(self, node_id):
+        return self.is_up(node_id)
+
     def version_of(self, node_id):
         return VERSION_MAX
 
