@@ -153,10 +153,10 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
 
 
 def _accepts_log(replica: Replica, request: VoteRequest) -> bool:
-    """Return whether the candidate's log is acceptable. An untrusted log is compared only if it may be elected."""
+    """Return whether the candidate's log is acceptable. This log is compared only if it could be elected instead."""
     if request.sender in replica.waived_for and not _is_longest_candidate(replica, request):
         return False
-    if replica.integrity is Integrity.UNTRUSTED and not replica.counts_for(replica.node):
+    if not replica.counts_for(replica.node):
         return True
     return is_up_to_date(replica, request)
 

@@ -380,7 +380,7 @@ class Host:
         if not response.prevote:
             self.world.elections.votes(self.node, response.term, response.to)
         request, log = self.stepped, self.core.log
-        is_trusted = self.core.integrity is not Integrity.UNTRUSTED
+        is_trusted = not self.core.lost_log
         if is_trusted and isinstance(request, VoteRequest) and request.sender == response.to:
             require(
                 (request.last_term, request.last) >= (log.last_term, log.end),

@@ -361,6 +361,14 @@ def test_the_previous_leader_is_elected_by_an_unverified_voter_unless_it_lost_da
     assert leaders(group) == expected
 
 
+def test_a_learner_with_the_longest_log_does_not_block_unverified_voters():
+    group = replicated()
+    for number, integrity in ((1, Integrity.UNVERIFIED), (2, Integrity.UNVERIFIED), (3, Integrity.LEARNING)):
+        restart(group, number, integrity, truncated(group, number))
+    run(group)
+    assert leaders(group) == [2]
+
+
 def test_a_transfer_to_an_unverified_voter_leaves_a_leader():
     group = replicated()
     group.isolate(3)
