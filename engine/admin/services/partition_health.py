@@ -108,8 +108,13 @@ class _Replicas:
             return Reason.STORAGE_FAILED
         if self._all_healthy and item.leader >= 0 and not item.lagging:
             return None
+        reason = self._reason_among(item, set(item.previous or item.replicas))
+        if reason is Reason.NO_LEADER and item.previous:  # either side of a move may be the voters
+            return self._reason_among(item, set(item.replicas))
+        return reason
+
+    def _reason_among(self, item: PartitionView, voters: set[int]) -> Reason | None:
         name = f"{item.topic}/{item.partition}"
-        voters = set(item.previous or item.replicas)
         quorum = majority(len(voters))
         failed = {node for node in voters if (name, node) in self._failed}
         up = voters - self._down - failed

@@ -90,6 +90,9 @@ def _condition_hint(overview: Json) -> str | None:
 def lost_logs_hint(overview: Json) -> str | None:
     """Return the hint for partitions that have no leader because replicas lost their logs, if there are any."""
     leaderless = set(overview.get("leaderless_partitions") or ())
+    for group in overview.get("unusable_partitions") or ():
+        if group["reason"] == "no_leader":  # enough replicas are left, as when one of two is being refilled
+            leaderless -= set(group["partitions"])
     lost = [each.rpartition(" on node ") for each in overview.get("refilling_replicas") or ()]
     if nodes := sorted({node for name, _, node in lost if name in leaderless}, key=int):
         return (

@@ -72,7 +72,12 @@ def command(
             run.out.emit(lost_partitions if run.out.compatible else rows, Table(COLUMNS, rows))
             return
         run.out.preview(Table(COLUMNS, rows))
-        empty = sum(not row["survivors"] for row in rows)
+        # A running broker continues with what is left of its logs.
+        running = {broker["node_id"] for broker in client.brokers.all() if broker.get("is_alive")}
+        empty = sum(
+            not row["survivors"] and running.isdisjoint(item.get("dead_nodes") or ())
+            for row, item in zip(rows, lost_partitions, strict=True)
+        )
         question = f"Declare broker(s) {', '.join(map(str, dead))} lost and force recovery of {len(rows)} partition(s)"
         question += f", {empty} of which lose all data?" if empty else "? Data may be lost."
         if not run.out.confirm(question, flag="--no-confirm", assume_yes=no_confirm):

@@ -52,6 +52,12 @@ def unusable(states, partitions, min_insync=1):
         ({0: UNVERIFIED, 1: REFILLING, 2: DOWN}, {"leader": -1}, 1, "lost_majority"),
         ({1: REFILLING}, {"replicas": (0, 1)}, 1, None),
         ({1: REFILLING}, {"previous": (0, 1), "leader": -1}, 1, "lost_majority"),
+        (
+            {0: DOWN},
+            {"replicas": (0,), "previous": (1,), "leader": -1},
+            1,
+            "lost_majority",
+        ),  # a cancelled move
         ({1: DOWN}, {"replicas": (0, 1)}, 1, "lost_majority"),
         ({0: DOWN}, {"replicas": (0,), "leader": -1}, 1, "lost_majority"),
         ({0: {**DOWN, "relayed": True}}, {"replicas": (0,)}, 1, None),
