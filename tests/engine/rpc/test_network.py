@@ -529,3 +529,58 @@ def test_large_frames_of_all_peers_share_a_budget():
         assert {len(respond) for respond in responses} == {len(big) + 2}
 
     run(scenario)
+
+
+def test_first_message_connects_and_an_idle_link_is_not_watched():
+    async def scenario(cluster):
+        node1, node2 = await cluster.pair()
+        messages = []
+        node2.on_message(5, lambda _node, payload: messages.append(bytes(payload)))
+        await asyncio.sleep(0.05)
+        assert not node2.metrics.connections
+        assert node1.send(2, 5, (b"first",))
+        await until(lambda: messages == [b"first"])
+        await until(lambda: not node1._shared.watched and not node2._shared.watched)
+        assert node1.is_up(2)
+
+    run(scenario)
+
+
+def test_the_error_of_an_unused_peer_is_forgotten():
+    async def scenario(cluster):
+        node1, node2 = await cluster.pair(config=replace(FAST, forget_ms=100))
+        await node2.close()
+        assert not await node1.reach(2)
+        assert node1.unreachable(2, 0)
+        await until(lambda: node1.unreachable(2, 0) is None)
+
+    run(scenario)
+
+
+def test_a_silent_link_does_not_make_a_rebooted_broker_a_duplicate():
+    async def scenario(cluster):
+        first, other = await cluster.pair()
+        other.on_request(6, echo)
+        await until(lambda: used(first).up)
+        first.peers()[2]._link.mute = True
+        rebooted = await cluster.add(1)
+        rebooted.set_peer(2, *other.address)
+        try:
+            assert bytes(await rebooted.call(2, 6, (b"x",), timeout_ms=60_000)) == b"1 x"
+        finally:
+            await first.close()
+
+    run(scenario)
+
+
+def test_hung_peers_do_not_starve_other_handshakes():
+    async def scenario(cluster):
+        node1, node2 = await cluster.pair(config=replace(FAST, handshake_timeout_ms=600_000))
+        node2.on_request(6, echo)
+        with socket.create_server(("127.0.0.1", 0)) as hung:
+            for node_id in range(10, 30):
+                node1.set_peer(node_id, *hung.getsockname())
+                used(node1, node_id)
+            assert bytes(await node1.call(2, 6, (b"x",), timeout_ms=60_000)) == b"1 x"
+
+    run(scenario)

@@ -192,3 +192,16 @@ def test_a_new_broker_with_a_certificate_may_call_from_a_public_address(run, mon
             await new.call_address(*member.address, 6, (b"x",), **call_options)
 
     run(scenario)
+
+
+def test_a_handshake_timeout_is_not_a_certificate_fault(run):
+    async def scenario(cluster):
+        caller = await cluster.add(1, cluster.tls(1, TlsMode.TLS_ONLY))
+        caller._shared.config = RpcConfig(handshake_timeout_ms=300)
+        silent = await cluster.add(2, cluster.tls(2, TlsMode.TLS_ONLY))
+        silent.cut_off([1])
+        caller.send(2, 5, ())
+        await until(lambda: caller.unreachable(2, 0))
+        assert (caller.tls_fault_of(2), caller.handshake_error_of(2)) == (None, None)
+
+    run(scenario)
