@@ -40,8 +40,8 @@ def command() -> None:
             )
         begin.update_members(access)
         ca = load_authority(access.journal)
-        results = []
-        for node in access.nodes:
+
+        def renew(node: int) -> ItemResult:
             error: RpkError | None = None
             ends = None
             try:
@@ -51,6 +51,8 @@ def command() -> None:
                 ends = expiry_date(access.broker(node).tls.status()["certificate"])
             except RpkError as failure:
                 error = failure
-            results.append(ItemResult(str(node), error, ends=ends))
+            return ItemResult(str(node), error, ends=ends)
+
+        results = access.on_all(renew)
     columns = (Column("BROKER", "name"), Column("STATUS", "status"), Column("CERTIFICATE-ENDS", "ends"))
     run.out.results("broker", results, columns)

@@ -6,10 +6,12 @@ settings are accepted.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import TypeVar
 
 from rpk.client.admin import AdminClient
 from rpk.client.deadline import Deadline
+from rpk.client.fan_out import fan_out
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.config.run import Run
@@ -25,6 +27,8 @@ ACCEPT_TLS, LOGIN = "accept-tls", "user"
 """Names of the steps that change how rpk connects. The first is per broker, as in `accept-tls 0`."""
 VERIFY_COMMANDS = (("topic", "list"), ("security", "user", "list"))
 """The commands that verify a new profile, one per API."""
+
+V = TypeVar("V")
 
 
 class RolloutClients:
@@ -67,7 +71,8 @@ class RolloutClients:
     @property
     def settings(self) -> Settings:
         """The settings with the TLS options and credentials that currently work, and the brokers that accept them."""
-        with_tls = [node for node in self.nodes if self.journal.is_done(f"{ACCEPT_TLS} {node}")]
+        done = self.journal.done_names()
+        with_tls = [node for node in self.nodes if f"{ACCEPT_TLS} {node}" in done]
         # Use plaintext only while no broker has TLS. A broker that joined later has no certificate yet.
         nodes = with_tls or self.nodes
         values = {
@@ -93,6 +98,15 @@ class RolloutClients:
         return settings.admin_tls if api == "admin" else settings.kafka_tls
 
     # ---- clients
+
+    def on_all(self, call: Callable[[int], V]) -> list[V]:
+        """Call `call` concurrently with each broker's id. Once all have ended, raise the first error, if any."""
+        results = []
+        for result in fan_out(self.nodes, call).values():
+            if isinstance(result, RpkError):
+                raise result
+            results.append(result)
+        return results
 
     def cluster(self, extra_addresses: Sequence[str] = ()) -> AdminClient:
         """Return an Admin API client for cluster-wide requests. `extra_addresses`: addresses that the journal may lack."""

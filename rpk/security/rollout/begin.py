@@ -9,6 +9,7 @@ from typing import Any
 
 from rpk.client import admin
 from rpk.client.admin import AdminClient, Json
+from rpk.client.fan_out import fan_out
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.members import Member, members
 from rpk.client.same_cluster import ADMIN, KAFKA, require_same_cluster
@@ -170,15 +171,15 @@ def _without_tls(access: RolloutClients) -> list[int]:
     """Return the brokers that were issued certificates but no longer accept TLS, because it was disabled or
     `tls/` was deleted.
     """
-    nodes = []
-    for node in access.nodes:
-        if access.journal.is_done(f"{ACCEPT_TLS} {node}"):
-            try:
-                access.broker(node).cluster.uuid()
-            except RpkError as error:
-                if error.name == "TLS_TO_PLAINTEXT":
-                    nodes.append(node)
-    return nodes
+    done = access.journal.done_names()
+    errors = _probe(access, [node for node in access.nodes if f"{ACCEPT_TLS} {node}" in done])
+    return [node for node, error in errors.items() if error.name == "TLS_TO_PLAINTEXT"]
+
+
+def _probe(access: RolloutClients, nodes: Iterable[int]) -> dict[int, RpkError]:
+    """Return the errors of the brokers that do not serve a request."""
+    results = fan_out(nodes, lambda node: access.broker(node).cluster.uuid())
+    return {node: result for node, result in results.items() if isinstance(result, RpkError)}
 
 
 def check_tls(access: RolloutClients) -> None:
@@ -214,20 +215,12 @@ def require_all_reachable(access: RolloutClients) -> None:
     Before raising, make inter-broker TLS optional on the others: the broker may have lost its certificate,
     and serves no requests until it has reached them.
     """
-    reachable: list[int] = []
-    down: dict[int, RpkError] = {}
-    for node in access.nodes:
-        try:
-            access.broker(node).cluster.uuid()
-            reachable.append(node)
-        except RpkError as error:
-            down[node] = error
+    down = _probe(access, access.nodes)
     if not down:
         return
     if access.journal.before(RequireRpcTls.name) is not None:
         access.journal.mark(RequireRpcTls.name, done=False)
-        for other in reachable:
-            set_listener_modes(access, other, rpc=BOTH)
+        access.on_all(lambda other: None if other in down else set_listener_modes(access, other, rpc=BOTH))
     node, reason = next(iter(down.items()))
     reason.message = f"broker {node} must be running: {reason.message}"
     reason.hint = (
@@ -249,7 +242,8 @@ def _check_brokers(client: AdminClient, nodes: Iterable[int], clients_of: Callab
             raise OperationFailed(
                 f"broker {broker['node_id']} is in recovery mode", hint="restart it in normal mode"
             )
-    for node in nodes:
+
+    def check(node: int) -> None:
         requested_s = time.time()
         try:
             response = clients_of(node)
@@ -265,6 +259,10 @@ def _check_brokers(client: AdminClient, nodes: Iterable[int], clients_of: Callab
                 f"the clock of broker {node} differs from this host's by {abs(apart_s) / 60:.0f} minutes",
                 hint="synchronize both clocks with NTP; clock skew makes certificate validation fail",
             )
+
+    for failure in fan_out(nodes, check).values():
+        if failure is not None:
+            raise failure
 
 
 def _has_tls(client: AdminClient, all_members: list[Member]) -> bool:

@@ -1,7 +1,7 @@
 """The steps that issue a certificate to every broker, accept TLS, and then require it.
 
 Private keys never leave the brokers: each sends a signing request. Ports accept both TLS and plaintext before
-TLS is required, one broker at a time and without a restart.
+TLS is required, without a restart.
 """
 
 from __future__ import annotations
@@ -201,16 +201,13 @@ class RequireRpcTls(Step):
     def do(self, access: RolloutClients, before: PreviousState) -> None:
         pause_s = SWITCH_S if len(access.nodes) > 1 else 0
         time.sleep(pause_s)
-        for node in access.nodes:
-            set_listener_modes(access, node, rpc=TLS_ONLY, reopen_after_s=REOPEN_S)
+        access.on_all(lambda node: set_listener_modes(access, node, rpc=TLS_ONLY, reopen_after_s=REOPEN_S))
         time.sleep(pause_s)
         _wait_for_cluster(access)
-        for node in access.nodes:
-            set_listener_modes(access, node, rpc=TLS_ONLY)
+        access.on_all(lambda node: set_listener_modes(access, node, rpc=TLS_ONLY))
 
     def undo(self, access: RolloutClients, before: PreviousState) -> None:
-        for node in access.nodes:
-            set_listener_modes(access, node, rpc=BOTH)
+        access.on_all(lambda node: set_listener_modes(access, node, rpc=BOTH))
 
 
 class InstallSigningKey(Step):
@@ -281,7 +278,7 @@ def _wait_for_cluster(access: RolloutClients) -> None:
     while True:
         reason = "no broker responded"
         try:
-            overviews = [access.broker(node).cluster.health() for node in access.nodes]
+            overviews = access.on_all(lambda node: access.broker(node).cluster.health())
         except RpkError as error:
             reason = error.message
         else:

@@ -46,10 +46,10 @@ def is_active(client: Row) -> bool:
 
 
 def _matching(access: RolloutClients, is_affected: Callable[[Row], bool]) -> list[Row]:
-    clients: list[Row] = []
-    for node in access.nodes:
-        clients += clients_of(access.broker(node), Member(node, access.address(node, "admin")))
-    return select(clients, is_affected)
+    by_broker = access.on_all(
+        lambda node: clients_of(access.broker(node), Member(node, access.address(node, "admin")))
+    )
+    return select([client for clients in by_broker for client in clients], is_affected)
 
 
 def disconnect_error(affected: list[Row], change: str, hint: str) -> OperationFailed:

@@ -50,21 +50,26 @@ class Journal:
         """Return the state recorded before the step, or None if it was never started."""
         return next((step["before"] for step in self.steps if step["name"] == name), None)
 
-    def begin(self, name: str, before: dict[str, Any]) -> None:
-        """Record a step and the previous state, before it changes anything."""
-        self.steps.append({"name": name, "done": False, "before": before})
+    def done_names(self) -> set[str]:
+        return {step["name"] for step in self.steps if step["done"]}
+
+    def begin(self, previous: dict[str, dict[str, Any]]) -> None:
+        """Record steps and their previous states, by name, before they change anything."""
+        self.steps.extend(
+            {"name": name, "done": False, "before": before} for name, before in previous.items()
+        )
         self.save()
 
-    def mark(self, name: str, *, done: bool) -> None:
-        """Record that a step is done, or that it is being reverted."""
+    def mark(self, *names: str, done: bool) -> None:
+        """Record that steps are done, or that they are being reverted."""
         for step in self.steps:
-            if step["name"] == name:
+            if step["name"] in names:
                 step["done"] = done
         self.save()
 
-    def forget(self, name: str) -> None:
-        """Remove a step that has been reverted."""
-        self.data["steps"] = [step for step in self.steps if step["name"] != name]
+    def forget(self, *names: str) -> None:
+        """Remove steps that have been reverted."""
+        self.data["steps"] = [step for step in self.steps if step["name"] not in names]
         self.save()
 
     def save(self) -> None:

@@ -101,8 +101,7 @@ class VerifyAccess(Step):
         return ""
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
-        for node in access.nodes:
-            access.verify_login(node)
+        access.on_all(access.verify_login)
 
 
 class SaveProfile(Step):
@@ -181,8 +180,7 @@ class RequireAuthentication(Step):
         """Require authentication, and revert if the credentials then fail on any broker."""
         set_properties(access, dict.fromkeys(AUTHENTICATION_SWITCHES, True))
         try:
-            for node in access.nodes:
-                access.verify_login(node, login_required=True)
+            access.on_all(lambda node: access.verify_login(node, login_required=True))
         except RpkError:
             try:
                 self.undo(access, before)

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+from itertools import groupby
 
+from rpk.client.fan_out import fan_out
 from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.certificates import (
     AcceptRpcTls,
@@ -39,7 +42,7 @@ ORDER: tuple[type[Step], ...] = (
     RequireAuthentication,
     EnforceAcls,
 )
-"""A per-broker step runs on all brokers before the next step starts."""
+"""A per-broker step runs on all brokers concurrently, and ends before the next step starts."""
 
 
 def steps_of(access: RolloutClients) -> list[Step]:
@@ -65,21 +68,42 @@ def apply_steps(
     check_unmigrated: called once before the first step that disconnects unmigrated clients; it may raise to
     stop.
     """
-    journal, steps = access.journal, steps_of(access)
-    left = [step for step in steps if not journal.is_done(step.name)]
-    is_checked = False
-    for step in left:
-        if step.rejects_insecure_clients and not is_checked:
+    journal, stages = access.journal, _stages(steps_of(access))
+    applied, is_checked = 0, False
+    for number, stage in enumerate(stages, 1):
+        left = [step for step in stage if not journal.is_done(step.name)]
+        if not left:
+            continue
+        if left[0].rejects_insecure_clients and not is_checked:
             check_unmigrated()
             is_checked = True
-        report(f"step {steps.index(step) + 1} of {len(steps)}: {step.description(access)}")
-        before = journal.before(step.name)
-        if before is None:
-            before = step.before(access)
-            journal.begin(step.name, before)
-        step.do(access, before)
-        journal.mark(step.name, done=True)
-    return len(left)
+        report(f"step {number} of {len(stages)}: {left[0].description(access)}{_others(left)}")
+        journal.begin({step.name: step.before(access) for step in left if journal.before(step.name) is None})
+        _run(
+            left,
+            lambda step: step.do(access, journal.before(step.name) or {}),
+            partial(journal.mark, done=True),
+        )
+        applied += len(left)
+    return applied
+
+
+def _stages(steps: list[Step]) -> list[list[Step]]:
+    """Group the steps that differ only in their broker."""
+    return [list(stage) for _, stage in groupby(steps, type)]
+
+
+def _others(stage: list[Step]) -> str:
+    return f" (and {len(stage) - 1} more)" if len(stage) > 1 else ""
+
+
+def _run(stage: list[Step], action: Callable[[Step], None], record: Callable[..., None]) -> None:
+    """Run the steps concurrently, record the names of those that succeeded, and raise the first error."""
+    errors = fan_out(stage, action)
+    record(*(step.name for step in stage if errors[step] is None))
+    for error in errors.values():
+        if error is not None:
+            raise error
 
 
 def started_steps(access: RolloutClients) -> list[Step]:
@@ -94,16 +118,16 @@ def roll_back(
 
     check_migrated: called once before TLS or the administrator is removed; it may raise to stop.
     """
-    journal, steps = access.journal, started_steps(access)
-    reported = [step for step in steps if step.undo_description(access)]
+    journal, stages = access.journal, _stages(started_steps(access))
+    reported = [stage for stage in stages if stage[0].undo_description(access)]
     is_checked = False
-    for step in steps:
-        if step.undo_disconnects_clients and not is_checked:
+    for stage in stages:
+        if stage[0].undo_disconnects_clients and not is_checked:
             check_migrated()
             is_checked = True
-        if step in reported:
-            report(f"step {reported.index(step) + 1} of {len(reported)}: {step.undo_description(access)}")
-        journal.mark(step.name, done=False)
-        step.undo(access, journal.before(step.name) or {})
-        journal.forget(step.name)
+        if stage in reported:
+            description = stage[-1].undo_description(access) + _others(stage)
+            report(f"step {reported.index(stage) + 1} of {len(reported)}: {description}")
+        journal.mark(*(step.name for step in stage), done=False)
+        _run(stage, lambda step: step.undo(access, journal.before(step.name) or {}), journal.forget)
     journal.delete()

@@ -69,7 +69,8 @@ def set_properties(access: RolloutClients, values: Mapping[str, Any]) -> None:
     remove = [name for name, value in values.items() if value is None and now[name] is not None]
     access.cluster().config.alter(upsert, remove)
     deadline = time.monotonic() + access.run.timeout_s(SETTLE_S)
-    for node in access.nodes:
+
+    def wait_for(node: int) -> None:
         while not _has(access, node, values):
             if time.monotonic() >= deadline:
                 raise TransientError(
@@ -77,6 +78,8 @@ def set_properties(access: RolloutClients, values: Mapping[str, Any]) -> None:
                     hint="rpk cluster config status shows which version each broker has",
                 )
             time.sleep(POLL_S)
+
+    access.on_all(wait_for)
 
 
 def _has(access: RolloutClients, node: int, values: Mapping[str, Any]) -> bool:

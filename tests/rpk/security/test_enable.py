@@ -15,9 +15,19 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.connection import Connection
 from rpk.config.settings import Sasl, Tls
 from rpk.out.errors import RpkError
+from tests.rpk.security.sharded_cluster import ShardedCluster
 from tests.support.brokers.local_cluster import RPK
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.usefixtures("forked_commands")]
+
+
+@pytest.fixture
+def sharded(tmp_path):
+    hosts = ShardedCluster(tmp_path)
+    try:
+        yield hosts.start(3)
+    finally:
+        hosts.purge()
 
 
 def files(cluster):
@@ -83,13 +93,15 @@ def test_a_dry_run_writes_nothing(cluster):
     assert (files(cluster), cluster.json("security", "user", "list")) == before
 
 
-def test_enable_reports_plaintext_clients_and_keeps_secured_ones(cluster):
+def test_enable_reports_plaintext_clients_and_keeps_secured_ones(sharded):
+    cluster = sharded
     cluster.rpk("security", "user", "create", "app", "--password", "sesame-sesame")
     address = cluster.addresses(1)
     unauthenticated = client(address)
     stopped = cluster.rpk("security", "enable", "--wait", "1s", expected=1)
     assert "clients are connected without TLS and authentication" in stopped.stderr
     assert "app (rpk" in stopped.stderr
+    assert "step 2 of 13: issue a certificate to broker 0 (and 5 more)" in stopped.stderr
     unauthenticated.metadata([])  # the connection is still open
 
     moved = client(address, tls=Tls(ca_file=ca_file(cluster)), sasl=Sasl("app", "sesame-sesame"))
@@ -135,7 +147,7 @@ def test_disable_works_from_the_original_profile(cluster):
 
 
 @pytest.mark.parametrize(
-    "step", [7, 8, 15, 18, *(pytest.param(step, marks=pytest.mark.soak) for step in (3, 11, 13))]
+    "step", [3, 4, 9, 10, *(pytest.param(step, marks=pytest.mark.soak) for step in (2, 7, 8, 11))]
 )
 def test_killed_enable_can_be_resumed_or_rolled_back(cluster, step):
     process = subprocess.Popen(
