@@ -56,6 +56,8 @@ class Arguments:
     port_stride: int = 10
     shard: int | None = None
     """This process's shard index; None for the supervisor or a host's only shard."""
+    host_shards: tuple[int, ...] = (0,)
+    """The indices of all shards that the host runs, in ascending order."""
     versions: VersionRange = SUPPORTED
     """The cluster versions to advertise, a subrange of `SUPPORTED`. For upgrade tests."""
     protocol_version: int = VERSION_MAX
@@ -188,6 +190,7 @@ _FIELDS: dict[str, tuple[str, Callable[[str, str | None], object]]] = {
     "smp": ("smp", lambda flag, raw: _number(flag, raw, 1, 4096)),
     "shard-port-stride": ("port_stride", lambda flag, raw: _number(flag, raw, 1, 10_000)),
     "shard": ("shard", lambda flag, raw: _number(flag, raw, 0, 4095)),
+    "host-shards": ("host_shards", lambda flag, raw: tuple(sorted(cpu_list(flag, raw)))),
     "cluster-versions": ("versions", _versions),
     "protocol-version": (
         "protocol_version",

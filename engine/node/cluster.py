@@ -20,6 +20,7 @@ from engine.config.raft_timing import RaftTiming
 from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.replica_reconciler import ReplicaReconciler
+from engine.controller.errors import RegistrationRefused
 from engine.controller.leaders import Leader
 from engine.controller.local_partitions import (
     LocalPartitions,
@@ -307,6 +308,11 @@ class Cluster:
             await asyncio.sleep(UNREACHABLE_LOG_INTERVAL_S)
 
     # ---- rejection by other brokers
+
+    def is_decommissioned(self) -> bool:
+        """Return whether this broker's metadata, or another broker, says that it was removed."""
+        is_refused = self.expelled.done() and isinstance(self.expelled.result(), RegistrationRefused)
+        return is_refused or self.controller.node_id in self.controller.state.brokers.removed
 
     async def _abort_if_rejected(self) -> None:
         """Abort startup once all other brokers have rejected this one for `ALL_REJECTED_TIMEOUT_S`."""

@@ -6,6 +6,7 @@ a graceful shutdown; the second exits immediately.
 
 import asyncio
 import contextlib
+import faulthandler
 import gc
 import logging
 import os
@@ -21,6 +22,7 @@ from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
 from engine.base.startup import StartFailed, system_failure
+from engine.base.tasks import end_tasks
 from engine.config.errors import ConfigError
 from engine.controller.errors import RegistrationRefused
 from engine.controller.members.identity import host_uuid
@@ -31,17 +33,12 @@ from engine.node.formats import refuse_newer
 from engine.node.memory import plan_memory
 from engine.node.node_file import load_node_file, log_start, report_settings
 from engine.node.pid_file import PidFile
-from engine.node.readiness import (
-    announce,
-    notify,
-    process_age_s,
-    ready_line,
-    start_watchdog,
-    write_ready_line,
-)
+from engine.node.readiness import announce, notify, process_age_s, ready_line, start_watchdog
 from engine.node.shard import Serving, Shard
-from engine.node.shards.plan import check_no_shard_omitted, shard_config
+from engine.node.shards.directories import check_no_shard_omitted, mark_decommissioned
+from engine.node.shards.plan import shard_config
 from engine.node.shards.process import ShardReady
+from engine.node.shards.watchdog import send_heartbeats
 from engine.storage.disk import Buffer, Disk, HostDisk
 from engine.storage.errors import StorageFailed
 from engine.storage.slow_disk import SlowableDisk
@@ -94,7 +91,9 @@ def run_host(arguments: Arguments, started: float) -> ExitCode:
         log_start(config, arguments)
     else:
         _die_with_parent(arguments.supervisor_pid)
-        config = shard_config(config, arguments.shard, arguments.port_stride)
+        faulthandler.enable()  # logs the stack when the supervisor aborts a hung shard
+        is_first = arguments.shard == arguments.host_shards[0]
+        config = shard_config(config, arguments.shard, arguments.port_stride, is_first=is_first)
     # With several shards, the supervisor locks shard 0's directory.
     pid_file = None if arguments.shard == 0 else PidFile(config.data_directory)
     disk: Disk = UnsyncedDisk() if arguments.bypass_fsync else HostDisk()
@@ -127,7 +126,7 @@ def run_host(arguments: Arguments, started: float) -> ExitCode:
             place=position,
         )
         with asyncio.Runner(loop_factory=_loop_factory()) as runner:
-            code = runner.run(_run_shard(make_shard, arguments))
+            code = runner.run(_run_shard(make_shard, arguments, config.data_directory))
         if code is ExitCode.OK:
             crash_loop.stopped_cleanly()
         return code
@@ -154,8 +153,17 @@ def _loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
 FINAL_FLUSH_SECONDS_MAX = 0.2
 
 
-async def _run_shard(make_shard: Callable[[], Shard], arguments: Arguments) -> ExitCode:
-    return await _ShardRunner(make_shard(), arguments).run()
+async def _run_shard(make_shard: Callable[[], Shard], arguments: Arguments, directory: Path) -> ExitCode:
+    shard = make_shard()
+    try:
+        code = await _ShardRunner(shard, arguments).run()
+    except StartFailed:
+        if arguments.shard is None or not shard.is_decommissioned():
+            raise
+        code = ExitCode.OK  # the error advises emptying the data directory, which the other shards still use
+    if arguments.shard is not None and shard.is_decommissioned():
+        mark_decommissioned(directory)
+    return code
 
 
 class _ShardRunner:
@@ -165,6 +173,7 @@ class _ShardRunner:
         self._shard = shard
         self._arguments = arguments
         self._stop = asyncio.Event()
+        self._heartbeats: asyncio.Task[None] | None = None
 
     async def run(self) -> ExitCode:
         loop = asyncio.get_running_loop()
@@ -187,6 +196,7 @@ class _ShardRunner:
                     await start
         finally:
             stop.cancel()
+            await end_tasks(self._heartbeats)
             notify("STOPPING=1")
             clean = await self._stop_shard()
         if code is ExitCode.OK and not clean:
@@ -208,11 +218,11 @@ class _ShardRunner:
             line = ready_line([serving.node_id], kafka, admin, process_age_s())
             announce(line, self._arguments.ready_fd)
             start_watchdog()
-        else:
+        elif self._arguments.ready_fd is not None:
             ready = ShardReady(
                 node_id=serving.node_id, kafka=tuple(kafka), admin=tuple(admin), pid=os.getpid()
             )
-            write_ready_line(ready.encode(), self._arguments.ready_fd)
+            self._heartbeats = asyncio.create_task(send_heartbeats(self._arguments.ready_fd, ready.encode()))
         # All objects created so far live as long as the process, so exclude them from garbage collection.
         gc.freeze()
         gc.enable()

@@ -9,7 +9,7 @@ started. Everything runs on the loop thread.
 import asyncio
 import logging
 import socket
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -110,6 +110,8 @@ class Shard:
         loop.set_exception_handler(self._loop_exception)
         self.failed: asyncio.Future[Exception] = loop.create_future()
         """Resolved with the error after a fatal failure."""
+        self.is_decommissioned: Callable[[], bool] = lambda: False
+        """Returns whether this broker knows that it was removed from the cluster, also after `stop`."""
         self._config = config
         self._arguments = arguments
         self._memory = memory
@@ -299,6 +301,7 @@ class Shard:
         discovered = await find_cluster(local, identity, self._stops)
         backend_type = RecoveryModePartitions if config.recovery_mode_enabled else LocalPartitions
         cluster = Cluster(local, identity, discovered, backend_type)
+        self.is_decommissioned = cluster.is_decommissioned
         self._stops.push("Raft groups", cluster.close_groups)
         self._stops.push("controller", cluster.close_controller)
         self._stops.push("leaderships", cluster.resign)

@@ -7,6 +7,7 @@ import os
 import shlex
 import sys
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Annotated
 
 from typer import Context, Option
@@ -149,7 +150,7 @@ def command(
     --smp N runs N shards (default 1), each a broker pinned to a CPU. Shard k listens on each configured port
     plus 10 * k (--shard-port-stride changes the 10), stores its data in shards/k of the data directory, and
     gets its node ID from the cluster. The shards of a host share a failure domain, so the replicas of a
-    partition are placed on different hosts.
+    partition are placed on different hosts. Shards that hold data share the CPUs if there are too few.
 
     --join-token-file reads a token from rpk security join-token. It is needed only for the first start, with
     an empty data directory. The token contains the cluster's addresses, so --seeds is not required.
@@ -209,6 +210,12 @@ def command(
         tuned = prepare(run, path, file, mode=mode, tune=tune, host_check=host_check)
     if name == engines.BUNDLED and smp_word is None:
         tuned = preparation.without_undersized_cpuset(run, tuned, str(file.get("rpk.smp")))
+    elif name == engines.BUNDLED and tuned.cpuset:
+        from rpk.redpanda.shard_count import stored_shards
+
+        # --smp is capped at the tuned CPUs, which must not omit a shard with data.
+        stored = stored_shards(Path(str(file.get("redpanda.data_directory") or DATA_DIRECTORY)))
+        tuned = preparation.without_undersized_cpuset(run, tuned, str(stored))
     cpuset, smp_word = preparation.cpuset_and_shards(tuned, cpuset, smp_word)
     if name == engines.REDPANDA:
         engine_options = engines.EngineFlags(

@@ -7,27 +7,29 @@ redpanda.yaml:
     data_directory       unchanged for shard 0, so that adding shards moves no data; ``shards/k`` in it for shard k
     node_id              applies to shard 0; the cluster assigns the others
     seed_servers         apply to shard 0; the others try shard 0 first, then these
-    pandaproxy, schema_registry   shard 0 only
+    pandaproxy, schema_registry   the first shard that is not decommissioned
     memory, CPUs         an equal share of memory; one CPU each
 """
 
-import os
-import re
+import logging
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from engine.base.exit_codes import ExitCode
 from engine.base.startup import StartFailed
 from engine.config.address import UNSPECIFIED, Address, Listener
 from engine.config.node_config import NodeConfig
 from engine.node.arguments import MEMORY_BYTES_MIN, Arguments
-from engine.storage.layout import SHARDS_DIRECTORY
+from engine.node.shards.directories import is_decommissioned, required_count, shard_directory
+
+logger = logging.getLogger(__name__)
 
 PORT_MAX = 65_535
 MEBIBYTE = 2**20
-_DIRECTORY = re.compile(r"[1-9][0-9]{0,3}", re.ASCII)
-_NOT_DATA = frozenset({"pid.lock", "startup_log"})
+ALL_DECOMMISSIONED = (
+    "every shard of this host was decommissioned. To let this host join as a new broker, start with an empty "
+    "data_directory and without node_id, or with an unused one"
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +37,8 @@ class ShardPlan:
     """The configuration and resources of one shard."""
 
     index: int
+    host_shards: tuple[int, ...]
+    """The indices of all planned shards."""
     config: NodeConfig
     memory_bytes: int
     cpu: int | None
@@ -46,16 +50,28 @@ class ShardPlan:
 def plan_shards(
     config: NodeConfig, arguments: Arguments, *, cpus: Sequence[int], available_bytes: int
 ) -> list[ShardPlan]:
-    """Plan `arguments.smp` shards. `cpus` lists the usable CPUs in order of preference. Raises `StartFailed`."""
-    count = arguments.smp
+    """Plan `arguments.smp` shards, less the decommissioned ones. Raises `StartFailed`.
+
+    `cpus` lists the usable CPUs in order of preference.
+    """
+    count, root = arguments.smp, config.data_directory
+    indices = tuple(index for index in range(count) if not is_decommissioned(shard_directory(root, index)))
+    if not indices:
+        raise StartFailed(ALL_DECOMMISSIONED)
     shared = arguments.overprovisioned or arguments.mode == "dev-container"
-    if count > len(cpus) and not shared:
-        raise _usage_error(
-            count,
-            f"the process may run on {len(cpus)} CPU(s) ({_format_cpus(cpus)}): "
-            f"use --smp {len(cpus)}, or --overprovisioned to share them",
+    if len(indices) > len(cpus) and not shared:
+        required = required_count(root)
+        if not cpus or indices[-1] >= required:
+            raise _usage_error(
+                count,
+                f"the process may run on {len(cpus)} CPU(s) ({_format_cpus(cpus)}): "
+                f"use --smp {max(len(cpus), required)}, or --overprovisioned to share them",
+            )
+        logger.warning(
+            "%d shards hold data, so they share the %d CPU(s) without pinning", len(indices), len(cpus)
         )
-    memory_bytes = (arguments.memory_bytes or available_bytes) // count
+        shared = True
+    memory_bytes = (arguments.memory_bytes or available_bytes) // len(indices)
     if memory_bytes < MEMORY_BYTES_MIN:
         min_mib = MEMORY_BYTES_MIN // MEBIBYTE
         raise _usage_error(
@@ -66,24 +82,20 @@ def plan_shards(
     plans = [
         ShardPlan(
             index=index,
-            config=shard_config(config, index, arguments.port_stride),
+            host_shards=indices,
+            config=shard_config(config, index, arguments.port_stride, is_first=not position),
             memory_bytes=memory_bytes,
-            cpu=None if shared else cpus[index],
+            cpu=None if shared else cpus[position],
             helper_cpus=() if shared else tuple(cpus),
         )
-        for index in range(count)
+        for position, index in enumerate(indices)
     ]
     _check_ports(plans, arguments.port_stride)
     return plans
 
 
-def shard_directory(directory: Path, index: int) -> Path:
-    """Return the data directory of shard `index`, given the host's."""
-    return directory / SHARDS_DIRECTORY / str(index) if index else directory
-
-
-def shard_config(config: NodeConfig, index: int, stride: int) -> NodeConfig:
-    """Derive the configuration of shard `index` from the host's."""
+def shard_config(config: NodeConfig, index: int, stride: int, *, is_first: bool = False) -> NodeConfig:
+    """Derive the configuration of shard `index` from the host's. The first shard runs the HTTP services."""
     if not index:
         return config
     offset = index * stride
@@ -98,32 +110,10 @@ def shard_config(config: NodeConfig, index: int, stride: int) -> NodeConfig:
         kafka_api=_shift_ports(config.kafka_api, offset),
         advertised_kafka_api=_shift_ports(config.advertised_kafka_api, offset),
         admin=_shift_ports(config.admin, offset),
-        schema_registry=None,
-        pandaproxy=None,
-        services={},
+        schema_registry=config.schema_registry if is_first else None,
+        pandaproxy=config.pandaproxy if is_first else None,
+        services=config.services if is_first else {},
     )
-
-
-def check_no_shard_omitted(directory: Path, count: int) -> None:
-    """Raise `StartFailed` if `directory` holds data of a shard that running `count` shards would omit."""
-    names = _names(directory / SHARDS_DIRECTORY)
-    indices = sorted(int(name) for name in names if _DIRECTORY.fullmatch(name))
-    for index in indices:
-        path = shard_directory(directory, index)
-        if index >= count and _names(path) - _NOT_DATA:
-            raise _usage_error(
-                count,
-                f"{path} holds the data of shard {index}, which would be left out: start with "
-                f"--smp {indices[-1] + 1}, decommission the brokers of the shards to leave "
-                "(rpk redpanda admin brokers list), then delete their directories",
-            )
-
-
-def _names(directory: Path) -> set[str]:
-    try:
-        return set(os.listdir(directory))
-    except OSError:
-        return set()  # not created yet, or the error is reported when it is opened
 
 
 def _shift_port(address: Address, offset: int) -> Address:
@@ -149,7 +139,7 @@ def listening(config: NodeConfig) -> Iterator[tuple[str, Address]]:
 
 
 def _check_ports(plans: Sequence[ShardPlan], stride: int) -> None:
-    count = len(plans)
+    count = plans[-1].index + 1
     if not plans[0].config.rpc_server.port:
         raise _usage_error(
             count, "shards reach each other by rpc: set redpanda.rpc_server.port to a fixed port"

@@ -1,18 +1,26 @@
-"""A shard's child process: its command line, log forwarding and readiness message."""
+"""A shard's child process: its command line, log forwarding, readiness message and watchdog."""
 
 import asyncio
 import json
+import logging
 import os
+import signal
 from asyncio.subprocess import DEVNULL, PIPE, Process
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from engine.base.launch import module_command
 from engine.base.line_writer import STDERR
 from engine.base.tasks import end_tasks
+from engine.node.shards.directories import is_decommissioned
 from engine.node.shards.plan import ShardPlan
+from engine.node.shards.watchdog import HUNG_S, activity, wait_for_hang
 
+logger = logging.getLogger(__name__)
+
+ABORT_S = 2.0
+"""Time for a hung shard to log its stack before it is killed."""
 READ_BYTES = 64 * 1024
 LINE_BYTES_MAX = 64 * 1024
 """Longer lines are split."""
@@ -42,6 +50,7 @@ def command_line(plan: ShardPlan, argv: Sequence[str], ready_fd: int) -> list[st
     """Return the supervisor's command line followed by the shard's flags, which override earlier ones."""
     command = module_command("engine.node", *argv)
     command += [f"--shard={plan.index}", f"--supervisor-pid={os.getpid()}", f"--memory={plan.memory_bytes}"]
+    command.append(f"--host-shards={','.join(map(str, plan.host_shards))}")
     if plan.cpu is not None:
         command.append(f"--cpuset={plan.cpu}")
     if plan.helper_cpus:
@@ -73,6 +82,11 @@ class ShardProcess:
         self._process: Process | None = None
         self._signalled: int | None = None
 
+    @property
+    def is_decommissioned(self) -> bool:
+        """Whether the shard has recorded that it left the cluster."""
+        return is_decommissioned(self._plan.config.data_directory)
+
     async def run(self) -> int:
         """Run the process until it exits; return its exit code or the negated signal number. Raises OSError."""
         reader, writer = os.pipe()
@@ -92,7 +106,7 @@ class ShardProcess:
             os.close(writer)
         if self._signalled is not None:
             process.send_signal(self._signalled)  # a signal arrived during the spawn
-        readiness = asyncio.ensure_future(self._read_ready_line(reader))
+        readiness = asyncio.ensure_future(self._monitor(process, reader))
         try:
             await self._forward_stderr(process.stderr)
             return await process.wait()
@@ -107,20 +121,26 @@ class ShardProcess:
             with suppress(ProcessLookupError):
                 self._process.send_signal(number)
 
-    async def _read_ready_line(self, descriptor: int) -> None:
-        """Read the readiness message from the pipe and notify the supervisor."""
+    async def _monitor(self, process: Process, descriptor: int) -> None:
+        """Report the readiness message from the pipe to the supervisor, then kill the process if it hangs."""
         stream = asyncio.StreamReader()
         transport, _ = await asyncio.get_running_loop().connect_read_pipe(
             lambda: asyncio.StreamReaderProtocol(stream), os.fdopen(descriptor, "rb", buffering=0)
         )
-        try:
-            line = await stream.readline()
-        finally:
-            transport.close()
-        with suppress(ValueError, TypeError):
-            self.ready = ShardReady.decode(line)
+        with closing(transport):
+            try:
+                self.ready = ShardReady.decode(await stream.readline())
+            except (ValueError, TypeError):
+                return  # it exited before it was ready
             self.served = True
             self._changed(self)
+            if not await wait_for_hang(stream, lambda: activity(process.pid)):
+                return
+        logger.error("shard %d is hung: its event loop has not run for %g s; killing it", self.index, HUNG_S)
+        with suppress(ProcessLookupError):
+            process.send_signal(signal.SIGABRT)
+            await asyncio.sleep(ABORT_S)
+            process.kill()
 
     async def _forward_stderr(self, stream: asyncio.StreamReader | None) -> None:
         """Forward the shard's stderr, prefixing each line, until the process exits."""

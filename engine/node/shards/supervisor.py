@@ -3,10 +3,12 @@
     python -m engine.node --smp 4          this process, which runs no broker
     └─ --shard 0 … --shard 3             one pinned broker each; `plan` assigns their resources
 
-The host is ready when all shards are. The first SIGTERM or SIGINT drains all shards; the second kills them. A
-shard that exits is restarted, at most `RESTARTS_MAX` times in `RESTART_WINDOW_S`. If one cannot start at all,
-the supervisor exits with its exit code. The shards' stderr is forwarded with a prefix. If the supervisor is
-killed, the kernel kills the shards.
+A shard that exits or hangs is restarted. After `RESTARTS_MAX` restarts in a row it counts as failing, and is retried
+less often. The host is ready when all shards are, except failing and decommissioned ones. The supervisor exits if no
+others are left, or if a shard reports an error, such as a port in use, that prevents the host's start.
+
+The first SIGTERM or SIGINT drains all shards; the second kills them. The shards' stderr is forwarded with a prefix.
+If the supervisor is killed, the kernel kills the shards.
 """
 
 import asyncio
@@ -15,7 +17,6 @@ import logging
 import os
 import signal
 import socket
-from collections import deque
 from collections.abc import Sequence
 
 from engine.base.exit_codes import ExitCode
@@ -30,14 +31,8 @@ from engine.node.node_file import load_node_file, log_start
 from engine.node.pid_file import PidFile
 from engine.node.readiness import announce, notify, process_age_s, ready_line, start_watchdog
 from engine.node.shards.cpus import usable_cpus
-from engine.node.shards.plan import (
-    MEBIBYTE,
-    ShardPlan,
-    check_no_shard_omitted,
-    listening,
-    plan_shards,
-    shard_directory,
-)
+from engine.node.shards.directories import check_no_shard_omitted
+from engine.node.shards.plan import ALL_DECOMMISSIONED, MEBIBYTE, ShardPlan, listening, plan_shards
 from engine.node.shards.process import ShardProcess
 from engine.storage.disk import HostDisk
 from engine.tls.enrollment import certify_shards, enroll
@@ -45,33 +40,35 @@ from engine.tls.enrollment import certify_shards, enroll
 logger = logging.getLogger(__name__)
 
 RESTARTS_MAX = 5
-RESTART_WINDOW_S = 60.0
+STABLE_S = 60.0
+"""A run of this length resets a shard's count of restarts."""
 RESTART_PAUSE_S = 0.2
-RESTART_PAUSE_S_MAX = 5.0
+FAILING_PAUSE_S = 60.0
 STOP_SECONDS_MAX = 70.0
 """A shard stops within a minute; any that still runs after this time is killed."""
 FINAL_FLUSH_SECONDS_MAX = 0.5
-_FATAL_EXIT_CODES = frozenset({ExitCode.USAGE, ExitCode.CRASH_LOOP})
-"""Exit codes for which a restart would fail in the same way."""
+_START_ERRORS = frozenset({ExitCode.USAGE, ExitCode.FAILED})
 
 
 def run_shards(arguments: Arguments, argv: Sequence[str]) -> int:
     """Supervise all shards until stopped, and return the exit code. Raises `StartFailed`."""
     config = load_node_file(arguments)
     log_start(config, arguments)
+    check_no_shard_omitted(config.data_directory, arguments.smp)
     cpus = usable_cpus(arguments.cpus)
     plans = plan_shards(config, arguments, cpus=cpus, available_bytes=available_bytes())
-    check_no_shard_omitted(config.data_directory, arguments.smp)
+    for index in sorted(set(range(arguments.smp)) - set(plans[0].host_shards)):
+        logger.info("shard %d is not started: it was decommissioned", index)
     quota = cpu_quota()
-    if quota is not None and quota < arguments.smp and plans[0].cpu is not None:
-        logger.warning("%d shards share a CPU quota of %g CPUs and may be throttled", arguments.smp, quota)
+    if quota is not None and quota < len(plans) and plans[0].cpu is not None:
+        logger.warning("%d shards share a CPU quota of %g CPUs and may be throttled", len(plans), quota)
     pid_file = PidFile(config.data_directory)
     try:
-        for index in range(arguments.smp):
-            refuse_newer(HostDisk(), shard_directory(config.data_directory, index), arguments.versions)
+        for plan in plans:
+            refuse_newer(HostDisk(), plan.config.data_directory, arguments.versions)
         enroll(config, HostDisk(), arguments.join_token_file)
         host_uuid(HostDisk(), config.data_directory)  # create it before the shards read it
-        certify_shards(config, [plan.config for plan in plans[1:]], HostDisk())
+        certify_shards(plans[0].config, [plan.config for plan in plans[1:]], HostDisk())
         _check_port_free(config.rpc_server)
         for plan in plans:
             logger.info("%s", _describe_plan(plan))
@@ -113,6 +110,8 @@ class Host:
         self._exit_code: int | None = None
         """The exit code, if the supervisor stops for a reason other than a signal."""
         self._reported_ready = False
+        self._failing: set[int] = set()
+        self._decommissioned: set[int] = set()
 
     async def run(self) -> int:
         """Run the shards until stopped, and return the exit code."""
@@ -160,8 +159,18 @@ class Host:
                 "shard %d is ready: node %d kafka %s admin %s pid %d",
                 shard.index, ready.node_id, ",".join(ready.kafka), ",".join(ready.admin), ready.pid,
             )  # fmt: skip
+        self._failing.discard(shard.index)
+        self._shards_changed()
+
+    def _shards_changed(self) -> None:
+        """Report the host as ready once all shards that can run are, or stop if none can."""
+        expected = len(self._shards) - len(self._failing | self._decommissioned)
+        if not expected and self._failing:
+            self._abort(ExitCode.CRASH_LOOP, "every shard keeps failing")
+        elif not expected:
+            self._abort(ExitCode.FAILED, ALL_DECOMMISSIONED)
         all_ready = [each.ready for each in self._shards if each.ready is not None]
-        if self._reported_ready or len(all_ready) < len(self._shards):
+        if self._reported_ready or self._stop.is_set() or len(all_ready) < expected:
             return
         self._reported_ready = True
         nodes = [each.node_id for each in all_ready]
@@ -174,25 +183,41 @@ class Host:
 
     async def _watch(self, shard: ShardProcess) -> int:
         """Restart the shard until the supervisor stops, and return its last exit code."""
-        exit_times: deque[float] = deque(maxlen=RESTARTS_MAX)
+        restarts = 0
         clock = asyncio.get_running_loop().time
         while True:
+            started = clock()
             try:
                 code = await shard.run()
             except OSError as error:
-                return self._abort(ExitCode.FAILED, f"shard {shard.index} cannot be started: {error}")
+                logger.error("shard %d cannot be started: %s", shard.index, error)
+                code = ExitCode.FAILED
+            if shard.is_decommissioned:
+                logger.warning("shard %d was decommissioned and is not started again", shard.index)
+                self._failing.discard(shard.index)
+                self._decommissioned.add(shard.index)
+                self._shards_changed()
+                return ExitCode.OK
             if self._stop.is_set():
                 return code
-            if code in _FATAL_EXIT_CODES or (code == ExitCode.FAILED and not shard.served):
+            if code in _START_ERRORS and not shard.served and not self._reported_ready:
                 return self._abort(code, f"shard {shard.index} did not start; see its log lines above")
-            now = clock()
-            if len(exit_times) == RESTARTS_MAX and now - exit_times[0] < RESTART_WINDOW_S:
-                reason = f"shard {shard.index} exited {RESTARTS_MAX + 1} times within {RESTART_WINDOW_S:g} s"
-                return self._abort(ExitCode.CRASH_LOOP, reason)
-            exit_times.append(now)
-            recent_exits = sum(now - end < RESTART_WINDOW_S for end in exit_times)
-            pause = min(RESTART_PAUSE_S * 2 ** (recent_exits - 1), RESTART_PAUSE_S_MAX)
-            logger.error("shard %d %s; restarting it", shard.index, describe_exit(code))
+            if shard.served and clock() - started >= STABLE_S:
+                restarts = 0
+            if code == ExitCode.CRASH_LOOP or restarts == RESTARTS_MAX:
+                pause = FAILING_PAUSE_S
+                logger.error(
+                    "shard %d %s and keeps failing; next start in %g s",
+                    shard.index,
+                    describe_exit(code),
+                    pause,
+                )
+                self._failing.add(shard.index)
+                self._shards_changed()
+            else:
+                pause = RESTART_PAUSE_S * 2**restarts
+                restarts += 1
+                logger.error("shard %d %s; restarting it", shard.index, describe_exit(code))
             try:
                 async with asyncio.timeout(pause):
                     await self._stop.wait()

@@ -10,7 +10,8 @@ from engine.base.startup import StartFailed
 from engine.config.node_config import node_config
 from engine.node.arguments import parse_arguments
 from engine.node.shards.cpus import spread_across_cores
-from engine.node.shards.plan import check_no_shard_omitted, listening, plan_shards, shard_config
+from engine.node.shards.directories import check_no_shard_omitted, mark_decommissioned, shard_directory
+from engine.node.shards.plan import listening, plan_shards, shard_config
 
 GIGABYTE = 2**30
 
@@ -135,3 +136,31 @@ def test_the_listeners_of_a_production_host_have_distinct_ports_on_128_shards():
     used = [port for each in plans for port in ports(each.config).values()]
     assert len(set(used)) == len(used) == 3 * 128 + 2
     assert ports(plans[-1].config) == {"kafka": 10362, "admin": 10914, "rpc": 34415}
+
+
+def stored(directory, count, decommissioned=()):
+    for index in range(count):
+        shard_directory(directory, index).mkdir(parents=True, exist_ok=True)
+        (shard_directory(directory, index) / "node_uuid").touch()
+    for index in decommissioned:
+        mark_decommissioned(shard_directory(directory, index))
+    return config(data_directory=str(directory))
+
+
+def test_shards_with_data_share_too_few_cpus(tmp_path):
+    node = stored(tmp_path, 3)
+    assert [each.cpu for each in plan(node, "--smp=3", cpus=(0, 1))] == [None] * 3
+    assert "use --smp 3" in plan_error(node, "--smp=4", cpus=(0, 1))
+
+
+def test_decommissioned_shards_leave_their_resources_and_services_to_the_others(tmp_path):
+    node = stored(tmp_path, 4, decommissioned=(0, 3))
+    plans = plan(node, "--smp=4", cpus=(0, 1))
+    assert [(each.index, each.cpu, each.memory_bytes // GIGABYTE) for each in plans] == [(1, 0, 2), (2, 1, 2)]
+    assert [each.config.pandaproxy for each in plans] == [node.pandaproxy, None]
+    check_no_shard_omitted(tmp_path, 3)
+
+
+def test_decommissioned_host_does_not_start(tmp_path):
+    with pytest.raises(StartFailed, match="every shard of this host was decommissioned"):
+        plan(stored(tmp_path, 2, decommissioned=(0, 1)), "--smp=2")

@@ -22,6 +22,7 @@ class ScriptedShard:
         self.index = index
         self.ready = None
         self.served = False
+        self.is_decommissioned = False
         self.signals = []
         self.starts = 0
         self._codes = list(codes)
@@ -77,15 +78,41 @@ def test_crashed_shard_is_restarted_without_affecting_the_others():
     assert host._shards[1].signals == [signal.SIGTERM]
 
 
-@pytest.mark.parametrize("code", [ExitCode.USAGE, ExitCode.CRASH_LOOP, ExitCode.FAILED])
+@pytest.mark.parametrize("code", [ExitCode.USAGE, ExitCode.FAILED])
 def test_startup_failure_stops_the_supervisor_with_the_shards_exit_code(code):
     host = make_supervisor([], [code])
     assert run(host) == code
     assert host._shards[0].signals == [signal.SIGTERM]
 
 
-def test_crash_loop_stops_the_supervisor():
-    host = make_supervisor([], [[-11]] * 50)
+@pytest.mark.parametrize("codes", [[[-11]] * 20, [ExitCode.CRASH_LOOP, ExitCode.FAILED]])
+def test_host_is_ready_without_a_failing_shard_and_keeps_retrying_it(monkeypatch, codes):
+    lines = []
+    monkeypatch.setattr(supervisor, "announce", lambda line, _fd: lines.append(line))
+    monkeypatch.setattr(supervisor, "FAILING_PAUSE_S", 0.0)
+    host = make_supervisor([], codes)
+    host._shards[0].ready = ShardReady(node_id=7, kafka=(), admin=(), pid=1)
+    assert run(host, stop_when=lambda: host._shards[1].starts > len(codes)) == 0
+    assert host._shards[0].starts == 1
+    assert [line.split()[3] for line in lines] == ["7"]
+
+
+def test_decommissioned_shard_is_not_restarted():
+    host = make_supervisor([1], [[-9]] * 3)
+    host._shards[0].is_decommissioned = True
+    assert run(host, stop_when=lambda: host._shards[1].starts == 4) == 0
+    assert host._shards[0].starts == 1
+
+
+def test_supervisor_stops_when_every_shard_is_decommissioned():
+    host = make_supervisor([0], [0])
+    for shard in host._shards:
+        shard.is_decommissioned = True
+    assert run(host) == ExitCode.FAILED
+
+
+def test_supervisor_stops_when_every_shard_is_in_a_crash_loop():
+    host = make_supervisor([ExitCode.CRASH_LOOP], [[-11]] * 50)
     assert run(host) == ExitCode.CRASH_LOOP
     assert host._shards[1].starts == supervisor.RESTARTS_MAX + 1
 
