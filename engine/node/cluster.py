@@ -171,7 +171,7 @@ class Cluster:
     def _connect(self, discovered: DiscoveredCluster) -> None:
         """Register the callbacks between the components."""
         controller, groups, partitions, network = self.controller, self.groups, self.partitions, self.network
-        groups.recovery.bytes_per_second = recovery_rate(self._properties())
+        groups.recovery.bytes_per_second = recovery_rate(self._properties(), self._local.shard_count)
         groups.on_leader_changed.append(self._leader_changed)
         network.on_down.append(groups.node_disconnected)
         network.on_up.append(groups.node_connected)
@@ -340,7 +340,7 @@ class Cluster:
     def configure(self) -> None:
         """Apply changed cluster properties."""
         self._raft_timing.change_to(RaftTiming.of(self._properties()))
-        self.groups.recovery.bytes_per_second = recovery_rate(self._properties())
+        self.groups.recovery.bytes_per_second = recovery_rate(self._properties(), self._local.shard_count)
 
     def _metadata(self) -> MetadataStatus:
         return MetadataStatus(local_metadata_state(self._storage), self.controller.controller_id)

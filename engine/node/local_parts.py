@@ -26,3 +26,5 @@ class LocalParts:
     disk: Disk
     storage: Storage
     """The open data directory."""
+    shard_count: int = 1
+    """The number of shards that share this machine's disk and network."""

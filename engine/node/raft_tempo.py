@@ -25,10 +25,11 @@ def driver_config(timing: RaftTiming) -> DriverConfig:
     )
 
 
-def recovery_rate(properties: Mapping[str, object]) -> int:
-    """Return the recovery rate of lagging replicas in bytes per second, given the effective cluster properties."""
+def recovery_rate(properties: Mapping[str, object], shard_count: int) -> int:
+    """Return one shard's share of the host's recovery rate in bytes per second."""
     rate = properties.get("raft_learner_recovery_rate")
-    return rate if isinstance(rate, int) else DriverConfig().recovery_bytes_per_second
+    host_rate = rate if isinstance(rate, int) else DriverConfig().recovery_bytes_per_second
+    return max(1, host_rate // shard_count)
 
 
 class RaftTimingUpdater:

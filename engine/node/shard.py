@@ -180,6 +180,7 @@ class Shard:
             controller=cluster.controller,
             partitions=cluster.partitions,
             network=cluster.network,
+            shard_count=local.shard_count,
         )
         tables = Tables(
             config=cluster_config,
@@ -284,6 +285,7 @@ class Shard:
             clock=clock,
             disk=disk,
             storage=storage,
+            shard_count=len(self._arguments.host_shards),
         )
 
     async def _start_cluster(

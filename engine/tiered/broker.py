@@ -24,3 +24,5 @@ class BrokerServices:
     controller: Controller
     partitions: PartitionManager
     network: RpcNetwork
+    shard_count: int
+    """The number of shards that share this machine's disk and network."""

@@ -1,14 +1,14 @@
 """The self-test: benchmarks of disks, the network and object storage.
 
 Any broker accepts the request and forwards it to the chosen brokers. Each runs the tests in sequence, the disk test in a
-separate process. Results do not survive a restart.
+separate process. The tests measure a machine, so only one shard of each host runs them. Results do not survive a restart.
 """
 
 import asyncio
 import logging
 import time
 from array import array
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 from uuid import uuid4
@@ -28,6 +28,7 @@ from engine.rpc.methods import Method
 if TYPE_CHECKING:
     from engine.config.cluster_config import ClusterConfig
     from engine.controller.runtime import Controller
+    from engine.controller.tables.brokers import Broker
     from engine.rpc.network import RpcNetwork
 
 logger = logging.getLogger(__name__)
@@ -155,7 +156,14 @@ class SelfTest:
     async def _run(
         self, request: SelfTestRequest, tests: Sequence[DiskTest | NetworkTest | CloudTest]
     ) -> None:
-        others = [node for node in request.nodes if node != self._controller.node_id]
+        own = self._controller.node_id
+        testers = testers_by_node(self._controller.state.brokers.of(request.nodes))
+        if (tester := testers.get(own, own)) != own:
+            skipped = {"info": "", "warning": f"broker {tester} runs the tests for this host"}
+            kind = msgspec.to_builtins(tests[0])["type"]
+            self._results.append(_complete_result(skipped, tests[0].name, kind, request.test_id))
+            return
+        others = sorted(set(testers.values()) - {own})
         try:
             for test in tests:
                 if isinstance(test, DiskTest):
@@ -240,6 +248,12 @@ class SelfTest:
             "duration": int(seconds * 1000),
             **summary(times, seconds, test.request_size),
         }
+
+
+def testers_by_node(brokers: Iterable["Broker"]) -> dict[int, int]:
+    """Map each chosen broker to the first chosen broker of its host."""
+    first: dict[object, int] = {}
+    return {broker.node_id: first.setdefault(broker.host_key, broker.node_id) for broker in brokers}
 
 
 def _complete_result(measured: Mapping[str, object], name: str, kind: str, test_id: str) -> dict[str, object]:

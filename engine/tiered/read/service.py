@@ -72,7 +72,7 @@ class ReadService:
         self.cache = ObjectCache(
             str(directory),
             without_reserve(broker.disk),
-            lambda: _cache_limits(config, str(broker.node_config.data_directory)),
+            lambda: _cache_limits(config, str(broker.node_config.data_directory), broker.shard_count),
             lambda: broker.clock.wall_ms() / 1000,
         )
         self._readers: dict[str, BucketReader] = {}
@@ -261,13 +261,14 @@ async def _download(store: ObjectStore, key: str, start: int, length: int) -> As
         pending.cancel()
 
 
-def _cache_limits(config: "ClusterConfig", directory: str) -> CacheLimits:
+def _cache_limits(config: "ClusterConfig", directory: str, shard_count: int) -> CacheLimits:
+    """Return one shard's share of the host's cache."""
     disk = os.statvfs(directory)
     share = disk.f_blocks * disk.f_frsize * config.integer("cloud_storage_cache_size_percent") // 100
     size = config.integer("cloud_storage_cache_size")
     return CacheLimits(
-        bytes_max=min(size, share) if size else share,
-        files_max=config.integer("cloud_storage_cache_max_objects"),
+        bytes_max=(min(size, share) if size else share) // shard_count,
+        files_max=max(1, config.integer("cloud_storage_cache_max_objects") // shard_count),
         # The cache gives up its space well before the disk is full enough to reject producers.
         free_bytes_min=2 * config.integer("storage_min_free_bytes"),
     )

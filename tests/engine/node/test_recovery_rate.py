@@ -11,6 +11,7 @@ def test_the_rate_follows_the_property():
     cluster = SimpleNamespace(
         _raft_timing=SimpleNamespace(change_to=lambda timing: None),
         _properties=lambda: ClusterConfig(values, 1).values,
+        _local=SimpleNamespace(shard_count=1),
         groups=SimpleNamespace(recovery=SimpleNamespace(bytes_per_second=0)),
     )
     Cluster.configure(cluster)
@@ -18,3 +19,6 @@ def test_the_rate_follows_the_property():
     values["raft_learner_recovery_rate"] = 5_000_000
     Cluster.configure(cluster)
     assert cluster.groups.recovery.bytes_per_second == 5_000_000
+    cluster._local.shard_count = 4
+    Cluster.configure(cluster)
+    assert cluster.groups.recovery.bytes_per_second == 1_250_000

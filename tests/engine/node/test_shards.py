@@ -187,6 +187,8 @@ def test_two_shards_are_two_brokers_of_one_host(host):
     offsets = client.list_topics("__consumer_offsets", timeout=60).topics["__consumer_offsets"]
     assert {len(partition.replicas) for partition in offsets.partitions.values()} == {1}
 
+    check_one_shard_runs_the_self_test(host)
+
     before = host.shards()
     os.kill(before[1], signal.SIGKILL)
     wait_until(
@@ -211,6 +213,18 @@ def test_two_shards_are_two_brokers_of_one_host(host):
     assert not host.shards()
     assert host.run(smp=1).wait(60) == 2
     assert "shards/1 holds the data of shard 1" in host.log.read_text()
+
+
+def check_one_shard_runs_the_self_test(host):
+    plan = json.dumps({"tests": [{"type": "disk", "duration_ms": 20, "skip_read": True}]}).encode()
+    url = f"http://127.0.0.1:{host.admin}/v1/debug/self_test/start"
+    urllib.request.urlopen(
+        urllib.request.Request(url, plan, {"Content-Type": "application/json"}), timeout=20
+    ).close()
+    wait_until(lambda: all(each["results"] for each in host.get("/v1/debug/self_test/status")), "results")
+    (first,), (second,) = (each["results"] for each in host.get("/v1/debug/self_test/status"))
+    assert first["info"] == "write run"
+    assert second["warning"] == "broker 0 runs the tests for this host"
 
 
 def all_alive(host):
