@@ -3,6 +3,8 @@
 A valid token yields the key of the cluster's CA, since the new broker will hold the cluster's data anyway.
 """
 
+from collections.abc import Iterable
+from itertools import zip_longest
 from typing import Annotated
 from uuid import UUID
 
@@ -16,7 +18,8 @@ from engine.admin.routing import Routes
 from engine.tls.joins import BrokerJoins, JoinRequest
 
 VALID_S_MAX = 7 * 86_400
-ADDRESSES_MAX = 100
+ADDRESSES_MAX = 64
+"""Addresses in a token. This many of the greatest length stay within a token's maximum size."""
 Address = Annotated[str, Meta(min_length=1, max_length=300)]
 
 routes = Routes()
@@ -26,7 +29,7 @@ class NewToken(Struct, forbid_unknown_fields=True):
     """A token's lifetime, and the Admin API addresses at which it can be redeemed."""
 
     valid_s: Annotated[int, Meta(gt=0, le=VALID_S_MAX)]
-    addresses: Annotated[list[Address], Meta(min_length=1, max_length=ADDRESSES_MAX)]
+    addresses: Annotated[list[Address], Meta(min_length=1)]
 
 
 class Join(Struct, forbid_unknown_fields=True):
@@ -39,6 +42,14 @@ class Join(Struct, forbid_unknown_fields=True):
     request: str
 
 
+def token_addresses(addresses: Iterable[str]) -> list[str]:
+    """Select a token's addresses from each host in turn, so that the shards of a dead host do not delay a join."""
+    by_host: dict[str, list[str]] = {}
+    for address in addresses:
+        by_host.setdefault(address.rpartition(":")[0], []).append(address)
+    return [address for turn in zip_longest(*by_host.values()) for address in turn if address][:ADDRESSES_MAX]
+
+
 def _require_tls(request: Request) -> None:
     if request.url.scheme != "https":
         raise ApiError(400, "join tokens are issued and accepted over TLS only")
@@ -49,7 +60,7 @@ async def create_token(request: Request, joins: BrokerJoins) -> object:
     """Create a token that admits one new broker. Requires TLS."""
     _require_tls(request)
     body = await read_as(request, NewToken)
-    token, expires = await joins.token(body.valid_s, body.addresses)
+    token, expires = await joins.token(body.valid_s, token_addresses(body.addresses))
     return {"token": token, "ends": expires}
 
 
