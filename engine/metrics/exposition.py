@@ -2,11 +2,10 @@
 
 import asyncio
 import importlib
-import io
 import sys
 from collections.abc import Iterable
-from itertools import islice
-from typing import TYPE_CHECKING
+from itertools import chain, islice
+from typing import TYPE_CHECKING, TypeAlias
 
 from engine.base.pace import Pacer
 from engine.metrics.family import Family, Sample, single, total_omitted_series
@@ -16,6 +15,9 @@ if TYPE_CHECKING:
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 SAMPLES_PER_SLICE = 150
+
+Sections: TypeAlias = dict[bytes, list[bytes]]
+"""The sample lines of each family, in slices, by its HELP and TYPE lines."""
 
 
 class _OneMetric:
@@ -30,6 +32,20 @@ class _OneMetric:
 
 async def render(families: Iterable[Family], *, prefix: str) -> bytes:
     """Render `families`, yielding to the event loop regularly. `prefix` names the metric that counts omitted series."""
+    return join_sections([await render_sections(families, prefix=prefix)])
+
+
+def join_sections(parts: Iterable[Sections]) -> bytes:
+    """Concatenate rendered families. The format requires the lines of one family to be adjacent."""
+    merged: Sections = {}
+    for part in parts:
+        for head, slices in part.items():
+            merged.setdefault(head, [head]).extend(slices)
+    return b"".join(chain.from_iterable(merged.values()))
+
+
+async def render_sections(families: Iterable[Family], *, prefix: str, shard: int | None = None) -> Sections:
+    """Like `render`, but keep the families apart, and label all series with `shard` if it is given."""
     if "prometheus_client.core" not in sys.modules:
         await asyncio.to_thread(importlib.import_module, "prometheus_client.core")  # takes tens of ms
     all_families = list(families)
@@ -43,16 +59,19 @@ async def render(families: Iterable[Family], *, prefix: str) -> bytes:
                 dropped,
             )
         )
-    text = io.BytesIO()
+    sections: Sections = {}
     pacer = Pacer(SAMPLES_PER_SLICE)
     for family in all_families:
         head = _text(family, ())
-        text.write(head)
+        slices = sections.setdefault(head, [])
         samples = family.samples()
         while chunk := list(islice(samples, SAMPLES_PER_SLICE)):
-            text.write(_text(family, chunk).removeprefix(head))
+            if shard is not None:
+                for _, labels, _ in chunk:
+                    labels["shard"] = str(shard)
+            slices.append(_text(family, chunk).removeprefix(head))
             await pacer.spend(len(chunk))
-    return text.getvalue()
+    return sections
 
 
 def _text(family: Family, samples: Iterable[Sample]) -> bytes:

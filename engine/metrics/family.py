@@ -1,6 +1,6 @@
 """A metric family that is independent of the Prometheus client library."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any, Literal, TypeAlias
@@ -73,6 +73,16 @@ def single(name: str, kind: Kind, documentation: str, value: float, labels: Labe
     """Return a family with one sample."""
     family = Family(name, kind, documentation)
     family.add(value, labels)
+    return family
+
+
+def shard_status(shards: Mapping[int, bool]) -> Family:
+    """Return the family that says which shards a scrape includes."""
+    family = Family(
+        "redpanda_shard_up", "gauge", "1 if the scrape includes the shard's metrics, otherwise 0."
+    )
+    for index, is_up in shards.items():
+        family.add(int(is_up), {"shard": str(index)})
     return family
 
 

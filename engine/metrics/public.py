@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from engine.base.pace import Pacer, paced
-from engine.metrics.family import Family, Labels, single
+from engine.metrics.family import Family, Labels, shard_status, single
 from engine.metrics.process import cpu_seconds, peak_resident_bytes, resident_bytes
 from engine.metrics.public_replicas import replica_families
 from engine.metrics.public_requests import request_families
@@ -21,6 +21,7 @@ GROUP_COST = 10
 async def public_families(sources: MetricsSources) -> list[Family]:
     """Sample all public families, yielding to the event loop regularly."""
     return [
+        shard_status({0: True}),
         *_process(sources),
         *_memory(sources),
         *await _cluster(sources),

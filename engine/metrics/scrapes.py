@@ -1,6 +1,7 @@
 """Concurrent scrapes of one endpoint."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Awaitable, Callable
 
 
@@ -24,8 +25,7 @@ class SharedScrape:
 
 
 class Scrapes:
-    """The scrapes of both endpoints."""
+    """The scrapes of both endpoints, by metric prefix and scope."""
 
     def __init__(self) -> None:
-        self.public = SharedScrape()
-        self.internal = SharedScrape()
+        self.shared: dict[tuple[str, str], SharedScrape] = defaultdict(SharedScrape)

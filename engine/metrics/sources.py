@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from engine.metrics.histogram import LatencyHistogram
+from engine.metrics.host import HostMetrics
 from engine.metrics.kafka import KafkaMetrics, PartitionCounters
 from engine.metrics.rpc import NodeStatusMetrics, RpcMetrics
 
@@ -250,3 +251,5 @@ class MetricsSources:
     registry: Callable[[], SchemasSample | None] = field(default=lambda: None)
     aggregate: Callable[[], bool] = field(default=lambda: False)
     """Whether partition labels are to be dropped (`aggregate_metrics`)."""
+    host: HostMetrics | None = None
+    """Collects the metrics of all shards; None on a host without a supervisor."""

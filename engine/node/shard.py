@@ -44,6 +44,8 @@ from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.known_topics import ControllerTopics, create_topics
 from engine.http.server import HttpServer
 from engine.lakehouse.startup import Tables
+from engine.metrics.host import HostMetrics
+from engine.metrics.sources import MetricsSources
 from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.node.admin import serve_admin
 from engine.node.arguments import Arguments
@@ -231,11 +233,26 @@ class Shard:
             metrics.registry = schemas.serve(registry, kafka, HttpAudit(audit, SCHEMA_REGISTRY))
             stops.push("Schema Registry", partial(registry.stop, HTTP_STOP_SECONDS_MAX))
         metrics.proxy = serve_proxy(proxy, local, cluster, client, kafka, audit, stops)
+        if self._place is not None:
+            await self._share_metrics(metrics, self._place)
         return Serving(
             node_id=cluster.controller.node_id,
             kafka_addresses=kafka.addresses,
             admin_addresses=admin.addresses,
         )
+
+    async def _share_metrics(self, metrics: MetricsSources, place: ShardPlace) -> None:
+        from engine.admin.services.metric_families import sample_families  # a single shard loads it lazily
+
+        metrics.host = HostMetrics(
+            partial(sample_families, metrics),
+            host=f"{place.host_id.hex}-{self._arguments.supervisor_pid}",
+            index=place.index,
+            shards=self._arguments.host_shards,
+            bytes_max=self._memory.limit_bytes // 4,
+        )
+        self._stops.push("host metrics", metrics.host.close)
+        await metrics.host.start()
 
     def _bind_http(
         self, cluster_config: ClusterConfig, tls: BrokerTls

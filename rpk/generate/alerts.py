@@ -29,13 +29,14 @@ def with_job(expression: str, name: str) -> str:
     return expression.replace(JOB, f"job={json.dumps(name, ensure_ascii=False)}")
 
 
-def _quantile(metric: str, by: str = "instance", more: str = "") -> str:
+def _quantile(metric: str, more: str = "") -> str:
+    """Return the p99 of each host's slowest shard, which a percentile over all shards would hide."""
     rate = f"rate({metric}_bucket{{{JOB}{more}}}[5m])"
-    return f"histogram_quantile(0.99, sum by (job, {by}, le) ({rate}))"
+    return f"max without (shard) (histogram_quantile(0.99, sum by (job, instance, shard, le) ({rate})))"
 
 
 def _days_left(metric: str) -> str:
-    return f"({metric}{{{JOB}}} - time()) / 86400"
+    return f"(min without (shard) ({metric}{{{JOB}}}) - time()) / 86400"
 
 
 _BROKER = "Broker {{ $labels.instance }}"
@@ -45,8 +46,15 @@ _LAG = f"redpanda_kafka_consumer_group_lag_sum{{{JOB}}}"
 ALERTS = (
     Alert("BrokerDown", f"up{{{JOB}}} == 0", "1m", "critical", f"{_BROKER} is not responding."),
     Alert(
+        "ShardDown",
+        f"redpanda_shard_up{{{JOB}}} == 0",
+        "1m",
+        "critical",
+        "Shard {{ $labels.shard }} of {{ $labels.instance }} is not responding.",
+    ),
+    Alert(
         "BrokerRestarts",
-        f"resets(redpanda_application_uptime_seconds_total{{{JOB}}}[30m]) > 2",
+        f"max without (shard) (resets(redpanda_application_uptime_seconds_total{{{JOB}}}[30m])) > 2",
         "0m",
         "warning",
         f"{_BROKER} restarted {{{{ $value }}}} times in 30 minutes.",

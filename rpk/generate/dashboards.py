@@ -65,7 +65,15 @@ DASHBOARDS = {
         "Cluster health, latency and resource usage.",
         (_INSTANCE,),
         (
-            Panel("Brokers up", "short", ((f"sum(up{{{JOB}}})", "up"), (f"count(up{{{JOB}}})", "all"))),
+            Panel(
+                "Brokers up",
+                "short",
+                (
+                    (f"sum(up{{{JOB}}})", "up"),
+                    (f"count(up{{{JOB}}})", "all"),
+                    (f"sum(1 - redpanda_shard_up{{{JOB}}})", "shards down"),
+                ),
+            ),
             Panel(
                 "Leaderless partitions",
                 "short",
@@ -102,7 +110,7 @@ DASHBOARDS = {
                 "short",
                 (
                     (
-                        f'redpanda_rpc_active_connections{{{INSTANCES},redpanda_server="kafka"}}',
+                        f'sum by (instance) (redpanda_rpc_active_connections{{{INSTANCES},redpanda_server="kafka"}})',
                         _INSTANCE_LEGEND,
                     ),
                 ),
@@ -138,13 +146,16 @@ DASHBOARDS = {
                 ((_rate("redpanda_cpu_busy_seconds_total", INSTANCES, "instance"), _INSTANCE_LEGEND),),
             ),
             Panel(
-                "Memory", "bytes", ((f"redpanda_memory_allocated_memory{{{INSTANCES}}}", _INSTANCE_LEGEND),)
+                "Memory",
+                "bytes",
+                ((f"sum by (instance) (redpanda_memory_allocated_memory{{{INSTANCES}}})", _INSTANCE_LEGEND),),
             ),
             Panel(
                 "Days until certificates expire",
                 "short",
                 (
                     (
+                        "min without (shard) "
                         f"(redpanda_tls_certificate_expires_at_timestamp_seconds{{{INSTANCES}}} - time()) / 86400",
                         "{{instance}} {{area}}",
                     ),

@@ -11,7 +11,7 @@ from rpk.config.endpoints import parse_endpoint
 from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
 from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, Settings, Value, addresses
-from rpk.out.errors import UsageError
+from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import yaml_text
 
 EXAMPLES = (
@@ -29,6 +29,8 @@ OUTPUT = {
     "tls_config": "object, only with TLS",
     "static_configs": "list of {targets, labels}",
 }
+ADMIN_SECONDS_MAX = 5.0
+PORT_STRIDE = 10
 KINDS = ("public", "internal")
 
 
@@ -64,7 +66,8 @@ def command(
     """Print a job for the scrape_configs of prometheus.yml.
 
     Brokers are discovered from the cluster and scraped on port 9644, or at the profile's Admin API addresses if it
-    lists one per broker. Certificate files are read by Prometheus, on its host.
+    lists one per broker. A host with several shards is one target, which covers all of them. Certificate files are
+    read by Prometheus, on its host.
     """
     run = current()
     if bool(tls_cert) != bool(tls_key):
@@ -119,7 +122,7 @@ def _labels(texts: Iterable[str]) -> dict[str, dict[str, str]]:
 
 
 def _discover_targets(run: Run, seed: str) -> list[str]:
-    """Discover the Admin API address of every broker from the cluster metadata."""
+    """Discover the Admin API address of every host from the cluster metadata."""
     from rpk.client.deadline import Deadline
     from rpk.client.kafka.client import KafkaClient
 
@@ -132,6 +135,32 @@ def _discover_targets(run: Run, seed: str) -> list[str]:
         brokers = client.metadata(()).brokers
     known = () if seed or settings.is_default("admin.hosts") else settings.admin_addresses
     endpoints = [parse_endpoint(address) for address in known]
-    if len(endpoints) == len(brokers) and not any(each.path for each in endpoints):  # a target has no path
-        return [each.host_port for each in endpoints]
-    return [each._replace(port=ADMIN_PORT).address for each in brokers]
+    if endpoints and not any(each.path for each in endpoints):  # a target has no path
+        if first_shards := _first_shards(run):
+            return first_shards
+        if len(endpoints) == len(brokers):
+            return [each.host_port for each in endpoints]
+    return list(dict.fromkeys(each._replace(port=ADMIN_PORT).address for each in brokers))
+
+
+def _first_shards(run: Run) -> list[str]:
+    """Return the Admin API address of each host's first shard, or nothing if no host is known to have shards."""
+    from rpk.client import admin
+    from rpk.client.members import members
+
+    try:
+        with admin.connect(run, timeout_s=ADMIN_SECONDS_MAX) as client:
+            listed: Iterable[admin.Json] = client.brokers.all()
+            if not any(broker.get("shard") for broker in listed):
+                return []
+            found = {each.node_id: each.address for each in members(client, probe_down_brokers=False)}
+    except RpkError as error:
+        run.out.warning(f"cannot group shards by host: {error.message}; check that each host is one target")
+        return []
+    targets: dict[object, str] = {}
+    for broker in sorted(listed, key=lambda each: (each.get("shard") or {}).get("index", 0)):
+        node, host, shard = broker["node_id"], broker["internal_rpc_address"], broker.get("shard") or {}
+        port = ADMIN_PORT + PORT_STRIDE * shard.get("index", 0)
+        default = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        targets.setdefault(shard.get("host_id", node), parse_endpoint(found.get(node) or default).host_port)
+    return list(dict.fromkeys(targets.values()))

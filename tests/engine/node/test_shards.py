@@ -188,6 +188,7 @@ def test_two_shards_are_two_brokers_of_one_host(host):
     assert {len(partition.replicas) for partition in offsets.partitions.values()} == {1}
 
     check_one_shard_runs_the_self_test(host)
+    check_one_target_covers_both_shards(host)
 
     before = host.shards()
     os.kill(before[1], signal.SIGKILL)
@@ -225,6 +226,29 @@ def check_one_shard_runs_the_self_test(host):
     (first,), (second,) = (each["results"] for each in host.get("/v1/debug/self_test/status"))
     assert first["info"] == "write run"
     assert second["warning"] == "broker 0 runs the tests for this host"
+
+
+def check_one_target_covers_both_shards(host):
+    first, second = (f"127.0.0.1:{host.admin + offset}" for offset in (0, STRIDE))
+    flags = ("-X", f"brokers={host.bootstrap}", "-X", f"admin.hosts={second},{first}", "--format", "json")
+    command = [sys.executable, "-m", "rpk", "generate", "prometheus-config", *flags]
+    environment = os.environ | {"HOME": str(host.directory), "XDG_CONFIG_HOME": str(host.directory)}
+    (job,) = json.loads(subprocess.check_output(command, env=environment, timeout=60))
+    assert job["static_configs"] == [{"targets": [first]}]
+
+    def shard_labels(url, agent="Prometheus"):
+        request = urllib.request.Request(f"http://{url}", headers={"User-Agent": agent})
+        with urllib.request.urlopen(request, timeout=20) as response:
+            text = response.read().decode()
+        series = [line.rpartition(" ")[0] for line in text.splitlines()]
+        assert len(series) == len(set(series))
+        return set(re.findall(r'_seconds.*shard="(\d+)"', text))
+
+    for url in (f"{first}/public_metrics", f"{first}/metrics", f"{second}/public_metrics?scope=host"):
+        assert shard_labels(url) == {"0", "1"}
+    assert shard_labels(f"{first}/public_metrics", "rpk/1") == {"0"}
+    assert shard_labels(f"{first}/public_metrics?scope=shard") == {"0"}
+    assert len(shard_labels(f"{second}/public_metrics")) == 1
 
 
 def all_alive(host):

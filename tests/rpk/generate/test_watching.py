@@ -44,6 +44,13 @@ A = 'job="redpanda",instance="a"'
 CASES = [
     case("BrokerDown", {f"up{{{A}}}": "0x200"}, "Broker a is not responding.", instance="a"),
     case(
+        "ShardDown",
+        {f'redpanda_shard_up{{{A},shard="0"}}': "1x200", f'redpanda_shard_up{{{A},shard="1"}}': "0x200"},
+        "Shard 1 of a is not responding.",
+        instance="a",
+        shard="1",
+    ),
+    case(
         "BrokerRestarts",
         {f"redpanda_application_uptime_seconds_total{{{A}}}": "1 2 3 1 2 3 1 2 3 1 2 3 4 5"},
         "Broker a restarted 3 times in 30 minutes.",
@@ -121,7 +128,8 @@ CASES = [
     ),
     case(
         "BrokerStalls",
-        buckets("redpanda_loop_delay_seconds", f'{A},shard="0"', 1.0),
+        buckets("redpanda_loop_delay_seconds", f'{A},shard="0"', 1.0)
+        | buckets("redpanda_loop_delay_seconds", f'{A},shard="1"', 0.01),
         "Broker a has an event loop delay of 995ms: it needs more CPU.",
         instance="a",
     ),
