@@ -16,6 +16,7 @@ from benchmarks.cells import (
     console,
     console_latency,
     failover,
+    many_shards,
     object_storage,
     partitions,
     startup,
@@ -45,7 +46,7 @@ GROUPS = {
     "perf_tools": [name for name in WORKLOADS if name.startswith("perf_")],
     "growth": list(growth.COSTS),
 }
-NAMES = [*WORKLOADS, *CELLS, *growth.COSTS]
+NAMES = [*WORKLOADS, *CELLS, "many_shards", *growth.COSTS]
 
 
 def _cell_names(text: str) -> list[str]:
@@ -75,9 +76,15 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="make bench", description="Measure the broker and rpk.")
     groups = "; ".join(f"{group} (or any of {', '.join(names)})" for group, names in GROUPS.items())
     add = parser.add_argument
-    add("--cells", type=_cell_names, default=NAMES, help=f"comma list of {groups}; {', '.join(CELLS)}")
+    add(
+        "--cells",
+        type=_cell_names,
+        default=NAMES,
+        help=f"comma list of {groups}; {', '.join(CELLS)}, many_shards",
+    )
     add("--rounds", type=_count, default=3, help="windows of each side, alternating (%(default)s)")
     add("--output", type=Path, default="build/bench/latest.json", help="saved after each cell (%(default)s)")
+    add("--shards", type=_count, default=16, help="per host in many_shards, 10 partitions each (%(default)s)")
     add = parser.add_argument_group("comparison").add_argument
     add("--brokers", type=_counts, default="1,3", help="cluster sizes, also the replica counts (%(default)s)")
     add("--window", type=_seconds, default=3.0, help="seconds of a window (%(default)s)")
@@ -108,6 +115,8 @@ def _run(arguments: argparse.Namespace, plan: Plan) -> Iterator[Cell]:
     for name in arguments.cells:
         if name in CELLS:
             yield from _guarded(name, partial(CELLS[name], arguments.rounds))
+        elif name == "many_shards":
+            yield from _guarded(name, partial(many_shards.three_hosts, arguments.shards))
         elif name in growth.COSTS:
             yield from _guarded(name, partial(growth.measure_growth, name, getattr(arguments, name)))
 
