@@ -65,6 +65,7 @@ class Applier:
         self._task: asyncio.Task[None] | None = None
         self._snapshot_start: int | None = None
         self._skipped_to_snapshot = False
+        """Whether records were skipped, and the snapshot that replaces them is not applied yet."""
         self._announced_config_version = 0
         self.applied = log.start
         """Offset of the next record to apply."""
@@ -105,12 +106,15 @@ class Applier:
 
     async def wait(self, offset: int) -> None:
         """Wait until every record below `offset` is applied. The caller sets the deadline."""
-        if self.applied >= offset:
+        if self._has_applied(offset):
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._waiting.append((offset, future))
         self._wakeup.set()
         await future
+
+    def _has_applied(self, offset: int) -> bool:
+        return self.applied >= offset and not self._skipped_to_snapshot
 
     async def catch_up(self) -> None:
         """Apply all committed records. Raises `UnknownRecord` or an error of the log."""
@@ -186,7 +190,7 @@ class Applier:
         self.applied = offset
         remaining = []
         for awaited, future in self._waiting:
-            if awaited > offset:
+            if not self._has_applied(awaited):
                 remaining.append((awaited, future))
             elif not future.done():
                 future.set_result(None)
@@ -194,7 +198,7 @@ class Applier:
 
     async def _apply(self, records: Sequence[Record], offsets: Sequence[int]) -> None:
         deleted_topics: dict[UUID, TopicMetadata] = {}
-        trim: int | None = None
+        snapshot_start: int | None = None
         for record, offset in zip(records, offsets, strict=True):
             if isinstance(record, TopicDeleted):
                 deleted_topics[record.topic_id] = self._state.topics.by_id[TopicId(record.topic_id)]
@@ -203,7 +207,7 @@ class Applier:
             self._state.replay(record)
             self.records_in_log += 1
             if isinstance(record, SnapshotPart):
-                trim = self._track_snapshot_part(record, offset) or trim
+                snapshot_start = self._track_snapshot_part(record, offset) or snapshot_start
         self._changed()
         is_started = self._task is not None
         if is_started and any(isinstance(record, (ClusterConfigChanged, SnapshotPart)) for record in records):
@@ -215,13 +219,14 @@ class Applier:
                 deleted(list(deleted_topics.values()))
         effects = self._effects
         if effects is not None:
-            await self._update_partitions(effects, records, deleted_topics)
-            if trim is not None and self._skipped_to_snapshot:
-                self._skipped_to_snapshot = False
+            if snapshot_start is not None and self._skipped_to_snapshot:
                 await effects.reconcile()
+            await self._update_partitions(effects, records, deleted_topics)
             self._changed()
-        if trim is not None:
-            await self._trim(trim)
+        if snapshot_start is not None:
+            self._skipped_to_snapshot = False
+            if snapshot_start > self._log.start:
+                await self._trim(snapshot_start)
 
     async def _update_partitions(
         self, effects: Effects, records: Sequence[Record], deleted_topics: Mapping[UUID, TopicMetadata]
@@ -240,16 +245,14 @@ class Applier:
                     self.failures[getattr(record, "topic_id", None)] = failure
 
     def _track_snapshot_part(self, part: SnapshotPart, offset: int) -> int | None:
-        """Track a snapshot part. Once the snapshot is complete, return its first offset if older records can
-        be trimmed.
-        """
+        """Track a snapshot part. Once the snapshot is complete, return its first offset."""
         if part.index == 0:
             self._snapshot_start = offset
         if part.index + 1 < part.count or self._snapshot_start is None:
             return None
         begin, self._snapshot_start = self._snapshot_start, None
         self.records_in_log = part.count
-        return begin if begin > self._log.start else None
+        return begin
 
     async def _trim(self, offset: int) -> None:
         try:

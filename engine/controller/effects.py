@@ -1,7 +1,7 @@
 """Applies committed records to this broker's partitions: opens, deletes and configures replicas."""
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from uuid import UUID
 
@@ -252,17 +252,18 @@ class Effects:
         return None
 
     async def reconcile(self) -> None:
-        """At start: open every partition that this broker has a replica of, and remove logs that belong to none.
+        """Open every partition that this broker has a replica of, and remove logs that belong to none.
 
-        A partition that does not open is logged and left unready; the others are served.
+        Runs at start, and after a snapshot has replaced records that this broker missed. A partition that does not
+        open is logged and left unready; the others are served.
         """
-        assigned: set[int] = set()
+        # Removal comes first, because a recreated topic's partitions take the names of the old ones.
+        await self._remove_unused_logs()
         for topic in list(self._state.topics.by_name.values()):
             config = self.topic_config(topic)
             async for replica in paced(
                 local_replicas(topic, topic.partitions, self._node_id), OPEN_BATCH_SIZE
             ):
-                assigned.add(replica.log_id)
                 if topic.partitions[replica.index].disabled:
                     await self._backend.suspend_partition(replica)
                     continue
@@ -271,9 +272,8 @@ class Effects:
                 except (OperatingError, OSError) as error:
                     self.unready.add(replica.log_id)
                     _report_open_failure(replica, error)
-        await self._remove_unused_logs(assigned)
 
-    async def _remove_unused_logs(self, assigned: Collection[int]) -> None:
+    async def _remove_unused_logs(self) -> None:
         """Delete logs whose partition was deleted or moved away according to the controller's records; set others aside."""
         holders = {
             partition.log_id: (topic, partition)
@@ -281,9 +281,9 @@ class Effects:
             for partition in topic.partitions
         }
         for log_id, name in sorted(self._backend.logs().items()):
-            if log_id in assigned:
-                continue
             topic, partition = holders.get(log_id, (None, None))
+            if partition is not None and self._node_id in partition.holders:
+                continue
             moved = (
                 topic is not None
                 and partition is not None

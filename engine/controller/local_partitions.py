@@ -230,6 +230,8 @@ class LocalPartitions:
 
     async def delete_log(self, log_id: int) -> None:
         await self._manager.delete_log(log_id)
+        if self.reconciler is not None:
+            self.reconciler.closed(log_id)
 
     async def set_aside(self, log_id: int, why: str) -> None:
         await self._manager.set_aside(log_id, why)

@@ -522,9 +522,19 @@ class PartitionManager:
 
     async def delete_log(self, log_id: int) -> None:
         """Delete a log, if it exists, whether or not it is served."""
+        await self._wait_until_replaced(log_id)
         log = self._storage.logs.get(log_id)
         if log is not None:
+            await self._close_replica_of(log)
             await self._storage.delete_log(log)
+
+    async def _close_replica_of(self, log: "Log") -> None:
+        partition = self.replica(*log.partition)
+        if partition is not None and partition.log is log:
+            self._unregister(partition)
+            if self._groups is not None:
+                await self._groups.close_group(log.log_id)
+            partition.close()
 
     async def set_aside(self, log_id: int, why: str) -> None:
         """Stop serving the partition on this log, if any, and move the log to `set_aside/`. An empty log is deleted."""
@@ -537,12 +547,7 @@ class PartitionManager:
                 self._unregister(replica)
                 replica.close()
             return
-        partition = self.replica(*log.partition)
-        if partition is not None and partition.log is log:
-            self._unregister(partition)
-            if self._groups is not None:
-                await self._groups.close_group(log_id)
-            partition.close()
+        await self._close_replica_of(log)
         if log.size_bytes or log.start_offset or log.damage:
             await self._storage.set_aside.take(log, why)
         else:
