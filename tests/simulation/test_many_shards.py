@@ -124,3 +124,12 @@ async def test_a_leader_that_reaches_its_hub_but_not_its_followers_is_replaced(c
     cluster.world.hub.cuts |= {(6, 4), (6, 8)}  # silently: the followers' connections stay open
     await cluster.produce()
     assert await cluster.leader() != 6
+
+
+@schedule(shards=(2, 2, 2), seeds=[0])
+async def test_the_voting_shard_of_a_dead_host_is_decommissioned(cluster):
+    cluster.lose_host(2)
+    await asyncio.sleep(4)
+    assert await cluster.admin.set_decommission(2, enabled=True)
+    await cluster.until(lambda: 2 in cluster.world.shards[0].cluster.controller.state.brokers.removed)
+    assert cluster.world.shards[0].cluster.log.partition.group.configuration.voters == (0, 1)

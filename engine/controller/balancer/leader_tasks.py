@@ -188,9 +188,11 @@ class LeaderTasks:
             elif node not in known and self._gossip.silent_s(node) < ABSENT_BOOTSTRAP_BROKER_S:
                 staying.append(node)
         hosts = {broker.node_id: broker.host_key for broker in brokers}
+        voting = group.configuration.voters
         voters = choose_voters(
-            group.configuration.voters,
-            staying,
+            voting,
+            # Promoting a dead broker would block every later change.
+            [node for node in staying if node in voting or self._gossip.alive(node)],
             lambda node: hosts.get(NodeId(node), node),
             at_most=VOTERS_MAX,
         )
