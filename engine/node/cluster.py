@@ -315,11 +315,11 @@ class Cluster:
         return is_refused or self.controller.node_id in self.controller.state.brokers.removed
 
     async def _abort_if_rejected(self) -> None:
-        """Abort startup once all other brokers have rejected this one for `ALL_REJECTED_TIMEOUT_S`."""
+        """Abort startup once all contacted brokers have rejected this one for `ALL_REJECTED_TIMEOUT_S`."""
         refused_since: float | None = None
         while not self.expelled.done():
             await asyncio.sleep(ALL_REJECTED_TIMEOUT_S / 10)
-            peers = self.network.peers().values()
+            peers = [peer for peer in self.network.peers().values() if peer.up or peer.refused is not None]
             reasons = [
                 f"{peer}: {peer.refused}"
                 for peer in peers
