@@ -4,7 +4,8 @@ import pytest
 from confluent_kafka import KafkaException, Producer
 
 from engine.controller.tables.versions import BASELINE, SUPPORTED
-from tests.support.brokers.cluster import ClusterProcesses
+from tests.chaos.history import Load, check_load
+from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.waiting import wait_until
 
 OLD = ("--cluster-versions=14",)
@@ -60,5 +61,29 @@ def test_the_next_version_is_active_once_the_last_broker_is_upgraded(tmp_path):
         (line,) = [each for each in last.log_tail(100).splitlines() if each.startswith("redpanda: ")]
         assert "this broker's release is too old: it supports cluster version 14 only" in line
         assert f"the cluster is at {SUPPORTED.latest}" in line
+    finally:
+        cluster.stop()
+
+
+@pytest.mark.timeout(240)
+def test_hosts_with_two_shards_are_upgraded_under_load(tmp_path):
+    cluster = ClusterProcesses(tmp_path, shards=2)
+    previous = SUPPORTED.latest - 1
+    for host in cluster.brokers:
+        host.arguments += (f"--cluster-versions={BASELINE}-{previous}",)
+    try:
+        cluster.start()
+        create_topic(cluster, "load", 6, {})
+        with Load(cluster.bootstrap, "load", 6) as load:
+            for at, host in enumerate(cluster.brokers):
+                load.wait_for_progress(100)
+                assert versions(cluster, at) == (previous, previous)
+                assert host.stop() == 0
+                host.arguments = host.arguments[:-1]
+                host.start()
+                cluster.wait_healthy(at=at, brokers=6)
+            wait_until(lambda: versions(cluster) == (SUPPORTED.latest, SUPPORTED.latest))
+            load.wait_for_progress(100)
+        check_load(cluster.bootstrap, load)
     finally:
         cluster.stop()

@@ -46,10 +46,12 @@ class ClusterProcesses:
         environment: Mapping[str, str] | None = None,
         registry: Mapping[str, object] | None = None,
         proxy: Mapping[str, object] | None = None,
+        shards: int = 1,
     ) -> None:
         """Configure the initial brokers. `racks` is indexed by node ID; `registry` and `proxy` are passed to
-        `BrokerProcess`.
+        `BrokerProcess`. With two `shards`, each broker is a host, and its node ID is that of its first shard.
         """
+        self._shards = shards
         self._registry = registry
         self._proxy = proxy
         self._directory = directory
@@ -66,6 +68,12 @@ class ClusterProcesses:
             self._set_seed_servers(broker)
 
     def _create_broker(self, at: int, node: Mapping[str, object]) -> BrokerProcess:
+        address = "127.0.0.1"
+        arguments: tuple[str, ...] = ()
+        if self._shards > 1:
+            # The second shard's ports lie above the range of `free_ports`, on an address that nothing else uses.
+            address = f"127.0.2.{at + 1}"
+            arguments = (f"--smp={self._shards}", "--overprovisioned", "--shard-port-stride=10000")
         return BrokerProcess(
             self._directory / f"node-{at}",
             cluster=self._cluster,
@@ -74,6 +82,9 @@ class ClusterProcesses:
             environment=self._environment,
             registry=self._registry,
             proxy=self._proxy,
+            address=address,
+            arguments=arguments,
+            forkable=self._shards == 1,
         )
 
     @staticmethod

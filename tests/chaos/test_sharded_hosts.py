@@ -1,0 +1,47 @@
+"""Tests that three hosts with two shards each lose no records when shards and hosts are killed under load."""
+
+import psutil
+import pytest
+
+from tests.chaos.history import Load, check_load
+from tests.support.brokers.cluster import ClusterProcesses, create_topic
+from tests.support.waiting import wait_until
+
+PARTITIONS = 6
+
+pytestmark = [pytest.mark.chaos, pytest.mark.xdist_group("chaos"), pytest.mark.timeout(240)]
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    processes = ClusterProcesses(tmp_path, shards=2)
+    try:
+        yield processes.start()
+    finally:
+        processes.stop()
+
+
+def kill_shard(host, index):
+    """Kill a shard, and wait until the supervisor has restarted it."""
+    (shard,) = [each for each in psutil.Process(host.pid).children() if f"--shard={index}" in each.cmdline()]
+    shard.kill()
+    wait_until(lambda: host.log().count(f"shard {index} is ready") == 2)
+
+
+def test_a_topic_created_during_a_host_outage_survives_later_failures(cluster):
+    cluster.brokers[2].kill()
+    wait_until(lambda: len(cluster.admin("/v1/cluster/health_overview")["nodes_down"]) == 2)
+    create_topic(cluster, "load", PARTITIONS, {})
+    with Load(cluster.bootstrap, "load", PARTITIONS) as load:
+        load.wait_for_progress(200)
+        cluster.brokers[2].start()
+        for at, index in ((0, 0), (1, 1)):
+            cluster.wait_healthy(at=2, brokers=6)
+            kill_shard(cluster.brokers[at], index)
+            load.wait_for_progress(200)
+        cluster.wait_healthy(at=2, brokers=6)
+        cluster.brokers[0].kill()
+        load.wait_for_progress(200)
+    check_load(cluster.bootstrap, load)
+    for host in cluster.brokers:
+        assert "Traceback" not in host.log_path.read_text(errors="replace")
