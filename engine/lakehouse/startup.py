@@ -33,6 +33,7 @@ class Tables:
         network: "RpcNetwork",
         client: "Client",
         schemas: "Store",
+        shard_count: int,
     ) -> None:
         self._config = config
         self._controller = controller
@@ -40,6 +41,7 @@ class Tables:
         self._network = network
         self._client = client
         self._schemas = schemas
+        self._shard_count = shard_count
         self._tables: TopicTables | None = None
         self._offsets: TableOffsetsPoller | None = None
         self._storage = storage
@@ -60,6 +62,7 @@ class Tables:
                 client=self._client,
                 schemas=self._schemas,
                 tables_config=lambda: tables_config(self._config),
+                shard_count=self._shard_count,
             )
             self._tables.start()
             self._offsets = TableOffsetsPoller(

@@ -40,7 +40,9 @@ CYCLES_MAX = 4
 RETRIES_MAX = 2
 """Separate concurrency limit for drops and for tables whose last write failed, so they delay no healthy table."""
 ROWS_BYTES_MAX = 128 << 20
-"""Limit on uncommitted rows in the worker, divided among the running cycles. Each commits early at its share."""
+"""Limit on uncommitted rows in a host's workers, divided among shards and cycles. Each commits early at its share."""
+SHARD_ROWS_BYTES_MIN = 16 << 20
+"""A smaller share would produce many small data files."""
 IDLE_S = 300.0
 """The worker process exits after being idle for this long."""
 INVALID_REPORT_S = 24 * 3600.0
@@ -66,6 +68,7 @@ class TopicTables:
         client: Client,
         schemas: Store,
         tables_config: Callable[[], TablesConfig | None],
+        shard_count: int,
     ) -> None:
         """`tables_config` is polled for the current configuration, and returns None while tables are disabled."""
         self._controller = controller
@@ -73,6 +76,7 @@ class TopicTables:
         self._client = client
         self._schemas = schemas
         self._tables_config = tables_config
+        self._rows_bytes_max = max(ROWS_BYTES_MAX // shard_count, SHARD_ROWS_BYTES_MIN)
         self._topics: dict[object, TableState] = {}
         self._deleted: list[TopicMetadata] = []
         """Topics whose tables are to be deleted."""
@@ -226,7 +230,7 @@ class TopicTables:
             state,
             client=self._client,
             schemas=self._schemas,
-            rows_bytes_max=lambda: ROWS_BYTES_MAX // self._writing,
+            rows_bytes_max=lambda: self._rows_bytes_max // self._writing,
         )
         try:
             if await cycle.is_needed():

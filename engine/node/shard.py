@@ -192,6 +192,7 @@ class Shard:
             network=cluster.network,
             client=client,
             schemas=schemas.store,
+            shard_count=local.shard_count,
         )
         object_storage = ObjectStorage(broker, coordinator, kafka.services, client, cluster.trims, tables)
         object_storage.start()

@@ -1,7 +1,8 @@
 """The self-test: benchmarks of disks, the network and object storage.
 
-Any broker accepts the request and forwards it to the chosen brokers. Each runs the tests in sequence, the disk test in a
-separate process. The tests measure a machine, so only one shard of each host runs them. Results do not survive a restart.
+Any broker accepts the request and forwards it to the chosen brokers. Each runs the tests in sequence, the disk test in
+a separate process. The tests measure a machine, so only one shard of each host runs them. Results do not survive a
+restart.
 """
 
 import asyncio

@@ -257,7 +257,7 @@ CACHE = (
     integer_property(
         "cloud_storage_cache_size",
         0,
-        "The maximum size of the tiered storage read cache, capped by cloud_storage_cache_size_percent."
+        "The maximum size of a host's tiered storage read cache, capped by cloud_storage_cache_size_percent."
         " If 0, only the percentage applies.",
         units="bytes",
     ),
@@ -273,7 +273,7 @@ CACHE = (
     integer_property(
         "cloud_storage_cache_max_objects",
         100_000,
-        "The maximum number of files in the tiered storage read cache.",
+        "The maximum number of files in a host's tiered storage read cache.",
         minimum=1,
     ),
     integer_property(

@@ -112,7 +112,7 @@ CLUSTER = (
     integer_property(
         "raft_learner_recovery_rate",
         100 * MEBIBYTE,
-        "The maximum rate at which each broker sends data to new, damaged or far-lagging replicas."
+        "The maximum rate at which each host sends data to new, damaged or far-lagging replicas."
         " Limits the impact of recovery on other traffic.",
         minimum=1,
         units="bytes per second",
