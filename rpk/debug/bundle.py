@@ -266,6 +266,7 @@ class _Bundle:
 
     def cluster(self) -> list[str]:
         """Add the Admin API reports, and return the Admin API addresses of the brokers."""
+        from rpk.client.fan_out import fan_out
         from rpk.client.members import members
 
         run = self._run
@@ -282,8 +283,11 @@ class _Bundle:
                 shown = without_transform_secrets(response) if name == "transforms" else response
                 self.response(f"admin/{name}.json", shown)
             break
-        for address in addresses:
-            for name, response in cluster.reports(run, address, per_broker=True):
+        reports = fan_out(addresses, lambda address: list(cluster.reports(run, address, per_broker=True)))
+        for address, responses in reports.items():
+            if isinstance(responses, RpkError):
+                raise responses
+            for name, response in responses:
                 self.response(f"admin/{name}_{_file_name(address)}.json", response)
         return addresses
 

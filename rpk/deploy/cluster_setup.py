@@ -136,8 +136,7 @@ class ClusterSetup:
                 )
             if first_user and ("next" in data or f":{data['password']}:" in first_user):
                 rotate(access)
-                for node in access.nodes:
-                    access.verify_login(node, login_required=True)
+                access.on_all(lambda node: access.verify_login(node, login_required=True))
         self._use(access)
         return not is_complete or bool(first_user)
 
