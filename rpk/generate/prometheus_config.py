@@ -10,7 +10,7 @@ from typer import Option
 from rpk.config.endpoints import parse_endpoint
 from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
-from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, Settings, Value, addresses
+from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, Settings, Value, addresses, split_address
 from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import yaml_text
 
@@ -157,10 +157,13 @@ def _first_shards(run: Run) -> list[str]:
     except RpkError as error:
         run.out.warning(f"cannot group shards by host: {error.message}; check that each host is one target")
         return []
+    configured = [split_address(address) for address in run.settings.admin_addresses]
     targets: dict[object, str] = {}
     for broker in sorted(listed, key=lambda each: (each.get("shard") or {}).get("index", 0)):
         node, host, shard = broker["node_id"], broker["internal_rpc_address"], broker.get("shard") or {}
-        port = ADMIN_PORT + PORT_STRIDE * shard.get("index", 0)
+        # A shard that is down cannot confirm its address.
+        ports = [port for name, port in configured if name == host]
+        port = min(ports, default=ADMIN_PORT + PORT_STRIDE * shard.get("index", 0))
         default = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         targets.setdefault(shard.get("host_id", node), parse_endpoint(found.get(node) or default).host_port)
     return list(dict.fromkeys(targets.values()))

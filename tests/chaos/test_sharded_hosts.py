@@ -1,5 +1,9 @@
 """Tests that three hosts with two shards each lose no records when shards and hosts are killed under load."""
 
+import json
+import subprocess
+import sys
+
 import psutil
 import pytest
 
@@ -28,9 +32,18 @@ def kill_shard(host, index):
     wait_until(lambda: host.log().count(f"shard {index} is ready") == 2)
 
 
+def check_scrape_targets(cluster):
+    admin = [f"{host.address}:{host.admin_port}" for host in cluster.brokers]
+    flags = ["-X", f"brokers={cluster.bootstrap}", "-X", f"admin.hosts={','.join(admin)}", "--ignore-profile"]
+    command = [sys.executable, "-m", "rpk", "generate", "prometheus-config", "--format", "json", *flags]
+    (job,) = json.loads(subprocess.check_output(command, timeout=60))
+    assert job["static_configs"] == [{"targets": admin}]
+
+
 def test_a_topic_created_during_a_host_outage_survives_later_failures(cluster):
     cluster.brokers[2].kill()
     wait_until(lambda: len(cluster.admin("/v1/cluster/health_overview")["nodes_down"]) == 2)
+    check_scrape_targets(cluster)
     create_topic(cluster, "load", PARTITIONS, {})
     with Load(cluster.bootstrap, "load", PARTITIONS) as load:
         load.wait_for_progress(200)
