@@ -339,7 +339,9 @@ def _host_problems(state: ClusterState) -> Iterator[Problem]:
         if exposed:
             listed = _list(exposed[:LISTED_MAX]) + (", ..." if len(exposed) > LISTED_MAX else "")
             yield Problem(
-                SHARED_HOST, topic.name, f"{len(exposed)} partition(s) use several shards of a host: {listed}"
+                SHARED_HOST,
+                topic.name,
+                f"{len(exposed)} partition(s) have replicas that share a host: partition {listed}",
             )
 
 

@@ -25,6 +25,9 @@ class Hosts:
     """The hosts that run several shards. False if there are none, as in Apache Kafka and Redpanda."""
 
     def __init__(self, hosts: Iterable[Host] = ()) -> None:
+        hosts = list(hosts)
+        self.names = {node: host.name for host in hosts for node in host.nodes}
+        """The host name of each shard, even if it is the last one of its host."""
         self._by_node = {node: host for host in hosts if len(host.nodes) > 1 for node in host.nodes}
 
     @classmethod

@@ -126,7 +126,10 @@ def decide_maintenance(state: ClusterState, command: SetMaintenance) -> Decision
         if other.maintenance and other.host_key != broker.host_key
     ]
     if command.enabled and others:
-        return _refused(f"broker {others[0]} is in maintenance mode: one broker at a time")
+        return _refused(
+            f"broker {others[0]} is in maintenance mode: one broker at a time, with the other shards of its host; "
+            f"run rpk cluster maintenance disable {others[0]} first"
+        )
     if broker.maintenance == command.enabled:
         return Decision(records=[])
     return Decision(

@@ -55,7 +55,7 @@ def check_no_shard_omitted(directory: Path, count: int) -> None:
         raise StartFailed(
             f"--smp {count}: {shard_directory(directory, last)} holds the data of shard {last}, which would be "
             f"left out: start with --smp {last + 1}, decommission the brokers of the shards to leave "
-            "(rpk redpanda admin brokers list), then delete their directories",
+            "(rpk redpanda admin brokers list), then lower --smp",
             ExitCode.USAGE,
         )
 

@@ -243,10 +243,10 @@ def _host_views(overview: Json, hosts: Hosts) -> list[View]:
         return []
     rows = []
     for own in hosts.group(overview["all_nodes"], int):
-        host, up = hosts.of(own[0]), len(set(own).difference(overview["nodes_down"]))
+        up = len(set(own).difference(overview["nodes_down"]))
         rows.append(
             {
-                "host": host and host.name,
+                "host": hosts.names.get(own[0]),
                 "state": "up" if up == len(own) else "degraded" if up else "down",
                 "shards-up": f"{up}/{len(own)}",
                 "nodes": id_ranges(own),

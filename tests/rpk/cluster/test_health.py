@@ -345,6 +345,12 @@ def test_a_dead_host_is_one_row_and_one_finding(admin_api, health_and_doctor):
         assert "host c and broker 191 on host b are down" in result.stderr
 
 
+def test_a_host_with_one_shard_left_keeps_its_name(admin_api, health_and_doctor):
+    hosts = [HOSTS[0], HOSTS[1] | {"nodes": [96]}]
+    health, _ = health_and_doctor(admin_api(0, {OVERVIEW: overview([0], nodes=97, hosts=hosts)}))
+    assert health.stdout.splitlines()[-1].split() == ["b", "up", "1/1", "96"]
+
+
 def test_a_problem_of_all_shards_is_reported_once(admin_api, health_and_doctor):
     shards = HOSTS[1]["nodes"]
     listed = conditions(
