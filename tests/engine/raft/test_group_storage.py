@@ -2,6 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 from engine.raft.durable_records import StoredGroup
 from engine.raft.entries import ORIGIN, Mark, Position
@@ -61,7 +62,7 @@ async def test_failure_during_truncation_reports_the_truncated_end():
     """Otherwise a follower would acknowledge batches that it dropped, leaving a gap in its log."""
 
     losses, written = [], []
-    events = StorageEvents()
+    events = Mock(spec=StorageEvents)
     events.unsynced_data_lost = lambda offset, marks: losses.append((offset, marks))
     key_value = SimpleNamespace(
         replace=lambda _, records, done: (written.append(records), done(None)),
