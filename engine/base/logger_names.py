@@ -13,6 +13,7 @@ LOGGERS = (
     "http",
     "kafka",
     "lakehouse",
+    "metrics",
     "net",
     "node",
     "objectstore",
