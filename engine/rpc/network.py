@@ -139,7 +139,7 @@ class RpcNetwork:
         self._shared.tls = tls
 
     def renew(self) -> None:
-        """Apply changed TLS settings by replacing each open connection. The new one opens first, so there is no gap."""
+        """Apply changed TLS settings by closing idle connections and replacing the others, without a gap."""
         for node_id, peer in self._peers.items():
             if peer.up:
                 self._renew(node_id)
@@ -224,9 +224,16 @@ class RpcNetwork:
         if old is None or not old.up:
             return
         new = self._make_peer(node_id, old.host, old.port)
+        if old.is_idle:
+            # Replacing these too would start a handshake between every pair of shards at once.
+            self._peers[node_id] = new
+            self._tasks.spawn(old.retire())
+            return
         try:
             async with asyncio.timeout(REPLACEMENT_TIMEOUT_S):
-                while not await new.reach():  # noqa: ASYNC110  # each round requests another attempt
+                while not await new.reach():
+                    if not old.up:
+                        return  # it reconnects with the new settings by itself
                     await asyncio.sleep(0.05)
             if self._peers.get(node_id) is not old:
                 return

@@ -111,7 +111,7 @@ class Peer:
         self._held_bytes = 0
         self._attempt_ended = asyncio.Event()
         self._end_turn: Callable[[], None] = lambda: None
-        self._connected_at = 0.0
+        self._connected_at = self._used_at = 0.0
         self._backoff_ms = 0
         self._handshake: CallerHandshake | None = None
         self._calls: dict[int, _Call] = {}
@@ -127,6 +127,12 @@ class Peer:
     def awaits_response(self) -> bool:
         return bool(self._calls)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing is in flight, and nothing was sent for `forget_ms`."""
+        unused_s = self._shared.loop.time() - max(self._used_at, self._connected_at)
+        return not self._calls and unused_s * 1000 >= self._shared.config.forget_ms
+
     def send(self, method: int, payload: Payload, *, now: bool = False) -> bool:
         """Send a one-way message; False when it was dropped because too much is queued."""
         link = self._link
@@ -137,6 +143,7 @@ class Peer:
             self.dropped += 1
             link.watch()
             return False
+        self._used_at = self._shared.loop.time()
         link.write(_MESSAGE, method, 0, payload, now=now)
         link.watch()
         return True
@@ -167,6 +174,7 @@ class Peer:
         link = self._link
         if len(self._calls) >= self._shared.config.calls_max or (link is not None and not link.has_capacity):
             raise CallRefused(f"too many requests to {self} are waiting for a response: {len(self._calls)}")
+        self._used_at = self._shared.loop.time()
         self._correlation += 1
         number = self._correlation
         future: asyncio.Future[memoryview] = self._shared.loop.create_future()

@@ -276,7 +276,7 @@ def _wait_for_cluster(access: RolloutClients) -> None:
     """Wait until all brokers can reach each other. Raises TransientError after `SETTLE_S`."""
     deadline = time.monotonic() + access.run.timeout_s(SETTLE_S)
     while True:
-        reason = "no broker responded"
+        started = time.monotonic()
         try:
             overviews = access.on_all(lambda node: access.broker(node).cluster.health())
         except RpkError as error:
@@ -297,4 +297,5 @@ def _wait_for_cluster(access: RolloutClients) -> None:
                 cause=reason,
                 hint="check the brokers' logs",
             )
-        time.sleep(POLL_S)
+        # A round costs every shard a TLS handshake, which competes with those between the shards.
+        time.sleep(min(POLL_S + time.monotonic() - started, max(deadline - time.monotonic(), 0)))

@@ -41,9 +41,9 @@ class Cluster:
         server_context, client_context = peer_contexts(file, None, trusted)
         return RpcTls(listener=ListenerTls(mode=mode, context=server_context), client=client_context)
 
-    async def add(self, node_id, tls=None):
+    async def add(self, node_id, tls=None, config=FAST):
         identity = Identity(node_id=node_id, cluster_uuid=CLUSTER, host_uuid=UUID(int=node_id))
-        node = RpcNetwork(asyncio.get_running_loop(), identity=identity, config=FAST)
+        node = RpcNetwork(asyncio.get_running_loop(), identity=identity, config=config)
         node.tls = tls or RpcTls()
 
         async def echo(_node_id, payload):
@@ -99,6 +99,22 @@ def run(request, tmp_path):
 
 async def echo_succeeds(node, other):
     return bytes(await node.call(other, 6, (b"x" * 100_000,), timeout_ms=5000)) == b"x" * 100_000
+
+
+def test_an_idle_connection_is_closed_instead_of_renewed(run):
+    async def scenario(cluster):
+        node1 = await cluster.add(1, config=RpcConfig(forget_ms=50))
+        await cluster.add(2, cluster.tls(2, TlsMode.BOTH))
+        assert await echo_succeeds(node1, 2)
+        old = node1.peers()[2]
+        await until(lambda: old.is_idle)
+        cluster.change(1, cluster.tls(1, TlsMode.BOTH))
+        await until(lambda: not old.up)
+        assert not node1.peers()[2].up
+        assert await echo_succeeds(node1, 2)
+        assert (cluster.encrypted(), cluster.downs) == ({(1, 2)}, [])
+
+    run(scenario)
 
 
 def test_switch_from_plaintext_to_required_tls_loses_no_connection(run):
