@@ -72,8 +72,8 @@ def _voters(partition: PartitionMetadata, node_id: int) -> tuple[int, ...] | Non
     """Return the initial voters for a replica that has nothing on disk yet; see `LocalReplica.voters`."""
     if partition.holders == (node_id,) and not partition.previous:
         return None
-    founders = partition.initial_voters or ()
-    return founders if node_id in founders else ()
+    voters = partition.initial_voters or ()
+    return voters if node_id in voters else ()
 
 
 def _sole_source(partition: PartitionMetadata, node_id: int) -> tuple[int, ...]:

@@ -77,7 +77,7 @@ def single(name: str, kind: Kind, documentation: str, value: float, labels: Labe
 
 
 def shard_status(shards: Mapping[int, bool]) -> Family:
-    """Return the family that says which shards a scrape includes."""
+    """Return the metric family that reports which shards a scrape includes."""
     family = Family(
         "redpanda_shard_up", "gauge", "1 if the scrape includes the shard's metrics, otherwise 0."
     )

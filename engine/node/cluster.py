@@ -212,9 +212,9 @@ class Cluster:
             await self._controller_group.join(membership)
         self._remote_controller.serve(self.controller)
         self.gossip.start()
-        place = self._identity.place
+        is_first_shard = self._identity.place is None or self._identity.place.index == 0
         # A new shard would contact every broker. It learns its hub from the controller leader instead.
-        if membership.active_version is not None or place is None or place.index == 0:
+        if membership.active_version is not None or is_first_shard:
             self._addresses.contact(membership)
         self._tasks.spawn(
             self._formation.secret.roll_out(lambda: self.controller.leading, self._other_brokers)
@@ -310,7 +310,7 @@ class Cluster:
     # ---- rejection by other brokers
 
     def is_decommissioned(self) -> bool:
-        """Return whether this broker's metadata, or another broker, says that it was removed."""
+        """Return whether this broker was removed, according to its metadata or to a peer's rejection."""
         is_refused = self.expelled.done() and isinstance(self.expelled.result(), RegistrationRefused)
         return is_refused or self.controller.node_id in self.controller.state.brokers.removed
 

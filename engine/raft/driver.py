@@ -153,12 +153,12 @@ class GroupManager:
         it, which overrides older members on disk. Raises `StorageError`, `CodecError` or `OSError`.
         """
         invariant(log.log_id not in self.groups, f"group {log.log_id} is open already")
-        founders = Configuration(voters=tuple(sorted(voters)), learners=tuple(sorted(learners)))
+        initial_members = Configuration(voters=tuple(sorted(voters)), learners=tuple(sorted(learners)))
         stored, view = await restore(
             self.storage,
             log,
             owner,
-            founders=founders,
+            initial_members=initial_members,
             term=term,
             only_replica=self.node if is_only_replica else None,
         )

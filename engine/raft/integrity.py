@@ -1,6 +1,6 @@
 """How far a replica's log and votes can be trusted, and every way in which that changes (ADR 16). Pure.
 
-A group's founders start complete, and every other log starts learning. An untrusted log never catches up: it is
+Initial voters start complete, and every other log starts learning. An untrusted log never catches up: it is
 replaced by a new one. An election makes any log complete, because it defines the group's log from then on.
 """
 

@@ -24,12 +24,12 @@ async def restore(
     log: "Log",
     owner: GroupOwner,
     *,
-    founders: Configuration,
+    initial_members: Configuration,
     term: int,
     only_replica: NodeId | None,
 ) -> tuple[StoredGroup, LogView]:
     """Return the group's metadata and view; see `GroupManager.open`. Raises `StorageError`, `CodecError` or `OSError`."""
-    stored = await _load_or_found(storage, log, founders, term)
+    stored = await _load_or_create(storage, log, initial_members, term)
     if only_replica is not None:
         stored = await salvage.continue_alone(storage, log, stored, only_replica)
     elif log.log_id in storage.lost:
@@ -72,18 +72,20 @@ def needs_rewrite(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:
     return not is_missing and records != stored.records()
 
 
-async def _load_or_found(storage: "Storage", log: "Log", founders: Configuration, term: int) -> StoredGroup:
+async def _load_or_create(
+    storage: "Storage", log: "Log", initial_members: Configuration, term: int
+) -> StoredGroup:
     stored = load(storage.key_value.items(log.log_id))
     if stored is None:
-        stored = initial_state(log, founders)
+        stored = initial_state(log, initial_members)
         stored.term = max(stored.term, term)
-        if log.end_offset > log.local_start_offset and not founders.members:
+        if log.end_offset > log.local_start_offset and not initial_members.members:
             storage.lost.mark_incomplete(log)  # the remains of an earlier replica
             await storage.checkpointer.run()
     if not stored.last_configuration.members and stored.verified_at not in LEARNING:
         # Cluster version 22 also stored a founder without members, after a cancelled move.
-        stored.configuration = founders
-        stored.verified_at = stored.verified_at if founders.members else ADDED
+        stored.configuration = initial_members
+        stored.verified_at = stored.verified_at if initial_members.members else ADDED
     return stored
 
 

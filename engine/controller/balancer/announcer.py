@@ -31,7 +31,7 @@ class Announcer:
         self._expected_since: dict[int, float] = {}
         """When partitions were first found to wait for this broker as their first leader, by log id."""
         self._expected_before: dict[int, float] = {}
-        """The same from the previous scan."""
+        """The value of `_expected_since` at the end of the previous scan."""
 
     def announce(self, partition: Partition) -> None:
         """Announce the state of a replica that leads, or has just ceased to."""

@@ -145,7 +145,7 @@ class _Peer:
     relayed_at: float = NEVER
     """When the relay last received its gossip."""
     wanted: dict[int, tuple[int, int]] = field(default_factory=dict)
-    """The brokers whose gossip it asks for, with the incarnation and version that it has."""
+    """The brokers whose gossip this peer requests, each with the last incarnation and version that it received."""
     report: Report | None = None
     encoded_report: dict[str, Any] = field(default_factory=dict)
     """The report as received, including the fields of later releases."""
@@ -252,13 +252,13 @@ class Gossip:
             elif other.sender is not None:
                 other.sender.cancel()
                 other.sender, other.unreached, other.wanted = None, "", {}
-        if not self._asks_for_relays:
+        if not self._requests_relays:
             self._overdue.clear()
         self._changes += 1
         self._update_alive()
 
     @property
-    def _asks_for_relays(self) -> bool:
+    def _requests_relays(self) -> bool:
         return self._links is None or self._links.is_hub
 
     def alive(self, node_id: int) -> bool:
@@ -507,7 +507,7 @@ class Gossip:
             self._set_relay(self._peers[node_id], None)
 
     def _relayable(self, other: _Peer) -> Iterator[tuple[int, _Peer]]:
-        """Yield the brokers that `other` asks for and whose gossip arrives directly.
+        """Yield the brokers whose gossip `other` requests and this broker receives directly.
 
         Relayed gossip is not passed on, so brokers cannot keep a dead one alive among themselves.
         """
@@ -524,7 +524,7 @@ class Gossip:
             yield age_ms, _encode(node_id, origin.feed, since, origin.encoded_report)
 
     def _has_more_to_relay(self, other: _Peer, before: Mapping[int, tuple[int, int]]) -> bool:
-        """Return whether `other` has just asked for a broker's gossip, or has advanced in it and is still behind."""
+        """Return whether `other` has just requested a broker's gossip, or made progress and is still behind."""
         return any(
             node_id not in before
             or other.wanted[node_id] not in {before[node_id], (origin.feed.incarnation, origin.feed.version)}
@@ -557,7 +557,7 @@ class Gossip:
             self._update_alive()
 
     def _find_overdue(self, now: float) -> None:
-        for node_id, other in self._peers.items() if self._asks_for_relays else ():
+        for node_id, other in self._peers.items() if self._requests_relays else ():
             if now - other.received_at > OVERDUE_S:
                 self._overdue[node_id] = other
                 if now - other.relayed_at > ALIVE_S:
@@ -595,7 +595,7 @@ class Gossip:
         """Mark the broker down immediately, to detect a dead process quickly. A live one recovers with its
         next message.
         """
-        if (other := self._peers.get(node_id)) is not None and self._asks_for_relays:
+        if (other := self._peers.get(node_id)) is not None and self._requests_relays:
             other.received_at = NEVER
             self._overdue[node_id] = other
             self._relay_soon(node_id)

@@ -111,7 +111,7 @@ class PartitionMetadata:
     back, so these may never have received a record.
     """
     founders: tuple[int, ...] | None = None
-    """`initial_voters`, if they must be recorded."""
+    """The initial voters, stored once the assignment has changed. Read them through `initial_voters`."""
     revision: int = 0
     """The number of changes to the assignment, which tells two moves with the same target apart."""
     forced: tuple[int, ...] = ()

@@ -64,7 +64,7 @@ class PeerAddresses:
         A single broker with seeds also checks whether they have created another cluster meanwhile.
         """
         network, formation = self._network, self._formation
-        checked_at = asked_at = asyncio.get_running_loop().time()
+        checked_at = queried_at = asyncio.get_running_loop().time()
         pause_s = 0.0
         while True:
             await asyncio.sleep(DISCOVERY_INTERVAL_S)
@@ -84,8 +84,8 @@ class PeerAddresses:
             ]
             if not unreachable:
                 pause_s = 0.0
-            elif now - asked_at >= pause_s:
-                asked_at, pause_s = now, min(pause_s + DISCOVERY_INTERVAL_S / 2, DISCOVERY_INTERVAL_S_MAX)
+            elif now - queried_at >= pause_s:
+                queried_at, pause_s = now, min(pause_s + DISCOVERY_INTERVAL_S / 2, DISCOVERY_INTERVAL_S_MAX)
                 for node_id, (host, port) in (await formation.addresses()).items():
                     if node_id in unreachable:
                         set_peer(network, node_id, host, port)
