@@ -72,11 +72,8 @@ class Autobalancer:
     def has_violations(self) -> bool:
         """Return whether a disk is over the limit or an unavailable broker has replicas."""
         topics = self._controller.state.topics
-        holders = set(topics.replicas_by_node).union(
-            *(each.previous for _, each in topics.moving_partitions())
-        )
         return self.continuous and (
-            bool(self.over_disk_limit()) or not holders.isdisjoint(self.unavailable())
+            bool(self.over_disk_limit()) or any(map(topics.has_replicas_on, self.unavailable()))
         )
 
     # ---- the next moves, on the controller leader

@@ -248,13 +248,8 @@ class LeaderTasks:
         else:
             await self._move_off_violating_brokers()
         for broker in list(self._controller.brokers.values()):
-            node = broker.node_id
-            if (
-                broker.draining
-                and node not in state.topics.replicas_by_node
-                and not any(node in partition.previous for _, partition in state.topics.moving_partitions())
-            ):
-                await self._remove_broker(node)
+            if broker.draining and not state.topics.has_replicas_on(broker.node_id):
+                await self._remove_broker(broker.node_id)
 
     def _suggest_replication(self) -> None:
         """Log how to replicate single-replica topics, whose replication factor does not rise when brokers join."""

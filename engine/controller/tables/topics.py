@@ -475,6 +475,12 @@ class Topics:
             if node_id in partition.holders
         ]
 
+    def has_replicas_on(self, node_id: int) -> bool:
+        """Return whether the broker has any replica, including one that is moving away."""
+        return node_id in self.replicas_by_node or any(
+            node_id in partition.previous for _, partition in self.moving_partitions()
+        )
+
     def moving_partitions(self) -> list[tuple[TopicMetadata, PartitionMetadata]]:
         """Return the partitions with a move in progress."""
         return [(self.by_name[name], self.by_name[name].partitions[index]) for name, index in self.moving]
