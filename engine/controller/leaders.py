@@ -4,7 +4,7 @@ A newly elected leader announces itself to every broker (`members.gossip`); a hi
 or twice. A restarted broker receives all leaderships again. A partition that no broker has announced has no leader.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -36,8 +36,8 @@ class Leaders:
     def __init__(self, changed: Callable[[], None]) -> None:
         """`changed` is called after each change of a leader, a term or the in-sync members."""
         self._known: dict[int, Leader] = {}
-        self._withdrawn: dict[int, int] = {}
-        """The last leader of each group that has had none since that broker restarted."""
+        self.overruled: defaultdict[int, set[int]] = defaultdict(set)
+        """By broker, the groups whose announcement was ignored or replaced; `peers.stale_terms` consumes them."""
         self._changed = changed
         self.on_leader: list[Callable[[int, Leader], None]] = []
         """Called with (log id, leader) after each change."""
@@ -49,34 +49,35 @@ class Leaders:
     def learn(self, log_id: int, announced: Leader) -> bool:
         """Record an announced leader, unless a later term is known. Return whether anything changed."""
         known = self._known.get(log_id, NO_LEADER)
-        # A sole replica that lost its files continues in an earlier term.
-        is_stale = announced.term < known.term and self._withdrawn.get(log_id) != announced.node_id
-        if is_stale or announced == self._known.get(log_id):
+        if announced == self._known.get(log_id):
             return False
-        if (
-            announced.term == known.term
-            and announced.node_id not in {known.node_id, NO_NODE}
-            and known.node_id != NO_NODE
-        ):
-            return False  # a term has only one leader: ignore a second one
+        is_second_leader = len({announced.node_id, known.node_id} - {NO_NODE}) == 2
+        if announced.term < known.term or (announced.term == known.term and is_second_leader):
+            self._overrule(log_id, announced)
+            return False
+        if announced.node_id != known.node_id:
+            self._overrule(log_id, known)
         self._known[log_id] = announced
-        self._withdrawn.pop(log_id, None)
         self._changed()
         for listener in self.on_leader:
             listener(log_id, announced)
         return True
+
+    def _overrule(self, log_id: int, leader: Leader) -> None:
+        if leader.node_id != NO_NODE:
+            self.overruled[leader.node_id].add(log_id)
 
     def withdraw(self, log_id: int, node_id: int) -> None:
         """End the leadership of a broker that has restarted, if it is still recorded."""
         known = self.get(log_id)
         if known.node_id == node_id:
             self.learn(log_id, Leader(NO_NODE, known.term))
-            self._withdrawn[log_id] = node_id
 
     def forget(self, log_id: int) -> None:
         """Remove the entry of a deleted group."""
         self._known.pop(log_id, None)
-        self._withdrawn.pop(log_id, None)
+        for log_ids in self.overruled.values():
+            log_ids.discard(log_id)
 
     def counts(self) -> Counter[int]:
         """Return the number of groups that each broker leads."""

@@ -31,6 +31,7 @@ from engine.controller.members.formation import MetadataStatus
 from engine.controller.members.gossip import Gossip, Report
 from engine.controller.peers.balancer_requests import BalancerRequests
 from engine.controller.peers.requests import PeerRequests
+from engine.controller.peers.stale_terms import StaleTerms
 from engine.controller.peers.unsafe_recovery import UnsafeRecovery
 from engine.controller.remote import RemoteController
 from engine.controller.runtime import Controller
@@ -220,6 +221,11 @@ class Cluster:
             self._formation.secret.roll_out(lambda: self.controller.leading, self._other_brokers)
         )
         self._tasks.spawn(self._addresses.discover_peers())
+        self._tasks.spawn(
+            StaleTerms(
+                self.network, membership.node_id, self.controller.leaders, self.gossip, self.groups
+            ).run()
+        )
         self.peer_requests.serve()
         self.balancer_requests.serve()
         self.unsafe_recovery.serve()

@@ -140,6 +140,10 @@ class RaftCore(Replica):
         self._votes = election.start_prevote(self)
         self._count_votes()
 
+    def abandon_term(self, term: int) -> None:
+        """Step down and adopt `term`, which has had another leader."""
+        self._enter_term(term)
+
     def step(self, message: Message) -> None:
         """Process a message from a peer. Stale, duplicate and invalid messages are ignored."""
         if message.to != self.node or message.sender == self.node:

@@ -243,6 +243,18 @@ class Group:
             self.process_ready()
             self._manager.schedule(self)
 
+    def campaign_after(self, term: int) -> None:
+        """Seek re-election in a later term if this replica leads in `term` or an earlier one."""
+        if (
+            self.error is None
+            and not self._closed
+            and self.core.role is Role.LEADER
+            and self.core.term <= term
+        ):
+            self.core.abandon_term(term)
+            self.process_ready()
+            self.campaign()
+
     def call_later(self, seconds: float, callback: Callable[[int], None], argument: int) -> None:
         """Schedule a callback on the event loop, even if the group is closed meanwhile."""
         self._manager.loop.call_later(seconds, callback, argument)

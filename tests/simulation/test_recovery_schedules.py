@@ -211,3 +211,48 @@ async def test_the_lost_one_of_two_replicas_is_refilled_if_it_runs_cluster_versi
 
     outbox.add = add_as_version_22
     await cluster.settle()
+
+
+@pytest.mark.parametrize("route", [(1,), (2, 0, 1)], ids=["same term", "earlier term"])
+def test_a_leader_that_knows_no_earlier_term_is_advertised_after_unsafe_recovery(route):
+    async def body(cluster):
+        await cluster.create_topic(route[:1])
+        for node in route:
+            await cluster.move(node)
+            await cluster.settle()
+        await asyncio.sleep(1)
+        leaders = cluster.world.shards[0].cluster.controller.leaders
+        last_term = leaders.get(cluster.history.log_id).term
+        cluster.lose_host(1)
+        await asyncio.sleep(5)
+        await cluster.stop(3)
+        await cluster.start(3)
+        await cluster.move(3)
+        await asyncio.sleep(1)
+        await cluster.unsafe_recover(1)
+        await cluster.until(lambda: leaders.get(cluster.history.log_id).node_id == 3)
+        assert leaders.get(cluster.history.log_id).term > last_term
+
+    run_script(body, shards=FIVE_HOSTS)
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_unsafe_recovery_in_a_move_does_not_elect_a_stale_former_member(cluster):
+    await cluster.create_topic((1, 2, 3))
+    await cluster.produce(3)
+    await cluster.settle()
+    cluster.kill(3, 4)
+    await cluster.move(1, 2, 4)
+    await cluster.produce(5)
+    await cluster.start(4)
+    core = cluster.replica(await cluster.leader()).group.core
+    while core.configuration.voters != (1, 2, 4) or core.commit < core.log.end:  # noqa: ASYNC110  # virtual time
+        await asyncio.sleep(0.001)
+    cluster.kill(1, 2)
+    for node in (1, 2):
+        cluster.lose_files(node, "log")
+    await cluster.start(1, 2, 3)
+    await asyncio.sleep(2)
+    assert cluster.history.metadata.previous
+    await cluster.unsafe_recover(1, 2)
+    assert len(await cluster.consume()) == 8

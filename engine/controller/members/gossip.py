@@ -282,6 +282,10 @@ class Gossip:
         other = self._peers.get(node_id)
         return None if other is None else other.report
 
+    def announced_by(self, node_id: int, log_id: int) -> Leader | None:
+        """Return the latest announcement of a live broker for a group."""
+        return (self._feed if node_id == self._node_id else self._peers[node_id].feed).get(log_id)
+
     # ---- own leaderships
 
     def lead(self, log_id: int, term: int, in_sync: Collection[int]) -> None:

@@ -146,6 +146,7 @@ MESSAGES = {
     Method.SET_SECRET: (SECRETS, NONE),
     Method.FORWARD_COMMAND: (COMMANDS, COMMAND_RESPONSES),
     Method.ACCEPT_DATA_LOSS: (st.lists(I64, max_size=4).map(tuple), NONE),
+    Method.STALE_TERMS: (st.lists(st.tuples(I64, I64), max_size=4), NONE),
     Method.PROBE_DISK: (NONE, st.lists(I64, max_size=1).map(tuple)),
     Method.LIST_CONDITIONS: (
         NONE,
