@@ -358,6 +358,9 @@ class Log:
         self.durable_position = position
         if chunk.direct:
             segment.synced_bytes = position
+        if segment is not self.active and self.active.base_offset == chunk.end_offset:
+            # It was sealed during the flush, and no append may follow to mark it as complete.
+            self.durable_segment, self.durable_position = self.active, 0
 
     def reload_snapshot(self) -> None:
         self.snapshot = read_newest(self.context.disk, self.directory, self.end_offset)

@@ -197,3 +197,15 @@ async def test_a_missing_segment_that_the_log_still_has_stops_the_round(tmp_path
     assert (log.segments, log.cleaned_offset) == (before, 0)
     assert f"{before[1].path} is missing" in caplog.text
     await storage.close()
+
+
+async def test_a_segment_that_was_sealed_during_its_last_flush_is_compacted(tmp_path):
+    storage = await open_test_storage(tmp_path)
+    log = storage.create_log(1, TopicPartition("t", 1), compacting())
+    put(log, build_batch([(b"k", b"old"), (b"k", b"new")], timestamp_ms=START_MS))
+    log.roll()
+    await wait_durable(log)
+    await storage.housekeep()
+    values = [record.value for record in records_of(log)]
+    await storage.close()
+    assert values == [b"new"]
