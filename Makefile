@@ -101,7 +101,8 @@ test: $(DEV)
 	@$(MAKE) --no-print-directory --jobs 3 install peers $(LINTS) $(CACHED)
 	$(BIN)/python -m pytest -n 3 --dist loadgroup --maxfail 20
 
-dist: develop
+dist:
+	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
 	@$(BIN)/python -m tools.one_file $(EXTRAS)
 
 release: dist

@@ -49,10 +49,15 @@ def main() -> None:
         )
     DIST.mkdir(exist_ok=True)
     BUILD.mkdir(parents=True, exist_ok=True)
+    report("1 of 4: compiling the broker, which takes a few minutes")
     wheel = make_wheel()
     version = wheel.name.split("-")[1]
     tree = BUILD / "tree"
-    make_tree(tree, python_from(micromamba), wheel)
+    report("2 of 4: downloading Python")
+    python = python_from(micromamba)
+    report("3 of 4: installing the dependencies")
+    make_tree(tree, python, wheel)
+    report("4 of 4: compressing")
     program = make_file(tree, DIST / "rpk", version)
     packages = (
         [make_package(program, version)] if shutil.which("dpkg-deb") else []
@@ -61,11 +66,26 @@ def main() -> None:
         sys.stdout.write(f"{path.relative_to(ROOT)}  {path.stat().st_size / 1e6:.1f} MB\n")
 
 
+def report(progress: str) -> None:
+    """Print a progress line on stderr."""
+    sys.stderr.write(f"{progress}\n")
+
+
 def make_wheel() -> Path:
     """Build the wheel, with the hot-path modules compiled."""
     for old in DIST.glob("rpk-*.whl"):
         old.unlink()
-    run(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", DIST, ROOT, **LOCKED)
+    command = [sys.executable, "-m", "pip", "wheel", "--verbose", "--no-deps", "--wheel-dir", DIST, ROOT]
+    log = []
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **LOCKED
+    ) as pip:
+        for line in pip.stdout:
+            log.append(line)
+            if re.search(r"Cythonizing |building '.*' extension", line):
+                report(line.rstrip())
+    if pip.returncode:
+        sys.exit(f"{''.join(log[-50:])}error: pip wheel failed with {pip.returncode}")
     return next(DIST.glob("rpk-*.whl"))
 
 
