@@ -91,6 +91,8 @@ class Faults:
         async def handle(shard: Shard) -> None:
             storage, controller = shard.storage, shard.cluster.controller
             self.backups[shard] = storage.age, shard.disk.snapshot()
+            for history in self._world.histories.values():
+                history.backed_up[shard.node] = dict(history.model.logs)
             await storage.set_age(storage.age + BACKUP_AGE_HOURS)
             with suppress(TimeoutError):
                 async with asyncio.timeout(5):
@@ -118,6 +120,10 @@ class Faults:
         shard.kill()
         self._world.trace(f"{shard} is restored from its backup")
         shard.disk = self.backups.pop(shard)[1]
+        for history in self.held_by(shard):
+            # An only replica that lost all trace of its log has reused terms, whose first records now return.
+            if history.replica_sets == {(shard.node,)}:
+                history.model.logs |= history.backed_up.get(shard.node, {})
         self.lost_metadata.add(shard.node)
         self._lose_logs(shard)
 

@@ -41,6 +41,8 @@ class History:
         """Whether any record may be lost: the only replica lost files, or an operator gave up a majority."""
         self.dropped_on: dict[int, list[Entry]] = {}
         """Dropped entries that a stopped voter must turn out to have lost."""
+        self.backed_up: dict[int, dict[int, list[Entry]]] = {}
+        """The model's logs at the time of each node's backup."""
         self.has_ended = False
 
     def __str__(self) -> str:
