@@ -9,6 +9,7 @@ from engine.controller.members.membership import HostPort, Membership
 from engine.controller.tables.brokers import Endpoint, ShardPlace
 from engine.controller.tables.versions import BASELINE, VersionRange
 from engine.node.local_parts import LocalParts
+from engine.security.founding import chosen_uuid
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +49,7 @@ def registration(local: LocalParts, identity: BrokerIdentity, known: Membership 
             Endpoint(name=entry.name, host=entry.address.host, port=entry.address.port)
             for entry in config.advertised_kafka_api
         ),
-        cluster_uuid=uuid4(),
+        cluster_uuid=chosen_uuid() or uuid4(),
         rpc=rpc_endpoint(rpc_address(local)),
         place=identity.place,
         versions=identity.versions,

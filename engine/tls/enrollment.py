@@ -28,6 +28,7 @@ from engine.controller.tables.state_copy import read_copy
 from engine.net.acceptor import TlsMode
 from engine.security.authority import CertifiedKey, sign
 from engine.security.certificates import InvalidCertificate
+from engine.security.founding import chosen_uuid, take_authority
 from engine.security.join_token import CHARS_MAX, InvalidJoinToken, JoinToken, decode
 from engine.security.node_uri import identifies_node, node_uri
 from engine.storage.checked_file import (
@@ -40,7 +41,7 @@ from engine.storage.checked_file import (
 )
 from engine.storage.disk import Disk
 from engine.tls.managed import CertificateManager
-from engine.tls.store import APIS, TlsState, TlsStore
+from engine.tls.store import APIS, Modes, TlsState, TlsStore
 
 logger = logging.getLogger(__name__)
 
@@ -90,13 +91,16 @@ def forget_joining(disk: Disk, directory: Path) -> None:
 
 
 def enroll(config: NodeConfig, disk: Disk, token_file: str | None) -> None:
-    """Obtain a certificate with a join token; do nothing without a token or for a cluster member. Blocks.
+    """Obtain a certificate with a join token or a new cluster's CA, unless the broker is a member. Blocks.
 
     The token comes from `token_file`, or else from the environment. Raises `StartFailed`.
     """
     text = os.environ.pop(TOKEN_VARIABLE, "") or None
     directory = config.data_directory
     try:
+        if founding := take_authority():
+            cluster, signer = founding
+            _certify(config, disk, cluster, signer, signer.certificate, dict.fromkeys(APIS, TlsMode.TLS_ONLY))
         joining = read_joining(disk, directory)
         if text is None and token_file is None and joining is None:
             return
@@ -137,29 +141,34 @@ def certify_shards(first: NodeConfig, others: Sequence[NodeConfig], disk: Disk) 
             return
         known = MembershipFile(disk, first.data_directory).load()
         joining = read_joining(disk, first.data_directory)
-        cluster = (
-            known.cluster_uuid if known is not None else joining.cluster if joining is not None else None
-        )
+        cluster = (known and known.cluster_uuid) or (joining and joining.cluster) or chosen_uuid()
         if cluster is None:
             return
         trusted = store.files(state.certificate)[1].read_text()
         for config in others:
-            own = TlsStore(disk, config.data_directory)
-            stored = own.read()
-            if stored.certificate is not None or MembershipFile(disk, config.data_directory).exists():
-                continue
-            disk.make_directory(str(config.data_directory))
-            uri = node_uri(cluster, host_uuid(disk, config.data_directory))
-            certificates = CertificateManager(own, config, lambda: _MIN_TLS_VERSION)
-            chain = sign(signer, certificates.request(uri), uri=uri)
-            own.write_signer(signer)
-            certificates.install(TlsState(modes=state.modes), chain, trusted, uri)
+            _certify(config, disk, cluster, signer, trusted, state.modes)
     except OSError as error:
         raise StartFailed(f"{error.filename or first.data_directory}: {error.strerror}") from error
     except StartFailed:
         raise
     except OperatingError as error:
         raise StartFailed(f"a new shard cannot be given a certificate: {error}") from error
+
+
+def _certify(
+    config: NodeConfig, disk: Disk, cluster: UUID, signer: CertifiedKey, trusted: str, modes: Modes
+) -> None:
+    """Sign the first certificate of a shard, unless it has one or is already a member."""
+    directory = config.data_directory
+    store = TlsStore(disk, directory)
+    if store.read().certificate is not None or MembershipFile(disk, directory).exists():
+        return
+    disk.make_directory(str(directory))
+    uri = node_uri(cluster, host_uuid(disk, directory))
+    certificates = CertificateManager(store, config, lambda: _MIN_TLS_VERSION)
+    chain = sign(signer, certificates.request(uri), uri=uri)
+    store.write_signer(signer)
+    certificates.install(TlsState(modes=modes), chain, trusted, uri)
 
 
 # ---- the token

@@ -22,7 +22,7 @@ from engine.base.conditions import Kind
 from engine.base.errors import ChangeRefused
 from engine.base.startup import StartFailed
 from engine.base.tasks import TaskSet
-from engine.config.address import TlsConfig
+from engine.config.address import UNSPECIFIED, TlsConfig
 from engine.config.node_config import NodeConfig
 from engine.metrics.sources import CertificateSample
 from engine.net.acceptor import ListenerTls, TlsMode
@@ -203,7 +203,11 @@ class BrokerTls:
                     missing = self._uncovered_hosts(details.certificate)
                     if not missing:
                         WRONG_NAME.clear(_MANAGED)
-                    if missing or renewal_time(details.certificate) <= time.time():
+                    if (
+                        missing
+                        or self._has_moved(details.certificate)
+                        or renewal_time(details.certificate) <= time.time()
+                    ):
                         await self._renew(missing)
                     else:
                         RENEWAL_FAILED.clear()
@@ -214,6 +218,11 @@ class BrokerTls:
                     if files.api == "rpc":
                         self.reconnect_rpc()
             await asyncio.sleep(POLL_S)
+
+    def _has_moved(self, certificate: CertificateInfo) -> bool:
+        """Return whether the certificate lacks the RPC host, at which tools also reach the Admin API."""
+        host = self._config.advertised_rpc_api.host
+        return host.isascii() and host not in UNSPECIFIED and not certificate.matches_host(host)
 
     def _uncovered_hosts(self, certificate: CertificateInfo) -> list[str]:
         """Return the advertised hosts that the certificate does not cover, after a change of redpanda.yaml."""

@@ -50,6 +50,8 @@ def broker_json(state: ClusterView, broker: BrokerView) -> dict[str, object]:
         "in_fips_mode": "disabled",
         "maintenance_status": maintenance_status(broker.drain),
     }
+    if public := [host for host in broker.kafka_hosts if host != broker.rpc_host]:
+        fields["public_address"] = public[0]
     if broker.rack is not None:
         fields["rack"] = broker.rack
     if (shard := broker.shard) is not None:

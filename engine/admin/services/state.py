@@ -67,6 +67,8 @@ class BrokerView(NamedTuple):
     cores: int
     alive: bool
     recovery_mode: bool
+    kafka_hosts: tuple[str, ...] = ()
+    """The hosts of its advertised Kafka listeners."""
     leaving: bool = False
     """Whether the broker is being decommissioned."""
     drain: DrainView = DrainView()
@@ -208,6 +210,7 @@ class ClusterView:
             rack=broker.rack,
             rpc_host=rpc.host,
             rpc_port=rpc.port,
+            kafka_hosts=tuple(each.host for each in broker.endpoints),
             cores=report.cores,
             alive=alive,
             relayed=self.controller.is_relayed(node_id),
