@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import math
+import time
 from typing import TYPE_CHECKING
 
+from rpk.client import admin
 from rpk.client.hosts import id_ranges
-from rpk.out.errors import NotFound, OperationFailed
+from rpk.cluster.partitions import move_progress
+from rpk.out.errors import NotFound, OperationFailed, TransientError
 
 if TYPE_CHECKING:
     from rpk.client.admin import AdminClient, Json
     from rpk.cluster.targets import Target
+    from rpk.config.run import Run
 
 
 def set_decommission(client: AdminClient, target: Target, *, enabled: bool) -> None:
@@ -32,6 +37,36 @@ def decommission_status(client: AdminClient, target: Target) -> Json:
         except NotFound:  # the cluster remembers removed brokers, but not their hosts
             _require_removed(client, target)
     return client.brokers.decommission_status(target.node)
+
+
+def wait_until_removed(
+    run: Run,
+    target: Target,
+    *,
+    pause_s: float,
+    follow: str = "",
+    limit_s: float = 0,
+    stalled_s: float = math.inf,
+) -> None:
+    """Wait until the target has left the cluster.
+
+    Raises TransientError after `limit_s`, unless that is 0, or after `stalled_s` without progress. `follow` is the
+    command that the error recommends.
+    """
+    begin = time.monotonic()
+    with move_progress.showing_progress(run, f"moving replicas off {target.name}") as progress:
+        while True:
+            with admin.connect(run) as client:
+                status = decommission_status(client, target)
+            if status["finished"]:
+                return
+            progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
+            if (limit_s and time.monotonic() - begin + pause_s > limit_s) or progress.idle_s > stalled_s:
+                raise TransientError(
+                    f"{target.name} is still being decommissioned",
+                    hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",
+                )
+            time.sleep(pause_s)
 
 
 def _require_removed(client: AdminClient, target: Target) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Annotated
 
 from typer import Option
@@ -10,13 +9,12 @@ from typer import Option
 from rpk.client import admin
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
-from rpk.cluster.decommission import decommission_status, set_decommission
+from rpk.cluster.decommission import set_decommission, wait_until_removed
 from rpk.cluster.maintenance.drain import host_status
-from rpk.cluster.partitions import move_progress
 from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, Target, find_target, remaining_shards
 from rpk.config.durations import parse_duration
-from rpk.config.run import Run, current
-from rpk.out.errors import NotFound, OperationFailed, TransientError
+from rpk.config.run import current
+from rpk.out.errors import NotFound, OperationFailed
 from rpk.out.output import DONE_FIELDS
 
 EXAMPLES = (
@@ -65,7 +63,7 @@ def command(
     follow = f"rpk {'cluster' if target.host else 'redpanda admin'} brokers decommission-status "
     follow += broker if target.host else str(target.node)
     if wait and not run.options.dry_run:
-        _wait_until_removed(run, target, follow, limit_s, pause_s)
+        wait_until_removed(run, target, follow=follow, limit_s=limit_s, pause_s=pause_s)
         run.out.done(f"{target.title} is decommissioned.", **target.fields)
         return
     run.out.done(
@@ -85,21 +83,3 @@ def _require_serving(brokers: list[Json], target: Target) -> None:
             f"{target.name} is in maintenance mode",
             hint=f"run rpk cluster maintenance disable {target.node}, or use --force",
         )
-
-
-def _wait_until_removed(run: Run, target: Target, follow: str, limit_s: float, pause_s: float) -> None:
-    """Wait until the target has left the cluster. Raises TransientError after `limit_s` seconds; 0 means no limit."""
-    begin = time.monotonic()
-    with move_progress.showing_progress(run, f"moving replicas off {target.name}") as progress:
-        while True:
-            with admin.connect(run) as client:
-                status = decommission_status(client, target)
-            if status["finished"]:
-                return
-            progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
-            if limit_s and time.monotonic() - begin + pause_s > limit_s:
-                raise TransientError(
-                    f"{target.name} is still being decommissioned",
-                    hint=f"check progress with {follow}",
-                )
-            time.sleep(pause_s)

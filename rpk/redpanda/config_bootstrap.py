@@ -5,6 +5,8 @@ from __future__ import annotations
 import ipaddress
 import re
 import socket
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Option
@@ -15,7 +17,7 @@ from rpk.config.run import current
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.redpanda.listeners import parse, parse_seeds
-from rpk.redpanda.start import KAFKA_PORT, RPC_PORT
+from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, RPC_PORT
 from rpk.system import paths
 
 EXAMPLES = (
@@ -30,7 +32,6 @@ EXAMPLES = (
 )
 OUTPUT = {**DONE_FIELDS, "address": "string", "seeds": "list of strings"}
 DRY_RUN = True
-ADMIN_PORT = 9644
 WRITTEN_KEYS = (
     "redpanda.rpc_server",
     "redpanda.kafka_api",
@@ -39,6 +40,14 @@ WRITTEN_KEYS = (
     "redpanda.advertised_rpc_api",
     "redpanda.seed_servers",
 )
+FOLLOWERS = {
+    "redpanda.rpc_server": (
+        "redpanda.kafka_api", "redpanda.admin", "schema_registry.schema_registry_api", "pandaproxy.pandaproxy_api",
+    ),
+    "redpanda.advertised_rpc_api": (),
+    "redpanda.advertised_kafka_api": ("pandaproxy.advertised_pandaproxy_api",),
+}  # fmt: skip
+"""The keys that hold a host's bind, private and public address, each with the keys that may repeat that address."""
 _HOST_NAME = re.compile(
     r"(?=.{1,253}\.?$)[A-Za-z0-9_]([A-Za-z0-9_-]{0,62})(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,62})*\.?"
 )
@@ -75,7 +84,7 @@ def command(
     run = current()
     file = NodeFile.load(run.options.config or paths.redpanda_yaml(run.environment))
     host_address = self_ or private_address()
-    listen = bind_address(host_address)
+    listen = bind_address(check_address(host_address), _resolve(host_address))
     seeds = parse_seeds(ips or (), RPC_PORT, "--ips")
     if ips is not None and not seeds:
         raise UsageError(
@@ -87,13 +96,14 @@ def command(
         file.set("redpanda.data_directory", DATA_DIRECTORY)
     if node_id >= 0:
         file.set("redpanda.node_id", node_id)
+    kafka = advertised(advertised_kafka, host_address, KAFKA_PORT, "--advertised-kafka")
+    for key, value in moved_listeners(file.get, listen, host_address, str(kafka["address"])).items():
+        if key not in WRITTEN_KEYS:
+            file.set(key, value)
     file.set("redpanda.rpc_server", {"address": listen, "port": RPC_PORT})
     file.set("redpanda.kafka_api", [{"address": listen, "port": KAFKA_PORT}])
     file.set("redpanda.admin", [{"address": listen, "port": ADMIN_PORT}])
-    file.set(
-        "redpanda.advertised_kafka_api",
-        [advertised(advertised_kafka, host_address, KAFKA_PORT, "--advertised-kafka")],
-    )
+    file.set("redpanda.advertised_kafka_api", [kafka])
     file.set(
         "redpanda.advertised_rpc_api", advertised(advertised_rpc, host_address, RPC_PORT, "--advertised-rpc")
     )
@@ -124,19 +134,61 @@ def is_packaged_default(value: object) -> bool:
     )
 
 
-def bind_address(host_address: str) -> str:
-    """Return the bind address: `host_address` if it is an IP address, or 0.0.0.0 if it is a host name. Raises
-    UsageError otherwise.
-    """
+def listener_host(value: object) -> str:
+    """Return the address of a listener, or of the first in a list; empty if there is none."""
+    first = value[0] if isinstance(value, list) and value else value
+    return str(first.get("address") or "") if isinstance(first, Mapping) else ""
+
+
+def moved_listeners(
+    setting: Callable[[str], object], bind: str, private: str, public: str
+) -> dict[str, object]:
+    """Return the keys of redpanda.yaml that change with a host's addresses. Listeners keep their other fields."""
+
+    def moved(value: object, old: str, new: str) -> object:
+        if isinstance(value, list):
+            return [moved(each, old, new) for each in value]
+        return (
+            {**value, "address": new} if isinstance(value, Mapping) and value.get("address") == old else value
+        )
+
+    values: dict[str, object] = {}
+    for (first, others), new in zip(FOLLOWERS.items(), (bind, private, public), strict=True):
+        old = listener_host(setting(first))
+        # A listener on all interfaces stays valid, unless the address family changes.
+        if old != ("::" if ":" in new else "0.0.0.0") or first != "redpanda.rpc_server":
+            values |= {key: moved(setting(key), old, new) for key in (first, *others)}
+    return {key: value for key, value in values.items() if value != setting(key)}
+
+
+def is_ip_address(text: str) -> bool:
+    """Return whether the text is an IPv4 or IPv6 address."""
+    with suppress(ValueError):
+        return bool(ipaddress.ip_address(text).version)
+    return False
+
+
+def check_address(text: str, flag: str = "--self") -> str:
+    """Return `text` if it is an IP address or a host name. Raises UsageError."""
+    if not is_ip_address(text) and (not _HOST_NAME.fullmatch(text) or text.replace(".", "").isdigit()):
+        raise UsageError(f"{flag} {text}: neither an IP address nor a host name", hint="omit the port")
+    return text
+
+
+def bind_address(host_address: str, resolved: Collection[str] = ()) -> str:
+    """Return an IP address itself. For a host name, return the wildcard of the family that it is `resolved` to."""
+    if is_ip_address(host_address):
+        return host_address
+    # Debian maps a host's own name to 127.0.1.1.
+    families = {":" in each for each in resolved if not ipaddress.ip_address(each).is_loopback}
+    return "::" if families == {True} else "0.0.0.0"
+
+
+def _resolve(name: str) -> list[str]:
     try:
-        ipaddress.ip_address(host_address)
-    except ValueError as error:
-        if not _HOST_NAME.fullmatch(host_address) or host_address.replace(".", "").isdigit():
-            raise UsageError(
-                f"--self {host_address}: neither an IP address nor a host name", hint="omit the port"
-            ) from error
-        return "0.0.0.0"
-    return host_address
+        return [str(each[4][0]) for each in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
+    except OSError:
+        return []
 
 
 def advertised(text: str | None, host_address: str, port: int, flag: str) -> dict[str, object]:

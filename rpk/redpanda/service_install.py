@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Set
 from typing import Annotated
 
 from typer import Option
@@ -11,10 +12,12 @@ from typer import Option
 from rpk.config.node_check import DATA_DIRECTORY, check
 from rpk.config.node_file import NodeFile
 from rpk.config.run import current
+from rpk.config.scalars import as_int
 from rpk.out.errors import AuthError, OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
-from rpk.redpanda import service_unit
+from rpk.redpanda import reserved_ports, service_unit
+from rpk.redpanda.ports import RPC_PORT, shard_ports
 from rpk.system import accounts, files, paths, systemd
 from rpk.system.program import program
 from rpk.tune.parameters import BALLAST_NAME
@@ -50,11 +53,12 @@ def command(
 
     Writes /etc/systemd/system/redpanda.service for this host's redpanda.yaml. The service tunes the host,
     runs the broker as a dedicated user and logs to the journal (journalctl -u redpanda). systemd restarts the
-    broker after a crash or hang, but not after a configuration error.
+    broker after a crash or hang, but not after a configuration error. Its RPC ports are added to
+    net.ipv4.ip_local_reserved_ports.
 
     To add this host to a secured cluster, pass a token from rpk security join-token.
 
-    Run the command again after moving rpk or redpanda.yaml. It is idempotent.
+    Run the command again after moving rpk or redpanda.yaml, or adding shards. It is idempotent.
     """
     run = current()
     path = os.path.abspath(run.options.config or paths.redpanda_yaml(run.environment))
@@ -84,6 +88,7 @@ def command(
     ):
         accounts.grant_read(str(secret), user)
     accounts.verify_can_run(argv, user)
+    reserve_ports(_rpc_ports(file))
     changed = files.write_text(service_unit.PATH, unit, mode=0o644)
     if token is not None:
         changed |= store_join_token(token)
@@ -101,6 +106,19 @@ def command(
         changed = True
     sentence = _started(changed=changed, now=now)
     run.out.done(sentence, path=service_unit.PATH, unit=unit, user=user, changed=changed)
+
+
+def _rpc_ports(file: NodeFile) -> set[int]:
+    port, shards = as_int(file.get("redpanda.rpc_server.port")), as_int(file.get("rpk.smp"))
+    return set(shard_ports(port or RPC_PORT, shards or 1))
+
+
+def reserve_ports(ports: Set[int]) -> None:
+    """Replace the broker's reserved ports, or warn if the host does not allow that, as in a container."""
+    try:
+        reserved_ports.reserve(ports)
+    except OSError as error:
+        current().out.warning(f"cannot update {reserved_ports.SYSCTL}: {error.strerror}")
 
 
 def read_join_token(path: str) -> str:

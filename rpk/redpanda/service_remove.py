@@ -6,7 +6,7 @@ from rpk.config.run import current
 from rpk.out.errors import OperationFailed
 from rpk.out.output import DONE_FIELDS
 from rpk.redpanda import service_unit
-from rpk.redpanda.service_install import check_host
+from rpk.redpanda.service_install import check_host, reserve_ports
 from rpk.system import files, systemd
 
 EXAMPLES = (
@@ -33,6 +33,7 @@ def command() -> None:
         raise OperationFailed("nothing was changed", name="CANCELED")
     if not run.options.dry_run:
         systemd.systemctl("disable", "--now", "--quiet", service_unit.NAME)
+        reserve_ports(set())
         for path in (service_unit.PATH, service_unit.FIRST_START_DROP_IN, service_unit.FIRST_START_FILE):
             files.remove(path)
         systemd.systemctl("daemon-reload")

@@ -37,7 +37,8 @@ NAMES = (
 def command() -> None:
     """Show the status of the service.
 
-    The state activating means that the broker is starting, or waiting for the other hosts of a new cluster.
+    The state activating means that the broker is starting, is about to be restarted, or is waiting for the other
+    hosts of a new cluster.
     Exits 10 unless the broker is ready.
     """
     run = current()
@@ -70,10 +71,11 @@ def command() -> None:
 
 
 def failure_cause(log: Sequence[str]) -> str | None:
-    """Return the last log line or, if that only reports a shard's failure, the shard's own fatal error."""
-    if not log:
-        return None
-    if failed_shard := re.search(r"(shard \d+) did not start", log[-1]):
-        fatal = re.compile(rf"\[{failed_shard[1]}\] (redpanda: |\S+ FATAL )")
-        return next((line for line in reversed(log) if fatal.match(line)), log[-1])
-    return log[-1]
+    """Return the broker's last fatal error since it was last ready, or else the last log line."""
+    for line in reversed(log):
+        if line.startswith("redpanda ready"):
+            break
+        # The supervisor's own fatal line only refers to that of a shard.
+        if re.match(r"(\[shard \d+\] )?(redpanda|error): |\[shard \d+\] \S+ FATAL ", line):
+            return line
+    return log[-1] if log else None

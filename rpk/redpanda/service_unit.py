@@ -38,9 +38,9 @@ Description=Message broker with the Kafka API
 Wants=network-online.target
 After=network-online.target local-fs.target time-sync.target rpk-tune.service
 RequiresMountsFor={unit_word(data_directory)}
-# Stop restarting the broker after five starts within ten minutes.
-StartLimitIntervalSec=600
-StartLimitBurst=5
+# Keep retrying: an address, a port or a disk may become available later.
+StartLimitIntervalSec=0
+
 
 [Service]
 Type=notify
@@ -63,7 +63,7 @@ KillMode=mixed
 WatchdogSec=60
 Environment=PYTHONFAULTHANDLER=1
 Restart=on-failure
-RestartSec=2
+RestartSec=5
 # Do not restart after exit status 2 (invalid configuration) or 10 (failed host checks or a crash loop).
 RestartPreventExitStatus=2 10
 SuccessExitStatus=143

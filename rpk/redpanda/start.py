@@ -21,6 +21,7 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Text
 from rpk.redpanda import default_addresses, engine_flags, engines, preparation
 from rpk.redpanda.listeners import parse, parse_list, parse_seeds
+from rpk.redpanda.ports import KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
 from rpk.system import paths
 
 EXAMPLES = (
@@ -46,7 +47,6 @@ OUTPUT = {
 }
 CONTEXT_SETTINGS = {"ignore_unknown_options": True, "allow_extra_args": True}
 STATE_FILE = "/var/run/redpanda_node_tuner_state.yaml"
-KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT = 9092, 8082, 8081, 33145
 
 Addresses = Annotated[
     list[str] | None, Option(metavar="LIST", help="Comma-separated list of [name://]host:port.")

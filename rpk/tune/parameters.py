@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+BROKER_UNIT = "/etc/systemd/system/redpanda.service"
 BALLAST_NAME = "ballast"
 """The name of the ballast file in the data directory."""
 BALLAST_BYTES = 1 << 30

@@ -191,7 +191,7 @@ def state_of(host: HostReader, path: str = defaults.STATE_FILE) -> dict[str, obj
 
 def broker_service_tunes(host: HostReader) -> bool:
     """Return whether redpanda.service runs the enabled tuners, with default flags, before it starts the broker."""
-    return " redpanda tune " in (host.read("/etc/systemd/system/redpanda.service") or "")
+    return " redpanda tune " in (host.read(defaults.BROKER_UNIT) or "")
 
 
 def _section(config: Mapping[str, Any], name: str, path: str) -> Mapping[str, Any]:

@@ -17,6 +17,7 @@ from rpk.tune.executors.revert import externally_changed_value
 from rpk.tune.journal import Entry, read_entries
 from rpk.tune.persist import FILES, UNIT
 from rpk.tune.persist import NAME as PERSIST
+from rpk.tune.session import TuneFlags, broker_service_tunes, open_session
 from rpk.tune.verify import read_back
 
 EXAMPLES = (
@@ -51,7 +52,7 @@ def command(
     """Show the applied tuning and any drift.
 
     States: in-force (the tuned value), drifted (changed by something else), reverted (the value from before tuning), lost
-    (reset by a reboot). SURVIVES-REBOOT is true for files and for values covered by --persist.
+    (reset by a reboot). SURVIVES-REBOOT is true for files and for values covered by --persist or by the broker's service.
     """
     run = current()
     host = HostWriter(root or "/")
@@ -59,11 +60,17 @@ def command(
     entries = in_this_boot(host, read_entries(host), boot_id)
     commands = commands_of(host.read(UNIT) or "")
     covered = {name for each in commands if isinstance(each, BootCommand) for name in each.tuners}
+    at_start = (
+        open_session(run, TuneFlags(root=root or "")).parameters.enabled
+        if broker_service_tunes(host)
+        else frozenset()
+    )
+    covered |= at_start
     rows = [_row(host, entry, boot_id, covered) for entry in entries]
     drifted = sum(1 for row in rows if row["state"] in ("drifted", "reverted"))
     lost = sum(1 for row in rows if row["state"] == "lost")
     tuned = any(row["state"] == "in-force" and row["tuner"] != PERSIST for row in rows)
-    persistent = any(host.exists(path) for path in FILES)
+    persistent = any(entry.tuner in at_start for entry in entries) or any(host.exists(path) for path in FILES)
     lines = ["Tuning is active." if tuned else "Tuning is not active."]
     if lost and not tuned:
         lines.append(

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 POLL_S = 0.5
 SAMPLE_TIMEOUT_S = 2.0
+SAMPLE_INTERVAL_S = 5.0
+"""How often progress is measured when it is not displayed."""
 UNLISTED_S_MAX = 10.0
 """How long a move may be missing from the responding broker's list before it counts as canceled."""
 
@@ -31,11 +33,19 @@ class MoveProgress:
         self._bytes: dict[PartitionKey, int] = {}
         self._sizes: dict[PartitionKey, int] = {}
         self._count = 0
+        self._state = (0, 0)
+        self._sampled_s = self._advanced_s = time.monotonic()
+
+    @property
+    def idle_s(self) -> float:
+        """The time since a move last copied data or ended."""
+        return self._sampled_s - self._advanced_s
 
     def update(self, moves: Sequence[Move], left: int) -> None:
         """Update the display. `moves` are in progress; `left` also counts those that have not started."""
-        if not self._progress.is_live:
+        if not self._progress.is_live and time.monotonic() - self._sampled_s < SAMPLE_INTERVAL_S:
             return
+        self._sampled_s = time.monotonic()
         self._count = max(self._count, left)
         self._bytes.update(self._sizes)  # a move that is no longer listed has copied everything
         reports = [*moves, *self._reports()] if moves else []
@@ -45,6 +55,8 @@ class MoveProgress:
             if (at := partition_of(report)) in active:
                 self._sizes[at] = max(self._sizes.get(at, 0), int(report["partition_size"]))
                 self._bytes[at] = max(self._bytes[at], int(report["bytes_moved"]))
+        if (state := (sum(self._bytes.values()), left)) != self._state:
+            self._state, self._advanced_s = state, self._sampled_s
         partly = sum(min(self._bytes[at] / max(self._sizes[at], 1), 1) for at in active)
         share = min((self._count - left + partly) / max(self._count, 1), 1)
         self._progress.update(sum(self._bytes.values()), f"{left} left", share=share)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import pwd
+import stat
 from dataclasses import dataclass
 
 from rpk.system.host import HostReader
@@ -10,6 +12,7 @@ from rpk.system.mounts import mount_of
 from rpk.tune.actions import Comparison, canonical
 from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown
 from rpk.tune.facts.host import HostFacts
+from rpk.tune.parameters import BROKER_UNIT
 
 FREE_GIB_MIN = 10
 FILE_SYSTEM = "xfs"
@@ -18,7 +21,7 @@ GIB = 1 << 30
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataDirectory:
-    """Facts about the data directory. `usable` is whether this user can write to it or create it."""
+    """Facts about the data directory. `usable` is whether this user, or the service's, can write to it or create it."""
 
     path: str
     usable: bool
@@ -42,7 +45,7 @@ def probe_data_directory(
         problem = f"{at} is not a directory"
     elif host.read_only(at):
         problem = f"{at} is mounted read-only"
-    elif not host.permitted(at):
+    elif not host.permitted(at) and not _is_writable_by_service(host, at):
         problem = f"the current user cannot write to {at}"
     space = host.space(at)
     mount = mount_of(facts.mounts, at)
@@ -55,6 +58,17 @@ def probe_data_directory(
         io_config=_exists(host, io_config),
         ballast=host.exists(ballast_path),
         ballast_path=ballast_path,
+    )
+
+
+def _is_writable_by_service(host: HostReader, path: str) -> bool:
+    try:
+        status = os.stat(host.at(path))
+        owner = pwd.getpwuid(status.st_uid).pw_name
+    except (OSError, KeyError):
+        return False
+    return (
+        bool(status.st_mode & stat.S_IWUSR) and f"User={owner}" in (host.read(BROKER_UNIT) or "").splitlines()
     )
 
 

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from rpk.redpanda import reserved_ports
+from rpk.redpanda.service_status import failure_cause
 from rpk.redpanda.service_unit import unit_text
 
 RPK = Path(sys.executable).with_name("rpk")
@@ -111,7 +113,7 @@ esac
 
 @pytest.mark.root
 def test_install_prepares_the_host_idempotently(tmp_path):
-    """Runs in a mount namespace with private /etc, /run and /var/lib, and a systemctl that logs its calls."""
+    """Runs in mount and network namespaces with private /etc, /run and /var/lib, and a systemctl that logs its calls."""
     tools = tmp_path / "bin"
     tools.mkdir()
     (tools / "systemctl").write_text(SYSTEMCTL)
@@ -142,7 +144,7 @@ mkdir -m 700 /var/lib/private; install -m 600 {tmp_path}/redpanda.yaml /var/lib/
 stat -c '%U:%G %a' /var/lib/private /var/lib/private/redpanda.yaml
 """
     done = subprocess.run(
-        ["unshare", "-m", "sh", "-c", script], capture_output=True, text=True, check=False, timeout=120
+        ["unshare", "-mn", "sh", "-c", script], capture_output=True, text=True, check=False, timeout=120
     )
     if "mount:" in done.stderr or "unshare:" in done.stderr:
         pytest.skip(f"no private mounts here: {done.stderr.strip()}")
@@ -158,3 +160,22 @@ stat -c '%U:%G %a' /var/lib/private /var/lib/private/redpanda.yaml
     assert "the user redpanda cannot read /var/lib/private/redpanda.yaml" in done.stderr
     assert lines[-2:] == ["root:root 700", "root:root 600"]
     assert lines.count("daemon-reload") == 2
+
+
+def test_reserving_ports_keeps_those_of_other_programs(tmp_path, monkeypatch):
+    sysctl, boot_file = tmp_path / "sysctl", tmp_path / "sysctl.d" / "ports.conf"
+    monkeypatch.setattr(reserved_ports, "SYSCTL", str(sysctl))
+    monkeypatch.setattr(reserved_ports, "BOOT_FILE", str(boot_file))
+    sysctl.write_text("33140-33145\n")
+    reserved_ports.reserve({33145, 33155, 33165})
+    reserved_ports.reserve({33145, 33155})
+    assert sysctl.read_text() == "33140-33145,33155\n"
+    assert boot_file.read_text().endswith("ip_local_reserved_ports = 33140-33145,33155\n")
+    reserved_ports.reserve(set())
+    assert (sysctl.read_text(), boot_file.exists()) == ("33140-33145\n", False)
+
+
+def test_the_cause_of_a_failed_start_is_its_fatal_error():
+    fatal = "[shard 0] redpanda: cannot listen on 10.0.0.1:8081"
+    assert failure_cause([fatal, "[shard 1] 12:00 INFO stopped cleanly"]) == fatal
+    assert failure_cause([fatal, "redpanda ready: nodes 0,1", "stopped cleanly"]) == "stopped cleanly"
