@@ -10,7 +10,7 @@ from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from rpk.client.admin import AdminClient, Json
 
@@ -45,6 +45,7 @@ def members(client: AdminClient, *, probe_down_brokers: bool = True) -> list[Mem
     if not addresses_by_id:
         raise errors[0]
     listed = client.brokers.all()
+    hosts = reachable_hosts(listed, client.addresses)
     ports = {split_address(address)[1] for address in client.addresses}
     probe_down_brokers = probe_down_brokers and not any(error.name in SILENT for error in errors)
     unknown = {
@@ -53,7 +54,7 @@ def members(client: AdminClient, *, probe_down_brokers: bool = True) -> list[Mem
         if broker["node_id"] not in addresses_by_id and (probe_down_brokers or broker.get("is_alive", True))
     }
     for node_id, probed in fan_out(
-        unknown, lambda node: _probe_address(client, unknown[node], ports)
+        unknown, lambda node: _probe_address(client, unknown[node], hosts[node], ports)
     ).items():
         if isinstance(probed, RpkError):
             raise probed
@@ -63,6 +64,18 @@ def members(client: AdminClient, *, probe_down_brokers: bool = True) -> list[Mem
         _member(broker, addresses_by_id, errors)
         for broker in sorted(listed, key=lambda each: int(each["node_id"]))
     ]
+
+
+def reachable_hosts(brokers: Sequence[Json], configured: Iterable[str]) -> dict[int, str]:
+    """Return each broker's RPC host by id, or its public one if the `configured` addresses are public too."""
+    named = {split_address(address)[0] for address in configured}
+    is_outside = any(
+        each.get("public_address") in named and each["internal_rpc_address"] not in named for each in brokers
+    )
+    return {
+        each["node_id"]: (is_outside and each.get("public_address")) or each["internal_rpc_address"]
+        for each in brokers
+    }
 
 
 def call_members(
@@ -113,9 +126,8 @@ def _member(broker: Json, addresses_by_id: dict[int, str], errors: list[RpkError
     )
 
 
-def _probe_address(client: AdminClient, broker: Json, ports: Iterable[int]) -> str:
+def _probe_address(client: AdminClient, broker: Json, host: str, ports: Iterable[int]) -> str:
     """Probe the broker's host, and return the address that reports its node id, or ""."""
-    host = str(broker["internal_rpc_address"])
     host = f"[{host}]" if ":" in host else host
     shard = (broker.get("shard") or {}).get("index", 0)
     scheme = "https://" if any(each.startswith("https://") for each in client.addresses) else ""

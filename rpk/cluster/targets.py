@@ -102,6 +102,11 @@ def remaining_shards(brokers: Sequence[Json], target: Target, *, leaving: bool) 
 def _matching(brokers: Sequence[Json], text: str) -> list[int]:
     def names(broker: Json) -> tuple[object, ...]:
         shard = broker.get("shard") or {}
-        return broker.get("internal_rpc_address"), shard.get("host"), shard.get("host_id")
+        return (
+            broker.get("internal_rpc_address"),
+            broker.get("public_address"),
+            shard.get("host"),
+            shard.get("host_id"),
+        )
 
     return sorted(each["node_id"] for each in brokers if text in names(each))

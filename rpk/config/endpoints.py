@@ -64,6 +64,11 @@ def parse_host_port(text: str, default_port: int) -> str:
     return f"{host}:{int(port)}"
 
 
+def join_host_port(host: str, port: int) -> str:
+    """Return `host:port`, with brackets around an IPv6 address."""
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
 def host_port(address: str) -> str:
     """Return a parsed address without its scheme and path."""
     return address.split("://", 1)[-1].partition("/")[0]

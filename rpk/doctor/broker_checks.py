@@ -104,7 +104,11 @@ class BrokerChecks:
 
     def _nodes_on_host(self, address: str) -> set[int]:
         host = split_address(address)[0]
-        return {node for node, each in self._brokers.items() if each["internal_rpc_address"] == host}
+        return {
+            node
+            for node, each in self._brokers.items()
+            if host in (each["internal_rpc_address"], each.get("public_address"))
+        }
 
     def _failures_of_down_brokers(self) -> list[_Failure]:
         """Return the failures that the brokers that are down account for."""
@@ -254,11 +258,22 @@ class BrokerChecks:
             else:
                 yield self._address_finding(first)._replace(effects=tuple(self._messages(others)))
 
+    def _is_outdated(self, failure: _Failure) -> bool:
+        """Return whether the address is left over from a host that was removed or has moved."""
+        is_served = any(each.metadata for each in self._probes.seeds.values())
+        return bool(
+            is_served and self._brokers and not self._down and not self._nodes_on_host(failure.address)
+        )
+
     def _address_finding(self, failure: _Failure) -> Finding:
         finding = finding_of(failure.error, "broker" if failure.is_seed else "admin api")
         if failure.error.name not in _NO_RESPONSE:
             return finding
         if failure.node is None:
+            if self._is_outdated(failure):
+                key = "brokers" if failure.is_seed else "admin.hosts"
+                fix = f"all brokers are up, and none has this address: remove it with rpk profile set {key}=…"
+                return finding._replace(severity=WARNING, fix=fix)
             if failure.is_seed and any(each.metadata for each in self._probes.seeds.values()):
                 fix = "other seed brokers respond: start the broker at this address, or correct it with rpk profile set brokers=…"
                 return finding._replace(fix=fix, kinds=(FAILED_SEED,))

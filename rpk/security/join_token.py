@@ -12,7 +12,7 @@ from rpk.client import admin
 from rpk.client.admin import Json
 from rpk.client.members import Member, members, name_broker
 from rpk.config.durations import parse_duration
-from rpk.config.endpoints import host_port
+from rpk.config.endpoints import host_port, join_host_port
 from rpk.config.run import current
 from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, OperationFailed, TransientError, UsageError
@@ -82,20 +82,19 @@ def command(
 
 
 def join_addresses(members_by_id: Iterable[Member], listed: Iterable[Json]) -> list[str]:
-    """Return Admin API addresses for a joining broker. A loopback address is preceded by one on the broker's
-    RPC host.
+    """Return Admin API addresses for a joining broker. A loopback or public one is preceded by one on the RPC host.
+
 
     listed: the brokers as the Admin API lists them.
     """
-    hosts = {int(broker["node_id"]): str(broker["internal_rpc_address"]) for broker in listed}
+    brokers = {int(broker["node_id"]): broker for broker in listed}
     addresses = []
     for member in members_by_id:
         if not member.address:
             continue
-        host = hosts.get(member.node_id, "")
-        if _is_local(member.address) and host:
-            port = split_address(member.address)[1]
-            addresses.append(f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
+        broker, (host, port) = brokers.get(member.node_id), split_address(member.address)
+        if broker and (_is_local(member.address) or host == broker.get("public_address")):
+            addresses.append(join_host_port(broker["internal_rpc_address"], port))
         addresses.append(host_port(member.address))
     return list(dict.fromkeys(addresses))
 

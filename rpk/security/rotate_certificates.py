@@ -38,7 +38,6 @@ def command() -> None:
                 "the brokers' certificates are not managed by rpk",
                 hint="replace the certificate files set in redpanda.yaml; brokers reload them automatically",
             )
-        begin.update_members(access)
         ca = load_authority(access.journal)
 
         def renew(node: int) -> ItemResult:

@@ -55,8 +55,7 @@ def rotate(access: RolloutClients) -> None:
         with access.kafka() as client:
             add_credential(client, user, data["next"]["password"], data["next"]["mechanism"])
         data |= data["next"]
-        for node in access.nodes:
-            access.verify_login(node)
+        access.on_all(access.verify_login)
         access.journal.save()
     save_login(access)
     (former,) = (name for name in MECHANISMS if name != data["mechanism"])

@@ -18,6 +18,8 @@ class Broker(TypedDict):
     internal_rpc_port: int
     membership_status: str
     maintenance_status: dict[str, Any]
+    public_address: NotRequired[str]
+    """The host that it advertises to clients, if that differs from the RPC address."""
     is_alive: NotRequired[bool]
     version: NotRequired[str]
     recovery_mode_enabled: NotRequired[bool]

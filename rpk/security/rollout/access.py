@@ -119,10 +119,13 @@ class RolloutClients:
         tls = _allowing_expired(self._tls(node_id, "admin"))
         return self._admin(self.settings, [self.address(node_id, "admin")], tls)
 
-    def kafka(self) -> KafkaClient:
-        """Return a Kafka client; use it as a context manager."""
+    def kafka(self, extra_addresses: Sequence[str] = ()) -> KafkaClient:
+        """Return a Kafka client; use it as a context manager. `extra_addresses`: as for `cluster`."""
+        settings = self.settings
         return KafkaClient(
-            self.settings,
+            with_values(
+                settings, {"brokers": ",".join(dict.fromkeys((*settings.brokers, *extra_addresses)))}
+            ),
             Deadline(self.run.timeout_s(REQUEST_TIMEOUT_S)),
             debug=self.run.debug,
             waiting=self.run.waiting,
@@ -145,17 +148,23 @@ class RolloutClients:
     def verify_login(self, node_id: int, *, login_required: bool = False) -> None:
         """Verify that both APIs of a broker accept the credentials, on new connections. Raises RpkError.
 
-        A wrong password must be rejected, and with `login_required` so must a client without credentials.
+        With `login_required`, a client without credentials must be rejected.
         """
-        settings = self.settings
-        sasl = settings.sasl
-        if sasl is None:
-            raise OperationFailed("no credentials to authenticate with")
-        wrong = sasl._replace(password=sasl.password[::-1] + "?")
-        self._log_in(node_id, sasl)
-        self._expect_rejection(node_id, wrong, "a wrong password")
+        self._log_in(node_id, self._credentials)
         if login_required:
             self._expect_rejection(node_id, None, "no credentials")
+
+    def verify_rejection(self, node_id: int) -> None:
+        """Verify that both APIs reject a wrong password. Call it once: brokers report repeated failures."""
+        sasl = self._credentials
+        self._expect_rejection(node_id, sasl._replace(password=sasl.password[::-1] + "?"), "a wrong password")
+
+    @property
+    def _credentials(self) -> Sasl:
+        sasl = self.settings.sasl
+        if sasl is None:
+            raise OperationFailed("no credentials to authenticate with")
+        return sasl
 
     def _log_in(self, node_id: int, sasl: Sasl | None) -> None:
         self.request_kafka(node_id, sasl)

@@ -17,10 +17,16 @@ from rpk.config import rpk_yaml
 from rpk.config.passwords import new_password
 from rpk.config.run import Run
 from rpk.config.settings import GSSAPI, Settings, split_address
-from rpk.out.errors import ConfigError, NotFound, OperationFailed, RpkError, UsageError
+from rpk.out.errors import ConfigError, NotFound, OperationFailed, RpkError, TransientError, UsageError
 from rpk.security.rollout import journal as journals
 from rpk.security.rollout.access import ACCEPT_TLS, LOGIN, RolloutClients, is_security_setting
-from rpk.security.rollout.certificates import BOTH, RequireRpcTls, completed_steps, set_listener_modes
+from rpk.security.rollout.certificates import (
+    BOTH,
+    CreateAuthority,
+    RequireRpcTls,
+    completed_steps,
+    set_listener_modes,
+)
 from rpk.security.rollout.journal import Journal
 from rpk.security.state import is_fully_secured, read_security_state, tls_of
 
@@ -81,6 +87,7 @@ def find_secured(run: Run, directory: str) -> RolloutClients:
             hint="change a password with rpk security user update NAME; check certificates with rpk security status",
         )
     check_tls(access)
+    update_members(access)
     return access
 
 
@@ -140,13 +147,27 @@ def update_members(access: RolloutClients) -> None:
                 _steps_done_by_joining(member, tls_of(client, member.address)) if data["tls"] else []
             )
         at[member.node_id] = member.address or known[node]["admin"]
+    # The journal's Kafka addresses are enough unless all its hosts have left or moved.
+    is_outdated = {each["admin"] for each in known.values()}.isdisjoint(at.values())
     try:
-        data["brokers"] = _addresses(at, access.kafka())
+        data["brokers"] = _addresses(at, access.kafka(access.run.settings.brokers if is_outdated else ()))
     except RpkError as error:  # for example, with expired certificates that are about to be replaced
         if not all(str(node) in known for node in at):
             raise
         access.run.debug(f"cannot get broker addresses from the Kafka API: {error.message}")
         data["brokers"] = {str(node): {**known[str(node)], "admin": address} for node, address in at.items()}
+
+
+def adopt_initial_tls(access: RolloutClients) -> None:
+    """Journal the TLS steps as done, for brokers that have had the journal's CA since their first start."""
+    statuses = access.on_all(lambda node: (node, access.broker(node).tls.status()))
+    steps = [
+        CreateAuthority(),
+        RequireRpcTls(),
+        *(step for each in statuses for step in completed_steps(*each)),
+    ]
+    access.journal.data["tls"] = True
+    access.journal.steps.extend({"name": step.name, "done": True, "before": {}} for step in steps)
 
 
 def _steps_done_by_joining(member: Member, tls: Json) -> list[dict[str, Any]]:
@@ -164,6 +185,8 @@ def _addresses(admin_at: Mapping[int, str], kafka: KafkaClient) -> dict[str, dic
     """Return each broker's Admin and Kafka API addresses, for the journal."""
     with kafka:
         kafka_at = {broker.node_id: broker.address for broker in kafka.metadata([]).brokers}
+    if down := sorted(admin_at.keys() - kafka_at.keys()):
+        raise TransientError(f"broker {down[0]} is down", hint="check its state with rpk cluster health")
     return {str(node): {"admin": address, "kafka": kafka_at[node]} for node, address in admin_at.items()}
 
 

@@ -102,6 +102,7 @@ class VerifyAccess(Step):
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
         access.on_all(access.verify_login)
+        access.on_all(access.verify_rejection)
 
 
 class SaveProfile(Step):
