@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 from typer import Argument, Option
 
-from rpk.config import yaml_file
+from rpk.config import shared_profile, yaml_file
 from rpk.config.node_profile import node_profile
 from rpk.config.passwords import read_password
 from rpk.config.redact import is_secret_key
@@ -103,6 +103,8 @@ def command(
         run.out.warning(
             "the password may be saved in your shell history; use --password-stdin or rpk profile edit instead"
         )
+    if not run.options.dry_run:
+        shared_profile.store_certificates(profile, file.path)
     file.profiles.append(profile)
     select(file, profile_name)
     file.save()

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import os
 import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Annotated
 
 from typer import Argument, Option
 
+from rpk.client import admin
 from rpk.client.users import Users
-from rpk.config import passwords
+from rpk.config import passwords, shared_profile, yaml_file
 from rpk.config.passwords import read_password
-from rpk.config.run import current
+from rpk.config.run import Run, current
 from rpk.config.shared_flags import PasswordFile, PasswordStdin
-from rpk.out.errors import UsageError
+from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.security.state import acls_enforced, superusers
 from rpk.security.users import parse_mechanism
+from rpk.system import files
 
 EXAMPLES = (
     ("rpk security user create alice", "generate a password and print it once"),
@@ -42,11 +47,19 @@ def command(
     password_file: PasswordFile = None,
     new_password: Annotated[str | None, Option("--new-password", "-p", hidden=True)] = None,
     new_username: Annotated[str | None, Option("--new-username", hidden=True)] = None,
+    profile_file: Annotated[
+        str | None,
+        Option("--profile-file", metavar="FILE", help="Write a profile for the user, with the password."),
+    ] = None,
+    superuser: Annotated[bool, Option("--superuser", help="Also add the user to the superusers.")] = False,
 ) -> None:
     """Create a SASL user.
 
     If no password is given, a 30-character password is generated and printed once, alone on the last line. Creating an existing
     user is an error unless the password is the same.
+
+    --profile-file has the addresses, the CA certificate and the credentials. Its recipient runs
+    rpk profile create NAME --from-profile FILE.
 
     Users have full access until the superusers property is set; after that, they need ACLs (rpk security acl create).
     """
@@ -63,15 +76,65 @@ def command(
     if len(given) > 1:
         raise UsageError("the password is specified more than once")
     algorithm = parse_mechanism(mechanism)
-    password = given[0] if given else passwords.new_password()
-    properties = Users(run).create(name, password, algorithm)
-    is_shown = not given and not run.options.dry_run
+    saved = _saved_password(profile_file, name)
+    password = given[0] if given else saved or passwords.new_password()
+    others = _current_superusers(run) if superuser else []
+    with _profile_written(run, profile_file, name, password, algorithm):
+        properties = Users(run).create(name, password, algorithm)
+    if superuser and name not in others and not run.options.dry_run:
+        with admin.connect(run) as client:
+            client.config.alter({"superusers": [*others, name]}, [])
+    is_shown = not given and not profile_file and not run.options.dry_run
     shown: dict[str, object] = {"password": password} if is_shown else {}
     run.out.done(f'Created user "{name}".', silent=False, user=name, mechanism=algorithm, **shown)
     if is_shown and not run.out.structured:
         run.out.raw(f"Password (shown only once):\n\n{password}\n")
-    if acls_enforced(properties) and name not in superusers(properties):
+    if profile_file and not run.options.dry_run:
+        run.out.notice(
+            f"{profile_file} has the password; send it privately. To use it: "
+            f"rpk profile create NAME --from-profile {shlex.quote(os.path.basename(profile_file))}"
+        )
+    if acls_enforced(properties) and not superuser and name not in superusers(properties):
         run.out.notice(
             f"{name} is limited to what ACLs allow; to grant access to all topics and groups: "
             f"rpk security acl create --allow-principal {shlex.quote(name)} --operation all --topic '*' --group '*'"
         )
+
+
+def _saved_password(path: str | None, user: str) -> str:
+    """Return the password in the profile file of an earlier run, if any. Raises UsageError for any other file."""
+    if not path or not os.path.isfile(path):
+        return ""
+    match yaml_file.read_mapping(path):
+        case {"kafka_api": {"sasl": {"user": owner, "password": password}}} if owner == user:
+            return str(password)
+    raise UsageError(f"{path} exists and is not a profile of {user}", hint="name another --profile-file")
+
+
+@contextmanager
+def _profile_written(run: Run, path: str | None, user: str, password: str, mechanism: str) -> Iterator[None]:
+    """Write the profile first, so that an interruption cannot lose the password, and undo that after a refusal."""
+    if not path or run.options.dry_run:
+        yield
+        return
+    before, is_new = files.read_text(path) if os.path.isfile(path) else None, not os.path.lexists(path)
+    files.write_text(path, yaml_file.dump(shared_profile.for_user(run.settings, user, password, mechanism)))
+    try:
+        yield
+    except RpkError as error:
+        if before is not None and not error.retryable:
+            files.write_text(path, before)
+        elif is_new and not error.retryable:
+            files.remove(path)
+        raise
+
+
+def _current_superusers(run: Run) -> list[str]:
+    with admin.connect(run) as client:
+        names = superusers(client.config.values())
+    if not names:
+        raise UsageError(
+            "the cluster has no superusers, and naming the first would restrict all other clients",
+            hint="run rpk security enable first, or omit --superuser",
+        )
+    return names
