@@ -131,7 +131,7 @@ clean:
 	find engine rpk -name '*.so' -delete -o -name '*.c' -delete
 
 bench: develop
-	@tests/support/install-peers.sh debootstrap systemd-container openssh-client xfsprogs seaweedfs
+	@tests/support/install-peers.sh debootstrap systemd-container openssh-client xfsprogs nftables seaweedfs
 	$(BIN)/python -m benchmarks $(ARGS)
 
 soak: develop

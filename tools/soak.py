@@ -62,6 +62,7 @@ PARTS = {
             "systemd-container",
             "openssh-client",
             "xfsprogs",
+            "nftables",
             "jq",
         ),
     ),

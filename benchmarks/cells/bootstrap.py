@@ -18,7 +18,7 @@ from tests.support.machines import servers
 
 ROOT = Path(__file__).resolve().parents[2]
 HOSTS = 3
-TARGET_S = 60
+TARGET_S = 30
 
 
 def _executable() -> Path:

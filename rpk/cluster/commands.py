@@ -98,6 +98,8 @@ GROUP = Group(
             "Manage client quotas.",
             aliases=("quota",),
         ),
+        Command("remove-host", "rpk.deploy.remove_host", "Remove a host from the cluster, and clean it up."),
+        Command("restart", "rpk.deploy.restart", "Restart the brokers' services, one host at a time."),
         Group(
             "self-test",
             "Benchmark broker disks and the network.",

@@ -18,3 +18,7 @@ PasswordFile: TypeAlias = Annotated[
 Regex: TypeAlias = Annotated[
     bool, Option("--regex", "-r", help="Treat the names as regular expressions that match whole names.")
 ]
+SshConfig: TypeAlias = Annotated[
+    str | None,
+    Option("--ssh-config", metavar="FILE", help="SSH configuration file to use instead of ~/.ssh/config."),
+]

@@ -9,18 +9,21 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from engine.security.authority import CertifiedKey
 from rpk.client import admin
 from rpk.client.admin import AdminClient
-from rpk.config import rpk_yaml
+from rpk.client.members import reachable_hosts
+from rpk.config.endpoints import join_host_port
 from rpk.config.keys import KEYS
 from rpk.config.run import Run
 from rpk.config.settings import Settings, split_address
+from rpk.deploy import saved_addresses
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, TransientError
-from rpk.redpanda.config_bootstrap import ADMIN_PORT
-from rpk.redpanda.start import KAFKA_PORT, RPC_PORT
+from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, RPC_PORT
 from rpk.security.enable import check_clients
 from rpk.security.rollout import begin, journal, plan
-from rpk.security.rollout.access import RolloutClients, with_values
+from rpk.security.rollout.access import CA_FILE, RolloutClients, with_values
+from rpk.security.rollout.certificates import save_authority
 from rpk.security.rollout.logins import adopt_initial_authentication
 from rpk.security.rotate_password import rotate
 from rpk.system.program import program
@@ -42,21 +45,28 @@ class ClusterSetup:
     """Connects to the cluster on the given hosts, whichever cluster the user's profile and variables select."""
 
     def __init__(self, run: Run, addresses: Sequence[str], cluster: str = "") -> None:
-        """`addresses` are hosts whose brokers are running; `cluster` is their cluster's UUID, if it exists already."""
+        """`addresses` are the client addresses of hosts with running brokers; `cluster` is their UUID, if known."""
         self._cluster = cluster
         self._user_run = run
         self._addresses = addresses
-        self._run = _isolated(run)
-        self._anonymous = with_values(self._run.settings, _endpoints(addresses))
-        self._run.settings = self._anonymous
-        self._directory = begin.directory_of(self._run)
+        self.run = _isolated(run)
+        """A run with the settings of this cluster, once `connect` has succeeded."""
+        self._anonymous = with_values(self.run.settings, _endpoints(addresses))
+        self.run.settings = self._anonymous
+        self._directory = begin.directory_of(self.run)
         self.profile: str | None = None
         """The profile that has the credentials; None if the cluster needs none."""
 
     @property
     def is_secured(self) -> bool:
         """Whether the connection uses TLS."""
-        return self._run.settings.admin_tls is not None
+        return self.run.settings.admin_tls is not None
+
+    def trust(self, cluster: str, authority: CertifiedKey) -> None:
+        """Save the CA with which a new cluster was started, and connect only with TLS from now on."""
+        new = journal.load(self._directory, cluster)
+        save_authority(new, authority)
+        self._anonymous = with_values(self._anonymous, _tls_values(new.path(CA_FILE)))
 
     def connect(self, first_user: str = "") -> None:
         """Find credentials that work: a journal of `rpk security enable`, the user's settings, or `first_user`."""
@@ -64,7 +74,9 @@ class ClusterSetup:
         if first_user:
             name, password, mechanism = first_user.split(":")
             login = {"user": name, "pass": password, "sasl.mechanism": mechanism}
-            candidates.append(with_values(self._anonymous, login))
+            # A journal has the current password, which may no longer be the first.
+            if not any(each.steps for each in saved_addresses.journals(self._directory, self._cluster)):
+                candidates = [with_values(self._anonymous, login)]
         elif own := self._own_settings():
             candidates.insert(0, own)
         # A new cluster's brokers may be ready just before its first user is.
@@ -72,20 +84,23 @@ class ClusterSetup:
         self._access = _retry(lambda: self._find(candidates), expected)
         self._use(self._access)
 
-    def _own_settings(self) -> Settings | None:
+    def _own_settings(self, *other_hosts: str) -> Settings | None:
         """Return the user's settings if they name one of the hosts."""
         with suppress(RpkError):  # a broken profile must not prevent a deployment
             settings = self._user_run.settings
-            if {split_address(each)[0].strip("[]") for each in settings.admin_addresses} & {*self._addresses}:
+            if {split_address(each)[0].strip("[]") for each in settings.admin_addresses} & {
+                *self._addresses,
+                *other_hosts,
+            }:
                 return with_values(settings, _endpoints(self._addresses))
         return None
 
     def _find(self, candidates: Sequence[Settings]) -> RolloutClients:
         errors = []
         for settings in candidates:
-            self._run.settings = settings
+            self.run.settings = settings
             try:
-                access = begin.find(self._run, self._directory, self._cluster)
+                access = begin.find(self.run, self._directory, self._cluster)
                 # The journal lists only the brokers of the time when it was written, and those may be down.
                 client = access.cluster(settings.admin_addresses) if access.journal.steps else self._admin()
                 client.security.users()  # the cluster's UUID may be readable without credentials
@@ -93,6 +108,7 @@ class ClusterSetup:
                 errors.append(error)
             else:
                 return access
+        errors.sort(key=lambda error: isinstance(error, TransientError))
         if not isinstance(errors[-1], TransientError):
             errors[
                 -1
@@ -101,13 +117,15 @@ class ClusterSetup:
 
     def _use(self, access: RolloutClients) -> None:
         if access.journal.steps:
-            self._run.settings = with_values(access.settings, _endpoints(self._addresses))
+            self.run.settings = with_values(access.settings, _endpoints(self._addresses))
+            if access.has_own_tls:
+                self.run.settings = with_values(self.run.settings, _tls_values(access.journal.path(CA_FILE)))
             self.profile = access.journal.data["profile"]
-        elif self._run.settings.sasl is not None:
-            self.profile = self._run.settings.profile or None
+        elif self.run.settings.sasl is not None:
+            self.profile = self.run.settings.profile or None
 
     def _admin(self) -> AdminClient:
-        return admin.connect(self._run)
+        return admin.connect(self.run)
 
     def uuid(self) -> str:
         """Return the cluster's UUID."""
@@ -116,10 +134,10 @@ class ClusterSetup:
     def secure(self, first_user: str) -> bool:
         """Require TLS and authentication as `rpk security enable` does, and return whether anything changed.
 
-        A cluster that was created with `first_user` already requires authentication. That password crosses the network
-        before the brokers have certificates, so it is replaced once TLS is required.
+        A cluster that was created with `first_user` already requires authentication. That password stays in the brokers'
+        environment, and an earlier release receives it without TLS, so it is replaced.
         """
-        if self.is_secured and not self._access.journal.steps:
+        if self.is_secured and not self._access.journal.steps and not first_user:
             return False
         with journal.locked(self._directory):
             access = self._access
@@ -129,10 +147,12 @@ class ClusterSetup:
             if not is_complete:
                 _retry(lambda: self._discover_brokers(access), (TransientError, AuthError))
                 if first_user and not access.journal.steps:
+                    if self.is_secured:
+                        begin.adopt_initial_tls(access)
                     adopt_initial_authentication(access)
                 access.journal.save()
                 plan.apply_steps(
-                    access, lambda: check_clients(self._run, access, 0, force=False), self._run.debug
+                    access, lambda: check_clients(self.run, access, 0, force=False), self.run.debug
                 )
             if first_user and ("next" in data or f":{data['password']}:" in first_user):
                 rotate(access)
@@ -143,18 +163,19 @@ class ClusterSetup:
     def _discover_brokers(self, access: RolloutClients) -> None:
         """Record every shard in the journal. Without TLS, the client sends a password only to listed addresses."""
         if not access.journal.steps:
+            brokers = self._admin().brokers.all()
+            hosts = reachable_hosts(brokers, _with_port(self._addresses, ADMIN_PORT))
             shards = [
-                address
-                for broker in self._admin().brokers.all()
-                if (host := broker["internal_rpc_address"]) in self._addresses
-                for address in _with_port([host], ADMIN_PORT + broker["internal_rpc_port"] - RPC_PORT)
+                join_host_port(host, ADMIN_PORT + broker["internal_rpc_port"] - RPC_PORT)
+                for broker in brokers
+                if (host := hosts[broker["node_id"]]) in self._addresses
             ]
             if len(shards) < len(self._addresses):
                 raise TransientError(
                     "the cluster does not list a broker at each host's address",
                     hint="compare --hosts with advertised_rpc_api in each redpanda.yaml",
                 )
-            self._run.settings = with_values(self._run.settings, {"admin.hosts": ",".join(shards)})
+            self.run.settings = with_values(self.run.settings, {"admin.hosts": ",".join(shards)})
         begin.inspect_cluster(access, None)
 
     def require_controller(self) -> None:
@@ -173,27 +194,24 @@ class ClusterSetup:
                 hint="start the other brokers; if a majority of them lost their data, see docs/disaster-recovery.md",
             ) from error
 
-    def join_token(self) -> str:
-        """Return a token that admits one host."""
-        addresses = _with_port(self._addresses, ADMIN_PORT)
+    def join_token(self, seeds: Sequence[str]) -> str:
+        """Return a token that admits one host through the hosts `seeds`."""
+        addresses = _with_port(seeds, ADMIN_PORT)
         return str(self._admin().security.create_join_token(TOKEN_VALID_S, addresses)["token"])
 
     def add_hosts(self, addresses: Sequence[str]) -> None:
         """Use hosts that have joined from now on, and add them to the profile."""
-        self._addresses = [*self._addresses, *addresses]
-        self._run.settings = with_values(self._run.settings, _endpoints(self._addresses))
-        file = rpk_yaml.load(self._run.settings.path)
-        profile = file.profile(self.profile) if self.profile else None
-        if profile is None:
-            return
-        for section, key, port in (
-            ("kafka_api", "brokers", KAFKA_PORT),
-            ("admin_api", "addresses", ADMIN_PORT),
-        ):
-            known = (profile.get(section) or {}).get(key)
-            if isinstance(known, list):
-                known += [each for each in _with_port(addresses, port) if each not in known]
-        file.save()
+        self._addresses = list(dict.fromkeys((*self._addresses, *addresses)))
+        self.run.settings = with_values(self.run.settings, _endpoints(self._addresses))
+        if self.profile:
+            saved_addresses.add(self.run, self.profile, addresses)
+
+    def rename_hosts(self, hosts: Mapping[str, str]) -> None:
+        """Replace old client addresses by new ones in this machine's files."""
+        own = self._own_settings(*hosts)
+        saved_addresses.replace(self.run, self._cluster, hosts, own.profile if own else "")
+        if own:
+            self._user_run.settings = own
 
     def replaced_brokers(self) -> list[int]:
         """Return the brokers whose host now runs with a different data directory."""
@@ -240,19 +258,19 @@ class ClusterSetup:
 
     def _rpk(self, *arguments: str, stdin: str = "") -> str:
         """Run an rpk command against the cluster and return its stdout; raise if it fails."""
-        settings, name = self._run.settings, f"rpk {' '.join(arguments[:2])}"
+        settings, name = self.run.settings, f"rpk {' '.join(arguments[:2])}"
         variables = {
             key.variable: settings.text(key.name) for key in KEYS if not settings.is_default(key.name)
         }
         try:
             done = subprocess.run(
-                [*program(self._run.environment), *arguments, "--ignore-profile", "--no-input"],
+                [*program(self.run.environment), *arguments, "--ignore-profile", "--no-input"],
                 input=stdin,
                 capture_output=True,
                 text=True,
                 timeout=COMMAND_S,
                 check=False,
-                env={**self._run.environment, **variables},
+                env={**self.run.environment, **variables},
             )
         except subprocess.TimeoutExpired as error:
             raise TransientError(f"{name} timed out after {COMMAND_S:g} s") from error
@@ -300,7 +318,16 @@ def _endpoints(addresses: Sequence[str]) -> dict[str, str]:
 
 
 def _with_port(addresses: Sequence[str], port: int) -> list[str]:
-    return [f"[{each}]:{port}" if ":" in each else f"{each}:{port}" for each in addresses]
+    return [join_host_port(each, port) for each in addresses]
+
+
+def _tls_values(ca_file: str) -> dict[str, str]:
+    prefixes = ("tls.", "admin.tls.", "registry.tls.")
+    return {
+        f"{prefix}{key}": value
+        for prefix in prefixes
+        for key, value in (("enabled", "true"), ("ca", ca_file))
+    }
 
 
 def _retry(attempt: Callable[[], T], expected: tuple[type[RpkError], ...]) -> T:

@@ -1,60 +1,67 @@
-"""The scripts that configure, tune and start the broker on one host."""
+"""The scripts that configure, tune, start and remove the broker on one host."""
 
 from __future__ import annotations
 
 import json
 import os
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
-from rpk.deploy.release import Release
-from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, JOIN_SECRET, Server
+from rpk.deploy.addresses import listener_changes
+from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, JOIN_SECRET, REMOVED, UNFINISHED, Server, seed_host
 from rpk.out.errors import OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import bind_address
-from rpk.redpanda.start import RPC_PORT
+from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
+from rpk.system.accounts import LOST_AND_FOUND
 
 STEP_S = 120.0
 START_S = 180.0
+DELETE_S = 1800.0
 POLL_S = 0.2
-REGISTRY_PORT, PROXY_PORT = 8081, 8082
+FAILED_STARTS_MAX = 2
 
 
 class HostSetup:
     """Changes one host with the release of rpk that is installed there. Every method may be repeated."""
 
-    def __init__(self, server: Server, release: Release) -> None:
+    def __init__(self, server: Server, program: str) -> None:
+        """`program` is the path of rpk on the host."""
         self.server = server
         self._host = server.remote
-        self._rpk = f"{shlex.quote(server.program(release))} --no-input"
+        self._rpk = f"{shlex.quote(program)} --no-input"
+        self._data = shlex.quote(server.data_directory)
 
     def stop(self) -> None:
         """Stop the service."""
         self._host.run("systemctl stop redpanda", timeout_s=STEP_S)
 
     def configure(self, seeds: Sequence[str], settings: Mapping[str, object], join_secret: str) -> None:
-        """Write redpanda.yaml atomically. An existing file keeps everything but its seeds and the given settings."""
+        """Write redpanda.yaml atomically. An existing file keeps everything but its seeds, addresses and `settings`."""
         server, new = self.server, f"{CONFIG}.new"
         values = {**settings, "redpanda.empty_seed_starts_cluster": False}
         if server.config is None or set(server.seeds) != set(seeds):
             values["redpanda.seed_servers"] = _seed_entries(seeds)
-        commands = [f"umask 022; mkdir -p {os.path.dirname(CONFIG)} && rm -f {new}"]
-        if join_secret and not server.join_secret:
+        commands = [f"umask 022; mkdir -p {os.path.dirname(CONFIG)} && rm -f {new} {REMOVED}"]
+        if server.is_unfinished:
+            # The earlier command may have named other addresses or another cluster.
+            commands.append(
+                f"{{ [ -e {self._data}/cluster_members ] || rm -rf {self._data}/tls {self._data}/shards/*/tls {self._data}/joining; }}"
+            )
+        elif server.service_program is None:
+            commands.append(f": >{UNFINISHED}")
+        if join_secret and (server.is_unfinished or not server.join_secret):
             values["redpanda.join_secret_file"] = JOIN_SECRET
             commands.append(_write_stdin(JOIN_SECRET, "600"))
         if server.config is None:
-            address = bind_address(server.address)
-            values["rpk.allow_dedicated_interrupt_mode"] = True
-            values["schema_registry.schema_registry_api"] = [{"address": address, "port": REGISTRY_PORT}]
-            values["pandaproxy.pandaproxy_api"] = [{"address": address, "port": PROXY_PORT}]
-            values["pandaproxy.advertised_pandaproxy_api"] = [{"address": server.address, "port": PROXY_PORT}]
+            values |= {"rpk.allow_dedicated_interrupt_mode": True, **_listeners(server)}
             commands.append(
                 f"{self._rpk} redpanda config bootstrap --self {shlex.quote(server.address)} --config {new}"
             )
         else:
+            values |= listener_changes(server)
             commands.append(f"cp -p {CONFIG} {new}")
-        pairs = shlex.join(f"{key}={json.dumps(value)}" for key, value in values.items())
-        commands.append(f"{self._rpk} redpanda config set {pairs} --config {new}")
+        commands.append(self._set_command(values, new))
         if server.config is None:
             # --file may name a release whose mode command has no --smp; such a host runs one shard.
             automatic = f"$({self._rpk} redpanda mode --help | grep -q -e --smp && echo --smp auto)"
@@ -63,14 +70,28 @@ class HostSetup:
         commands.append(f"mv {new} {CONFIG}")
         self._host.run(" &&\n".join(commands), timeout_s=STEP_S, stdin=f"{join_secret}\n")
 
-    def add_seeds(self, addresses: Sequence[str]) -> None:
-        """Append hosts to `seed_servers`. No restart is needed: they matter when the data directory is empty."""
+    def _set_command(self, values: Mapping[str, object], path: str) -> str:
+        pairs = shlex.join(f"{key}={json.dumps(value)}" for key, value in values.items())
+        return f"{self._rpk} redpanda config set {pairs} --config {path}"
+
+    def update_seeds(self, added: Sequence[str], removed: Collection[str] = ()) -> None:
+        """Edit `seed_servers`. No restart is needed: they matter when the data directory is empty."""
         known = self.server.setting("redpanda.seed_servers")
-        seeds = [*(known if isinstance(known, list) else ()), *_seed_entries(addresses)]
-        pair = shlex.quote(f"redpanda.seed_servers={json.dumps(seeds)}")
+        kept = [seed for seed in known if seed_host(seed) not in removed] if isinstance(known, list) else []
+        seeds = [*kept, *_seed_entries([each for each in added if each not in map(seed_host, kept)])]
+        if seeds != known:
+            self._edit({"redpanda.seed_servers": seeds})
+
+    def change_addresses(self) -> None:
+        """Restart the broker with new addresses. It stops first, so that a running broker always matches its file."""
+        self.stop()
+        self._edit(listener_changes(self.server))
+        self.start({})
+
+    def _edit(self, values: Mapping[str, object]) -> None:
         new = f"{CONFIG}.new"
         self._host.run(
-            f"cp -p {CONFIG} {new} && {self._rpk} redpanda config set {pair} --config {new} && "
+            f"cp -p {CONFIG} {new} && {self._set_command(values, new)} && "
             f"chown --reference {CONFIG} {new} && chmod --reference {CONFIG} {new} && mv {new} {CONFIG}",
             timeout_s=STEP_S,
         )
@@ -111,7 +132,10 @@ class HostSetup:
         """Wait until the broker is ready; raise the service's status on failure or timeout."""
         script = f"""
 end=$(($(date +%s) + {START_S:.0f}))
-while state=$(systemctl is-active redpanda); [ "$state" != active ] && [ "$state" != failed ] && [ "$(date +%s)" -lt $end ]; do
+restarts() {{ systemctl show --property NRestarts --value redpanda; }}
+limit=$(($(restarts) + {FAILED_STARTS_MAX}))
+while state=$(systemctl is-active redpanda); [ "$state" != active ] && [ "$state" != failed ]; do
+    [ "$(date +%s)" -lt $end ] && [ "$(restarts)" -lt $limit ] || break
     sleep {POLL_S}
 done
 [ "$state" = active ] || {{ {self._rpk} redpanda service status >/dev/null; exit 1; }}
@@ -119,8 +143,51 @@ done
         self._host.run(script, timeout_s=START_S + STEP_S)
 
     def forget_first_start(self) -> None:
-        """Delete the password or join token of the first start."""
-        self._host.run(f"rm -f {service_unit.FIRST_START_FILE}", timeout_s=STEP_S)
+        """Delete the password, CA key or join token of the first start."""
+        self._host.run(f"rm -f {UNFINISHED} {service_unit.FIRST_START_FILE}", timeout_s=STEP_S)
+
+    def has_authority(self, certificate: str) -> bool:
+        """Return whether the broker trusts this CA. Earlier releases ignore the CA of their first start."""
+        script = f"cat {self._data}/tls/authorities-*.pem 2>/dev/null; true"
+        return certificate.strip() in self._host.run(script, timeout_s=STEP_S)
+
+    def remove_service(self) -> None:
+        """Stop and remove the service, and delete the keys with which the host could act as a broker."""
+        keys = " ".join(
+            f"{self._data}/{shard}{name}"
+            for shard in ("", "shards/*/")
+            for name in ("tls", "cluster_secret*")
+        )
+        self._host.run(
+            f": >{REMOVED} && {self._rpk} redpanda service remove --yes && rm -rf {keys} {JOIN_SECRET}",
+            timeout_s=STEP_S,
+        )
+
+    def revert_tuning(self) -> None:
+        """Restore the values from before tuning."""
+        self._host.run(f"{self._rpk} redpanda tune revert", timeout_s=STEP_S)
+
+    def delete_data(self) -> None:
+        """Empty the data directory and delete redpanda.yaml. The files that identify the cluster go last."""
+        self._host.run(
+            f"[ ! -d {self._data} ] || find {self._data}/ -mindepth 1 -maxdepth 1 ! -name {LOST_AND_FOUND} "
+            f"! -name 'cluster_members*' -exec rm -rf --one-file-system {{}} + &&\n"
+            f"rm -f {self._data}/cluster_members* {FIRST_PROPERTIES} {UNFINISHED} {CONFIG} {REMOVED}",
+            timeout_s=DELETE_S,
+        )
+
+
+def _listeners(server: Server) -> dict[str, object]:
+    bind, public = bind_address(server.address, server.resolved), server.client_address
+    return {
+        "redpanda.rpc_server": {"address": bind, "port": RPC_PORT},
+        "redpanda.kafka_api": [{"address": bind, "port": KAFKA_PORT}],
+        "redpanda.admin": [{"address": bind, "port": ADMIN_PORT}],
+        "redpanda.advertised_kafka_api": [{"address": public, "port": KAFKA_PORT}],
+        "schema_registry.schema_registry_api": [{"address": bind, "port": REGISTRY_PORT}],
+        "pandaproxy.pandaproxy_api": [{"address": bind, "port": PROXY_PORT}],
+        "pandaproxy.advertised_pandaproxy_api": [{"address": public, "port": PROXY_PORT}],
+    }
 
 
 def _seed_entries(addresses: Sequence[str]) -> list[dict[str, object]]:

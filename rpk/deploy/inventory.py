@@ -1,17 +1,18 @@
-"""Records how `rpk cluster bootstrap` reached each host, so that `rpk cluster upgrade` can do the same.
+"""Records how `rpk cluster bootstrap` reached each host, so that later commands can do the same.
 
 The file is `deployments/CLUSTER-UUID.json` next to rpk.yaml:
 
     {"version": 1, "ssh_config": "/path or null", "hosts": {"10.0.0.1": "root@a", "10.0.0.2": null}}
 
-`hosts` maps a broker address to the host's SSH name, or to null for the local host.
+`hosts` maps a broker address to the host's SSH name, or to null for the local host. The file only supplies
+names: the cluster itself lists its hosts.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from rpk.config.run import Run
@@ -28,9 +29,9 @@ class Inventory(NamedTuple):
     hosts: dict[str, str | None]
     ssh_config: str | None
 
-    def connect(self, addresses: Sequence[str], ssh_config: str | None) -> list[Remote]:
-        """Return the host at each address. One that was not recorded is reached at its address."""
-        names = {address: self.hosts.get(address, address) for address in addresses}
+    def connect(self, addresses: Mapping[str, str], ssh_config: str | None) -> list[Remote]:
+        """Return the host at each broker address. One that was not recorded is reached at the mapped address."""
+        names = {address: self.hosts.get(address, default) for address, default in addresses.items()}
         words = [f"{name}={address}" for address, name in names.items() if name is not None]
         local = [Local(address) for address, name in names.items() if name is None]
         return [*local, *remotes(words, ssh_config or self.ssh_config)]
@@ -53,13 +54,14 @@ def load(run: Run, cluster: str) -> Inventory:
 
 
 def record(run: Run, cluster: str, hosts: Iterable[Remote], ssh_config: str | None) -> None:
-    """Add hosts to a cluster's inventory."""
+    """Add hosts to a cluster's inventory, or update their addresses."""
     known = load(run, cluster)
     names = {host.address: None if isinstance(host, Local) else host.name for host in hosts}
     data = {
         "version": FORMAT_VERSION,
         "ssh_config": os.path.abspath(ssh_config) if ssh_config else known.ssh_config,
-        "hosts": known.hosts | names,
+        "hosts": {address: name for address, name in known.hosts.items() if name not in names.values()}
+        | names,
     }
     files.write_text(_path(run, cluster), json.dumps(data, indent=2) + "\n")
 

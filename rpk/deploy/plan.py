@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 from rpk.config.yaml_file import dump, parse_mapping
+from rpk.deploy import addresses as host_addresses
 from rpk.deploy import servers
+from rpk.deploy.options import Options
 from rpk.deploy.release import Release
 from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, FSTAB, Server
 from rpk.out.errors import OperationFailed
@@ -31,28 +33,6 @@ FLAGS = {
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Options:
-    """The settings that the user chose; None means the default."""
-
-    is_open: bool = False
-    shards: int | None = None
-    data_directory: str | None = None
-    lock_memory: bool = False
-    racks: Mapping[str, str] = field(default_factory=dict)
-    """The rack of each host, by address."""
-
-    def settings(self, server: Server) -> dict[str, object]:
-        """Return the keys of a host's redpanda.yaml that flags set."""
-        values = {
-            "redpanda.data_directory": self.data_directory,
-            "redpanda.rack": self.racks.get(server.address),
-            "rpk.smp": self.shards,
-            "rpk.enable_memory_locking": self.lock_memory or None,
-        }
-        return {key: value for key, value in values.items() if value is not None}
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
     """The hosts of a deployment by role. A plan never has both `creating` and `joining` hosts."""
 
@@ -67,7 +47,17 @@ class Plan:
     @property
     def stopped(self) -> list[Server]:
         """The members that must be started."""
-        return [server for server in self.members if not server.is_running]
+        return [server for server in self.members if not server.is_running and server not in self.moving]
+
+    @property
+    def hosts(self) -> list[Server]:
+        """All hosts."""
+        return [*self.members, *self.creating, *self.joining]
+
+    @property
+    def moving(self) -> list[Server]:
+        """The members whose addresses change."""
+        return [server for server in self.members if host_addresses.has_changed(server)]
 
     @property
     def seeds(self) -> list[str]:
@@ -101,6 +91,12 @@ class Plan:
         return next((each.first_user for each in (*self.members, *self.creating) if each.first_user), "")
 
     @property
+    def first_authority(self) -> tuple[str, str]:
+        """The UUID and encoded CA that an unfinished earlier run chose; empty if there are none."""
+        chosen = ((each.first_cluster, each.first_authority) for each in (*self.members, *self.creating))
+        return next((each for each in chosen if all(each)), ("", ""))
+
+    @property
     def join_secret(self) -> str:
         """The cluster's join secret; empty if it has none."""
         return next((each.join_secret for each in (*self.members, *self.creating) if each.join_secret), "")
@@ -110,25 +106,30 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
     """Assign each host its role. Raises OperationFailed if a host cannot be part of the cluster."""
     for server in inspected:
         servers.validate(server, release)
+    warnings = [warning for server in inspected for warning in host_addresses.ignored(server, options)]
+    inspected = host_addresses.resolve(inspected, options)
     members = [server for server in inspected if server.is_member]
     others = [server for server in inspected if not server.is_member]
     # The first user stays on the hosts until a new cluster is complete.
     is_new = not members or any(server.first_user for server in members)
     addresses = {server.address for server in inspected}
-    _check_members(members, release)
+    _check_same_cluster(members)
+    if not options.upgrades_first:
+        _check_release(members, release)
     for server in inspected:
         _check_data(server)
-        if is_new or not server.is_member:
+        # An unfinished host without data has only the seeds of a command that may have been wrong.
+        if (is_new and not options.moving) if server.is_member else not server.is_unfinished:
             _check_seeds(server, addresses, is_new=is_new)
     if is_new:
         for server in others:
             first_properties(server, len(inspected), options)
-    warnings = [warning for server in members for warning in _ignored_flags(server, options)]
+    warnings += [warning for server in members for warning in _ignored_flags(server, options)]
     if not is_new and any(server.setting("redpanda.rack") for server in members):
         warnings += [
             f"{server.name} has no rack, although other hosts do; set one with --racks {server.name}=RACK"
             for server in others
-            if server.address not in options.racks and not server.setting("redpanda.rack")
+            if server.name not in options.racks and not server.setting("redpanda.rack")
         ]
     return Plan(
         members=members,
@@ -138,7 +139,7 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
     )
 
 
-def _check_members(members: Sequence[Server], release: Release) -> None:
+def _check_same_cluster(members: Sequence[Server]) -> None:
     identified = [server for server in members if server.cluster]
     for server in identified:
         if server.cluster != identified[0].cluster:
@@ -146,6 +147,9 @@ def _check_members(members: Sequence[Server], release: Release) -> None:
                 f"{server.name} belongs to another cluster than {identified[0].name}",
                 hint="clusters cannot be merged: list the hosts of one cluster, and hosts without data",
             )
+
+
+def _check_release(members: Sequence[Server], release: Release) -> None:
     for server in members:
         if server.service_program and not server.has(release):
             to = "" if release.preparation else f" --to {shlex.quote(release.source)}"
@@ -157,6 +161,11 @@ def _check_members(members: Sequence[Server], release: Release) -> None:
 
 
 def _check_data(server: Server) -> None:
+    if server.was_removed and server.is_member:
+        raise OperationFailed(
+            f"{server.name} was removed from its cluster, and still has its data",
+            hint=f"omit the host; to add it again, first run rpk cluster remove-host {server.name} --delete-data",
+        )
     if server.unmounted and not server.is_member:
         # The directory only looks empty. Treating it as a lost disk would decommission the broker that has the data.
         raise OperationFailed(

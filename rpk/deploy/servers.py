@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Annotated, Any, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
-from typer import Option
-
+from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
@@ -19,6 +21,7 @@ from rpk.deploy.installation import LAUNCHER
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
 from rpk.out.errors import OperationFailed
 from rpk.redpanda import service_unit
+from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
 from rpk.system.accounts import LOST_AND_FOUND
 from rpk.system.remote import Local, Remote
 from rpk.tune.parameters import BALLAST_NAME
@@ -26,14 +29,13 @@ from rpk.tune.parameters import BALLAST_NAME
 T = TypeVar("T")
 Target = TypeVar("Target")
 
-SshConfig: TypeAlias = Annotated[
-    str | None,
-    Option("--ssh-config", metavar="FILE", help="SSH configuration file to use instead of ~/.ssh/config."),
-]
-
 CONFIG = "/etc/redpanda/redpanda.yaml"
 FIRST_PROPERTIES = "/etc/redpanda/.bootstrap.yaml"
 JOIN_SECRET = "/etc/redpanda/join_secret"
+UNFINISHED = "/etc/redpanda/.unfinished"
+"""Exists from the time that bootstrap writes redpanda.yaml until the host is a member."""
+REMOVED = "/etc/redpanda/.removed"
+"""Marks a host that has left its cluster and kept its data."""
 FSTAB = "/etc/fstab"
 FIRST_USER_VARIABLE = "RP_BOOTSTRAP_USER"
 INSPECT_S = 30.0
@@ -42,6 +44,9 @@ HOSTS_AT_ONCE = 16
 # Each line of the output is KEY=VALUE. A key that is repeated has a list of values, such as the lines of a file.
 _INSPECT_HOST = f"""
 echo machine=$(uname -m)
+echo time=$(date +%s)
+[ -e {UNFINISHED} ] && echo unfinished=yes
+[ -e {REMOVED} ] && echo removed=yes
 [ -d /run/systemd/system ] && echo systemd=yes
 used=$(sed -n 's/^ExecStart=\\(.*\\) redpanda start .*/\\1/p' {service_unit.PATH} 2>/dev/null)
 [ -e {service_unit.PATH} ] && echo "service=$used"
@@ -52,18 +57,27 @@ for path in {PROGRAM} {PACKAGED_PROGRAM} {LAUNCHER} "$used"; do
 done
 echo state=$(systemctl is-active redpanda 2>/dev/null)
 pid=$(systemctl show --property MainPID --value redpanda 2>/dev/null)
+command -v systemd-socket-activate >/dev/null && echo holds_ports=yes
 echo runs=$(tr '\\0' '\\n' 2>/dev/null </proc/$pid/cmdline | head -n 1)
 echo free=$(df -Pk /opt | awk 'END {{ print $4 }}')
 for name in $names; do getent ahosts "$name" >/dev/null || echo unknown="$name"; done
+getent ahosts "$own" | awk '$2 == "STREAM" {{ print "resolved=" $1 }}'
+ip -o address show 2>/dev/null | awk '{{ sub("/.*", "", $4); print "ip=" $4 }}'
+device=$({{ ip route show default; ip -6 route show default; }} 2>/dev/null | sed -n '1s/.* \\(dev [^ ]*\\).*/\\1/p')
+ip -o address show $device scope global 2>/dev/null | awk '{{ sub("/.*", "", $4); print "main_ip=" $4 }}'
+ss -Hltnp 2>/dev/null | awk '{{ split($6, user, "\\""); print "listener=" $4 " " user[2] }}'
+echo cpus=$(nproc)
+echo cores=$(cat /sys/devices/system/cpu/cpu*/topology/thread_siblings_list 2>/dev/null | sort -u | wc -l)
 awk '{{ print "config=" $0 }}' {CONFIG} 2>/dev/null
 awk '{{ print "first_properties=" $0 }}' {FIRST_PROPERTIES} 2>/dev/null
-sed -n 's/^{FIRST_USER_VARIABLE}=/first_user=/p' {service_unit.FIRST_START_FILE} 2>/dev/null
+grep -E '^({FIRST_USER_VARIABLE}|{UUID_VARIABLE}|{AUTHORITY_VARIABLE})=' {service_unit.FIRST_START_FILE} 2>/dev/null
 true
 """
 _INSPECT_DATA = """
 ls -A "$data" 2>/dev/null | head -n 100 | sed 's/^/entry=/'
 cat "$data"/cluster_members* >/dev/null 2>&1 && echo member=yes
 cat "$data"/cluster_members* 2>/dev/null | grep -ao '"cluster":"[0-9a-f]*"' | cut -d '"' -f 4 | sed 's/^/cluster=/'
+cat "$data"/cluster_members* "$data"/shards/*/cluster_members* 2>/dev/null | grep -ao '"node":[0-9]*' | sed 's/.*:/node=/'
 awk '{ print "secret=" $0 }' "$secret" 2>/dev/null
 findmnt --fstab --tab-file "$fstab" --list --noheadings --output TARGET 2>/dev/null | while read -r target; do
     case "$(readlink -m "$data")/" in "${target%/}"/*) mountpoint -q "$target" || echo "unmounted=$target" ;; esac
@@ -78,6 +92,14 @@ class Program(NamedTuple):
     sha256: str
     is_ours: bool
     """Whether it is an executable of `make dist` or a launcher of `rpk.deploy.installation`, of any release."""
+
+
+class Listener(NamedTuple):
+    """A listening TCP socket."""
+
+    address: str
+    port: int
+    process: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -104,6 +126,28 @@ class Server:
     """The text of .bootstrap.yaml."""
     first_user: str = field(default="", repr=False)
     """NAME:PASSWORD:MECHANISM of a new cluster's administrator, present until the cluster is fully secured."""
+    first_cluster: str = ""
+    first_authority: str = field(default="", repr=False)
+    """The UUID and the encoded CA of that cluster."""
+    is_unfinished: bool = False
+    """Whether a bootstrap configured this host and stopped before the host was a member."""
+    was_removed: bool = False
+    public_address: str = ""
+    """The address for clients; empty if it is `address`."""
+    ip_addresses: Sequence[str] = ()
+    """The addresses of all interfaces; empty if they are not known."""
+    main_ip_address: str = ""
+    """The first address on the interface of the default route."""
+    resolved: Sequence[str] = ()
+    """The IP addresses to which the host resolves its own `address`."""
+    listeners: Sequence[Listener] = ()
+    cores: int = 1
+    clock_offset_s: float = 0.0
+    """How far the host's clock is at least ahead of this machine's; negative if it is behind."""
+    can_hold_ports: bool = False
+    """Whether the host has systemd-socket-activate(1)."""
+    node_ids: frozenset[int] = frozenset()
+    """The brokers in the data directory."""
     data_directory: str = DATA_DIRECTORY
     has_data: bool = False
     """Whether the data directory holds anything other than lost+found and the ballast file."""
@@ -122,8 +166,43 @@ class Server:
 
     @property
     def address(self) -> str:
-        """The address at which clients and other brokers reach the host."""
+        """The address at which other brokers reach the host."""
         return self.remote.address
+
+    @property
+    def client_address(self) -> str:
+        """The address at which clients and this machine reach the host."""
+        return self.public_address or self.address
+
+    @property
+    def configured(self) -> tuple[str, str]:
+        """The addresses for brokers and for clients in redpanda.yaml; empty where it has none."""
+        rpc, kafka = (
+            listener_host(self.setting(f"redpanda.{advertised}") or self.setting(f"redpanda.{bound}"))
+            for advertised, bound in (
+                ("advertised_rpc_api", "rpc_server"),
+                ("advertised_kafka_api", "kafka_api"),
+            )
+        )
+        return rpc, kafka
+
+    @property
+    def has_process(self) -> bool:
+        """Whether the service runs or is starting."""
+        return self.state in ("active", "activating")
+
+    @property
+    def installed_program(self) -> str:
+        """The path of any release of rpk, preferably the service's; empty if the host has none."""
+        ours = [path for path, program in self.programs.items() if program.is_ours]
+        return self.service_program if self.service_program in ours else next(iter(ours), "")
+
+    def lacks(self, address: str) -> bool:
+        """Return whether `address` is an IP address that is known to be on none of the host's interfaces."""
+        if not self.ip_addresses or not is_ip_address(address):
+            return False
+        parsed = ipaddress.ip_address(address.partition("%")[0])
+        return not (parsed.is_loopback or parsed.is_unspecified or str(parsed) in self.ip_addresses)
 
     @property
     def is_running(self) -> bool:
@@ -134,7 +213,7 @@ class Server:
     def seeds(self) -> list[str]:
         """The hosts in `seed_servers`."""
         seeds = self.setting("redpanda.seed_servers")
-        return [_seed_host(seed) for seed in seeds] if isinstance(seeds, list) else []
+        return [seed_host(seed) for seed in seeds] if isinstance(seeds, list) else []
 
     def setting(self, key: str) -> object:
         """Return the value of SECTION.NAME in redpanda.yaml, or None."""
@@ -155,7 +234,8 @@ class Server:
         return program is not None and program.sha256 == release.sha256
 
 
-def _seed_host(seed: object) -> str:
+def seed_host(seed: object) -> str:
+    """Return the address in an entry of `seed_servers`."""
     inner = seed.get("host", seed) if isinstance(seed, dict) else seed
     return str(inner.get("address") if isinstance(inner, dict) else inner)
 
@@ -173,16 +253,26 @@ def authenticate_locally(run: Run, hosts: Iterable[Remote]) -> None:
         Local.authenticate()
 
 
-def lock_host(hosts: Iterable[Remote]) -> Remote:
-    """Return the host that holds the deployment lock, regardless of the order of `hosts`."""
-    return min(hosts, key=lambda host: host.address)
+@contextmanager
+def enter_all(contexts: Iterable[AbstractContextManager[None]]) -> Iterator[None]:
+    """Enter the contexts of several hosts concurrently."""
+    with ExitStack() as stack:
+        run_on_all(contexts, stack.enter_context)
+        yield
+
+
+def locked(hosts: Iterable[Remote]) -> AbstractContextManager[None]:
+    """Hold the deployment lock of every host, since two commands may share only one of them."""
+    return enter_all(host.locked() for host in hosts)
 
 
 def inspect(host: Remote, addresses: Sequence[str]) -> Server:
     """Read the state of a host, except for its data directory. Checks that it can resolve `addresses`."""
     names = " ".join(address for address in addresses if re.fullmatch(r"[\w.-]+", address))
-    facts = _facts(host, _INSPECT_HOST, names=names)
+    sent_s = time.time()
+    facts = _facts(host, _INSPECT_HOST, names=names, own=host.address)
     first = {key: values[0] for key, values in facts.items()}
+    clock_s, cpus = float(first.get("time") or sent_s), int(first.get("cpus") or 1)
     programs = (line.split(" ", 2) for line in facts.get("program", ()))
     config = "\n".join(facts.get("config", ()))
     return Server(
@@ -197,8 +287,31 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
         unresolved_host=first.get("unknown", ""),
         config=parse_mapping(config, f"{CONFIG} of {host.name}") if config.strip() else None,
         first_properties="".join(f"{line}\n" for line in facts.get("first_properties", ())),
-        first_user=first.get("first_user", ""),
+        first_user=first.get(FIRST_USER_VARIABLE, ""),
+        first_cluster=first.get(UUID_VARIABLE, ""),
+        first_authority=first.get(AUTHORITY_VARIABLE, ""),
+        is_unfinished="unfinished" in facts or FIRST_USER_VARIABLE in facts,
+        was_removed="removed" in facts,
+        ip_addresses=facts.get("ip", ()),
+        main_ip_address=first.get("main_ip", ""),
+        resolved=facts.get("resolved", ()),
+        listeners=[_listener(line) for line in facts.get("listener", ())],
+        cores=min(int(first.get("cores") or 0) or cpus, cpus),
+        clock_offset_s=max(clock_s - time.time(), 0) or min(clock_s + 1 - sent_s, 0),
+        can_hold_ports="holds_ports" in facts,
     )
+
+
+def _listener(line: str) -> Listener:
+    endpoint, _, process = line.partition(" ")
+    address, _, port = endpoint.rpartition(":")
+    return Listener(address.partition("%")[0].strip("[]").removeprefix("::ffff:"), int(port), process)
+
+
+def inspect_all(hosts: Sequence[Remote], requested_directory: str | None = None) -> list[Server]:
+    """Read the state of the hosts and of their data directories."""
+    addresses = [host.address for host in hosts]
+    return run_on_all(hosts, lambda host: inspect_data(inspect(host, addresses), requested_directory))
 
 
 def inspect_data(server: Server, requested_directory: str | None) -> Server:
@@ -224,6 +337,7 @@ def _with_data(server: Server, directory: str) -> Server:
         has_data=bool(set(facts.get("entry", ())) - {LOST_AND_FOUND, BALLAST_NAME}),
         is_member="member" in facts,
         cluster=facts.get("cluster", [""])[0],
+        node_ids=frozenset(map(int, facts.get("node", ()))),
         join_secret="\n".join(facts.get("secret", ())),
         unmounted=facts.get("unmounted", [""])[0],
     )

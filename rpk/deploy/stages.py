@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
 from typing import TypeVar
 
 from rpk.config.run import Run
+from rpk.out.errors import RpkError
 from rpk.out.progress import Progress
-from rpk.out.tables import ADDED, UNCHANGED
+from rpk.out.tables import ADDED, UNCHANGED, Column, Table
 
 T = TypeVar("T")
+Step = tuple[str, Callable[[], object]]
 
 RESUME_HINT = "run the same command again to resume"
 
@@ -25,13 +26,18 @@ class Stages:
         self._progress: Progress | None = None
         self._done = 0
 
-    @contextmanager
-    def counted(self, title: str, total: int) -> Iterator[None]:
-        """Show a progress bar for the next `total` stages on a terminal."""
+    def do_all(self, title: str, steps: Sequence[Step], hint: str = RESUME_HINT) -> None:
+        """Run stages in order, with a progress bar on a terminal. Print `hint` if one fails."""
         self._done = 0
-        with Progress(self._run.out, title, total=total, plain=False) as self._progress:
-            yield
-        self._progress = None
+        try:
+            with Progress(self._run.out, title, total=len(steps), plain=False) as self._progress:
+                for name, step in steps:
+                    self.do(name, step)
+        except (RpkError, KeyboardInterrupt):
+            self._run.out.notice(f"stopped; {hint}")
+            raise
+        finally:
+            self._progress = None
 
     def do(self, name: str, stage: Callable[[], T]) -> T:
         """Run and time one stage, and return its result."""
@@ -56,6 +62,10 @@ class Stages:
         return [{"stage": name, "seconds": round(seconds, 1)} for name, seconds in self._times]
 
 
-def plan_sign(row: Mapping[str, object]) -> str:
-    """Return the sign that shows whether a plan row changes its host."""
+def plan_table(rows: Sequence[Mapping[str, object]]) -> Table:
+    """Return the table of a dry run, with a column for each key of the rows."""
+    return Table([Column(key.upper(), key) for key in rows[0]], rows, sign=_sign)
+
+
+def _sign(row: Mapping[str, object]) -> str:
     return UNCHANGED if str(row["does"]).startswith("nothing") else ADDED

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import copy
 import os
 import re
 import shlex
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 
 from rpk.out.errors import OperationFailed, TransientError, UsageError
 
 CONNECT_S = 10
+HOLD_S = 40.0
+"""How long a script of `Remote.holding` may take."""
 FAILED = 255
 """The exit status with which ssh reports its own failure. Any other status is the script's."""
 LOCK = """
@@ -22,8 +26,6 @@ exec 9>>/run/rpk.lock && flock -w 10 9 || {
     echo 'hint: wait for it to finish, then retry' >&2
     exit 1
 }
-echo locked
-exec cat >/dev/null
 """
 LOCAL = "localhost"
 _OUTPUT_START = "-- rpk output --"
@@ -48,10 +50,18 @@ _ADDRESS = re.compile(r"[\w:][\w.:%-]*", re.ASCII)
 class Remote:
     """A host that is reached over SSH. `name` is passed to ssh; other hosts connect to `address`."""
 
-    def __init__(self, name: str, address: str, options: Sequence[str]) -> None:
+    def __init__(self, name: str, address: str, options: Sequence[str], *, is_explicit: bool = True) -> None:
         self.name = name
         self.address = address
+        self.is_explicit = is_explicit
+        """Whether the user gave the address. Otherwise it is a default, such as the one that ssh connects to."""
         self._options = options
+
+    def at(self, address: str) -> Remote:
+        """Return the same host with another address for the other hosts."""
+        host = copy.copy(self)
+        host.address = address
+        return host
 
     def run(self, script: str, *, timeout_s: float, file: str | None = None, stdin: str = "") -> str:
         """Run a shell script as root, with sudo if necessary, and return its stdout.
@@ -79,27 +89,44 @@ class Remote:
             raise self._failure(done.returncode, done.stderr.decode(errors="replace"))
         return done.stdout.decode(errors="replace").partition(f"{_OUTPUT_START}\n")[2]
 
-    @contextmanager
-    def locked(self) -> Iterator[None]:
+    def locked(self) -> AbstractContextManager[None]:
         """Hold the host's deployment lock, which is also released if this process is killed.
 
         Raises OperationFailed if another process holds it, and TransientError if the host is unreachable.
         """
+        return self.holding(LOCK)
+
+    @contextmanager
+    def holding(self, script: str) -> Iterator[None]:
+        """Run a script as `run` does, and keep its shell alive until the context ends or this process is killed."""
+        line = self._line(f"{script}\necho '{_OUTPUT_START}'\ncat >/dev/null")
         try:
             holder = subprocess.Popen(
-                self._line(LOCK), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+                line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE
             )
         except OSError as error:
             raise _no_ssh(error) from error
         with holder:
+            deadline = threading.Timer(HOLD_S, holder.kill)
+            deadline.daemon = True
+            deadline.start()
             # The host's shell start-up files may print other lines first.
-            if holder.stdout is None or b"locked\n" not in iter(holder.stdout.readline, b""):
+            is_held = any(each.endswith(f"{_OUTPUT_START}\n".encode()) for each in holder.stdout or ())
+            deadline.cancel()
+            if not is_held:
                 _, stderr = holder.communicate()
                 raise self._failure(holder.returncode, stderr.decode(errors="replace"))
-            yield
+            try:
+                yield
+            finally:
+                with suppress(subprocess.TimeoutExpired):
+                    holder.communicate(timeout=CONNECT_S)
+                holder.kill()
 
     def _line(self, script: str) -> list[str]:
-        return [*self._options, "--", self.name, f"exec sh -c {shlex.quote(_as_root(script))}"]
+        # The login shell may be tcsh or fish, which treat these characters specially even in single quotes.
+        escaped = re.sub(r"[\n!'\\]", lambda match: f"\\0{ord(match[0]):03o}", _as_root(script))
+        return [*self._options, "--", self.name, f"""exec sh -c 'eval "$(printf %b "$1")"' sh '{escaped}'"""]
 
     def _failure(self, status: int, stderr: str) -> OperationFailed | TransientError:
         # sudo warns about a host name that is missing from /etc/hosts, but runs the script.
@@ -126,8 +153,8 @@ class Remote:
 class Local(Remote):
     """The host that rpk runs on, which needs no SSH."""
 
-    def __init__(self, address: str) -> None:
-        super().__init__(LOCAL, address, ())
+    def __init__(self, address: str, *, is_explicit: bool = True) -> None:
+        super().__init__(LOCAL, address, (), is_explicit=is_explicit)
 
     @staticmethod
     def authenticate() -> None:
@@ -179,7 +206,7 @@ def remotes(entries: Sequence[str], config: str | None) -> list[Remote]:
                     f"--hosts: {other.name} and {name} are the same server, {address}",
                     hint=f"if they are different servers, specify the address that brokers use: {name}=10.0.0.3",
                 )
-        hosts.append(Remote(name, address, options))
+        hosts.append(Remote(name, address, options, is_explicit=bool(word.partition("=")[2])))
     return hosts
 
 

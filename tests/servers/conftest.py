@@ -35,6 +35,10 @@ def lan(request, tmp_path_factory):
         servers.debian()
     except subprocess.CalledProcessError as error:
         pytest.skip(f"debootstrap failed: {error.stdout.decode()[-300:]}")
-    network = servers.Servers(tmp_path_factory.mktemp("servers"), request.module.SERVERS)
+    network = servers.Servers(
+        tmp_path_factory.mktemp("servers"),
+        request.module.SERVERS,
+        is_cloud=getattr(request.module, "IS_CLOUD", False),
+    )
     yield network
     network.close()

@@ -5,34 +5,18 @@ import subprocess
 import sys
 
 import pytest
-import yaml
 
+from tests.servers.helpers import credentials, producing, wait_healthy
 from tests.support.machines.other_release import other_release
 from tests.support.machines.servers import Administrator
 from tests.support.machines.tunable_host import DATA_DIRECTORY
 
 SERVERS = 4
 CHANGED = "find /etc /usr/local /opt -newer /tmp/mark"
-PRODUCER = """
-import json, sys, threading
-from confluent_kafka import Producer
-producer = Producer({"bootstrap.servers": sys.argv[1], "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-256",
-                     "sasl.username": sys.argv[2], "sasl.password": sys.argv[3], "ssl.ca.location": sys.argv[4]})
-end, acked, failed, sent = threading.Event(), [], [], 0
-threading.Thread(target=lambda: (sys.stdin.read(), end.set()), daemon=True).start()
-def done(error, message):
-    (failed if error else acked).append(str(error) if error else int(message.value()))
-while not end.wait(0.002):
-    producer.produce("load", str(sent), on_delivery=done)
-    sent += 1
-    producer.poll(0)
-producer.flush(60)
-print(json.dumps({"sent": sent, "acked": len(set(acked)), "failed": failed}))
-"""
 ANONYMOUS_CLIENT = """
 import json, sys, threading, urllib.request
 from kafka import KafkaAdminClient
-end, served, rejected = threading.Event(), set(), set()
+end, served, rejected, connected = threading.Event(), set(), set(), set()
 threading.Thread(target=lambda: (sys.stdin.read(), end.set()), daemon=True).start()
 def kafka():
     client = KafkaAdminClient(bootstrap_servers="10.78.0.2:9092", request_timeout_ms=2000, bootstrap_timeout_ms=500)
@@ -47,10 +31,12 @@ def probe(path):
         except Exception as error:
             if getattr(error, "code", None) in (401, 403):
                 rejected.add(path)
+            elif hasattr(error, "code"):
+                connected.add(path)
 threads = [threading.Thread(target=probe, args=(path,)) for path in ("kafka", "9644/v1/security/users", "8081/subjects", "8082/topics")]
 [thread.start() for thread in threads]
 [thread.join() for thread in threads]
-print(json.dumps({"served": sorted(served), "rejected": sorted(rejected)}))
+print(json.dumps({"served": sorted(served), "rejected": sorted(rejected), "connected": sorted(connected)}))
 """
 HTTPS_STATUS = """
 import sys, requests
@@ -64,18 +50,6 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
 @pytest.fixture(scope="module")
 def admin(lan, program, tmp_path_factory):
     return Administrator(lan, program, tmp_path_factory.mktemp("administrator"))
-
-
-def credentials(admin):
-    """Return the brokers, user, password and CA file of the administrator's profile."""
-    (profile,) = yaml.safe_load((admin.home / ".config/rpk/rpk.yaml").read_text())["profiles"]
-    access = profile["kafka_api"]
-    return [",".join(access["brokers"]), access["sasl"]["user"], access["sasl"]["password"], access["tls"]["ca_file"]]  # fmt: skip
-
-
-def wait_healthy(admin, brokers):
-    admin.rpk("cluster", "health", "--exit-when-healthy", "--expect-brokers", str(brokers), "--timeout", "2m")
-    assert len(json.loads(admin.rpk("cluster", "health", "--format", "json").stdout)["all_nodes"]) == brokers
 
 
 def assert_tuned(lan, server):
@@ -107,7 +81,8 @@ def test_bootstrap_creates_a_secured_cluster_and_is_idempotent(lan, admin):
     print(done["stages"])
     assert (done["changed"], done["not_tuned"]) == (True, [])
     assert probed["served"] == []
-    assert "9644/v1/security/users" in probed["rejected"]
+    assert probed["rejected"] == [], "a listener asked for a password without TLS"
+    assert probed["connected"]
     wait_healthy(admin, 6)
     # Unauthenticated clients are rejected.
     assert admin.rpk(
@@ -143,23 +118,10 @@ def test_flags_do_not_change_an_existing_cluster(admin):
 
 
 def test_upgrade_and_downgrade_under_load_lose_no_records(lan, admin, program, tmp_path):
-    admin.rpk("topic", "create", "load", "-p", "6", "-r", "3")
-    load = subprocess.Popen(
-        [*lan.prefix, sys.executable, "-c", PRODUCER, *credentials(admin)],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-    )
-    try:
+    with producing(lan, admin):
         for file in (other_release(program, tmp_path / "rpk"), program):
             done = admin.rpk("cluster", "upgrade", "--to", str(file), "--format", "json")
             assert json.loads(done.stdout)["changed"] is True
-    finally:
-        output = load.communicate(timeout=120)[0]
-    counts = json.loads(output)
-    assert counts["failed"] == []
-    assert counts["acked"] == counts["sent"] > 1000
-    read = admin.rpk("topic", "consume", "load", "-o", ":end", "-f", "%v\n").stdout.split()
-    assert sorted(map(int, read)) == list(range(counts["sent"]))
     again = admin.rpk("cluster", "upgrade", "--to", str(program), *admin.ssh, "--format", "json")
     assert json.loads(again.stdout)["changed"] is False
 

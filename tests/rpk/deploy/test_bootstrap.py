@@ -5,29 +5,28 @@ servers.
 import io
 import json
 import os
+import shlex
+import shutil
 import tarfile
-from dataclasses import replace
 
 import pytest
 import yaml
 
 from rpk.config.run import Run
-from rpk.deploy import bootstrap, inventory, servers, upgrade
+from rpk.deploy import inventory, servers, upgrade
 from rpk.deploy.cluster_setup import superseded
-from rpk.deploy.plan import Options, first_properties, make_plan
-from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release, open_release
-from rpk.deploy.servers import Program, Server
+from rpk.deploy.options import Options
+from rpk.deploy.plan import first_properties, make_plan
+from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, open_release
+from rpk.deploy.servers import Program
 from rpk.deploy.stages import Stages
 from rpk.out.errors import OperationFailed, Unhealthy, UsageError
 from rpk.out.output import Output
 from rpk.system import remote
 from rpk.system.default_address import default_interfaces
 from rpk.system.remote import Local, remotes
+from tests.rpk.deploy.hosts import HEADER, RELEASE, config, emptied, member, server
 from tests.support.terminal import Terminal
-
-RELEASE = Release(source="dist/rpk", path="dist/rpk", version="0.1.0-abc", machine="x86_64", sha256="a" * 64)
-HEADER = "#!/bin/sh\n# rpk 0.1.0-abc for Linux on x86_64, its own\n"
-INSTALLED = {PROGRAM: Program("a" * 64, is_ours=True)}
 
 
 @pytest.fixture
@@ -37,40 +36,6 @@ def tools(home, monkeypatch):
     directory.mkdir()
     monkeypatch.setenv("PATH", f"{directory}:{os.environ['PATH']}")
     return directory
-
-
-def server(number=1, **more):
-    """A fresh host."""
-    (host,) = remotes([f"host{number}=10.0.0.{number}"], None)
-    fresh = Server(
-        remote=host, machine="x86_64", has_systemd=True, programs={}, service_program=None, state="inactive", running_interpreter="",
-        free_kib=10**7, unresolved_host="", config=None,
-    )  # fmt: skip
-    return replace(fresh, **more)
-
-
-def config(*seeds, **more):
-    return {
-        "redpanda": {
-            "seed_servers": [{"host": {"address": f"10.0.0.{n}", "port": 33145}} for n in seeds],
-            **more,
-        }
-    }
-
-
-def emptied(number, **more):
-    """A host of a cluster of three, with an empty data directory."""
-    values = {
-        "programs": INSTALLED,
-        "service_program": PROGRAM,
-        "config": config(1, 2, 3),
-        "state": "activating",
-    }
-    return server(number, **values | more)
-
-
-def member(number, **more):
-    return emptied(number, **{"state": "active", "is_member": True, "has_data": True, "cluster": "c1"} | more)
 
 
 def roles(*hosts, **options):
@@ -188,7 +153,7 @@ def test_a_downgrade_must_be_explicit():
 
 def test_flags_that_a_member_ignores_are_reported():
     hosts = [member(1, config=config(1, rack="a") | {"rpk": {"smp": 4}}), server(2)]
-    assert make_plan(hosts, RELEASE, Options(shards=4, racks={"10.0.0.2": "b"})).warnings == []
+    assert make_plan(hosts, RELEASE, Options(shards=4, racks={"host2": "b"})).warnings == []
     ignored, no_rack = make_plan(hosts, RELEASE, Options(shards=2)).warnings
     assert ignored.startswith("--shards has no effect on host1")
     assert no_rack.startswith("host2 has no rack")
@@ -260,6 +225,8 @@ def test_only_brokers_whose_address_was_taken_over_are_superseded():
         (["--hosts", "a=10.0.0.1", "--racks", "r1"], "is not HOST=RACK"),
         (["--hosts", "a=10.0.0.1", "--racks", "b=r1"], "b is not one of the hosts"),
         (["--hosts", "root@a=10.0.0.1", "--racks", "a=r1,10.0.0.1=r2"], "assigns two racks"),
+        (["--hosts", "a=10.0.0.1", "--public-addresses", "a=b:9092"], "neither an IP address"),
+        (["--hosts", "a=10.0.0.1", "--change-address", "b"], "b is not one of the hosts"),
         (["--hosts", "a=10.0.0.1", "--data-dir", "data"], "not an absolute path"),
         (["--hosts", "a=10.0.0.1"], "cannot be copied to other hosts"),
     ],
@@ -287,8 +254,8 @@ def test_the_inventory_reaches_hosts_as_bootstrap_did(home):
     inventory.record(run, "c1", [Local("10.0.0.1"), *remotes(["root@b=10.0.0.2"], None)], str(home / "ssh"))
     inventory.record(run, "c1", remotes(["c=10.0.0.3"], None), None)
     known = inventory.load(run, "c1")
-    hosts = known.connect([f"10.0.0.{number}" for number in (1, 2, 3, 4)], None)
-    assert [host.name for host in hosts] == ["localhost", "root@b", "c", "10.0.0.4"]
+    hosts = known.connect({f"10.0.0.{number}": f"203.0.113.{number}" for number in (1, 2, 3, 4)}, None)
+    assert [host.name for host in hosts] == ["localhost", "root@b", "c", "203.0.113.4"]
     assert isinstance(hosts[0], Local)
     assert known.ssh_config == str(home / "ssh")
     assert inventory.load(run, "c2").hosts == {}
@@ -373,22 +340,20 @@ def test_an_ssh_failure_gets_a_hint_for_its_cause(invoke, tools, home, message, 
     assert hint in error["hint"]
 
 
-def test_terminal_shows_stage_progress(home, monkeypatch):
+def test_terminal_shows_stage_progress(home):
     run, terminal = Run(environment={"HOME": str(home)}), Terminal()
     run.out = Output(stderr=terminal, environment={"COLUMNS": "120"})
-    options = Options(is_open=True)
-    deployment = bootstrap.Deployment(
-        run, Stages(run), make_plan([server()], RELEASE, options), RELEASE, options
-    )
-    monkeypatch.setattr(bootstrap, "run_on_all", lambda *_: None)
-    monkeypatch.setattr(deployment.cluster, "connect", lambda: None)
-    monkeypatch.setattr(
-        deployment.cluster,
-        "verify",
-        lambda _: terminal.shows("bootstrap: write a record and read it .* 6/7 .* left"),
-    )
-    deployment.execute()
-    assert [line.partition(":")[0] for line in terminal.screen.splitlines()] == [
-        "copy rpk", "write redpanda.yaml", "tune", "check", "start the brokers", "connect to the cluster",
-        "write a record and read it",
-    ]  # fmt: skip
+    steps = [("copy rpk", lambda: None), ("tune", lambda: terminal.shows("bootstrap: tune .* 1/2 "))]
+    Stages(run).do_all("bootstrap", steps)
+    assert [line.partition(":")[0] for line in terminal.screen.splitlines()] == ["copy rpk", "tune"]
+
+
+@pytest.mark.parametrize("shell", ["sh", "bash", "fish"])
+def test_scripts_reach_sh_unchanged_through_any_login_shell(tools, shell):
+    if not shutil.which(shell):
+        pytest.skip(f"{shell} is not installed")
+    fake_ssh(tools, f'shift $(($# - 1))\nexec {shell} -c "$1"')
+    (tools / "id").write_text("#!/bin/sh\necho 0\n")
+    (tools / "id").chmod(0o755)
+    text = "a\\\\b \\c '!1' \"$x\" %s\n2 é"
+    assert remotes(["a=10.0.0.1"], None)[0].run(f"printf %s {shlex.quote(text)}", timeout_s=60) == text

@@ -4,6 +4,9 @@ no Python.
 The shared base system is built once with debootstrap and cached in ~/.cache/rpk-tests. Each server writes to
 a temporary overlay and has a new file system for its data. Fake kernel trees (`tunable_host`) let its tuners
 run without changing this machine.
+
+With `is_cloud`, the administrator is outside: it reaches each server through NAT, as a sudo user with tcsh, and each
+server's firewall admits only ssh until `Server.firewall` opens more.
 """
 
 import contextlib
@@ -19,10 +22,24 @@ from tests.support.machines import tunable_host
 from tests.support.machines.hosts import Namespace
 from tests.support.machines.hosts import missing as no_network
 
-PACKAGES = "openssh-server,iproute2,systemd,systemd-sysv"
-TOOLS = ("debootstrap", "systemd-nspawn", "ssh", "ssh-keygen", "mkfs.ext4", "mkfs.xfs")
-BASE = Path(os.environ.get("RPK_TEST_DEBIAN", Path.home() / ".cache" / "rpk-tests" / "debian"))
+PACKAGES = "openssh-server,iproute2,systemd,systemd-sysv,sudo,tcsh"
+TOOLS = ("debootstrap", "systemd-nspawn", "ssh", "ssh-keygen", "mkfs.ext4", "mkfs.xfs", "nft")
+BASE = Path(os.environ.get("RPK_TEST_DEBIAN", Path.home() / ".cache" / "rpk-tests" / "debian-servers"))
 BOOT_SECONDS_MAX = 120
+PRIVATE, PUBLIC = "10.78.0", "203.0.113"
+DOCUMENTED_RULES = (
+    "tcp dport { 8081, 8082, 9092-9292, 9644-9844 } accept",
+    f"ip saddr {PRIVATE}.0/24 tcp dport 33145-33345 accept",
+)
+_KERNEL_TREES_UNIT = """[Unit]
+Before=redpanda.service ssh.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh /etc/kernel-trees.sh
+"""
+_SUDO_USER = """useradd --create-home --shell /usr/bin/tcsh --password '*' ops && cp -r /root/.ssh /home/ops &&
+chown -R ops: /home/ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops"""
 
 
 def missing() -> str | None:
@@ -74,7 +91,9 @@ class Server:
     """A server container that runs until `close`."""
 
     def __init__(self, lan: "Servers", number: int) -> None:
-        self.address = f"10.78.0.{number}"
+        self.address = f"{PRIVATE}.{number}"
+        self.public_address = f"{PUBLIC}.{number}" if lan.is_cloud else self.address
+        self._lan = lan
         self.name = f"server{number}"
         self._overlay = Overlay(lan.directory / self.name)
         self.root = self._overlay.root
@@ -86,8 +105,11 @@ class Server:
             "link", "add", self.name, "type", "veth", "peer", "name", "eth0", "netns", str(self._network.pid)
         )
         lan.network.ip("link", "set", self.name, "master", "br0", "up")
-        self._network.ip("address", "add", f"{self.address}/24", "dev", "eth0")
         self._network.ip("link", "set", "eth0", "up")
+        self._network.ip("address", "add", f"fd78::{number}/64", "dev", "eth0", "nodad")
+        self.set_address(self.address)
+        (self.root / "etc" / "hosts").write_text(f"127.0.0.1 localhost {self.name}\n{lan.ipv6_names}")
+        (self.root / "etc" / "resolv.conf").write_text("")
         (self.root / "etc" / "hostname").write_text(self.name + "\n")
         (self.root / "etc" / "machine-id").write_text(f"{number:032x}\n")
         keys = self.root / "root" / ".ssh"
@@ -97,7 +119,36 @@ class Server:
             lan.directory / f"{self.name}.img", self._disk, "ext4" if number % 2 else "xfs"
         )
         tunable_host.write_kernel_trees(self.root, self._disk)
+        (self.root / "etc" / "kernel-trees.sh").write_text(tunable_host.MOUNT_KERNEL_TREES)
+        units = self.root / "etc" / "systemd" / "system"
+        (units / "kernel-trees.service").write_text(_KERNEL_TREES_UNIT)
+        for name in ("ssh", "redpanda"):  # neither may start with this machine's trees
+            (units / f"{name}.service.requires").mkdir()
+            (units / f"{name}.service.requires" / "kernel-trees.service").symlink_to(
+                "../kernel-trees.service"
+            )
+        if lan.is_cloud:
+            subprocess.run(["chroot", self.root, "sh", "-c", _SUDO_USER], check=True, capture_output=True)
+            self.firewall()
         self.boot()
+
+    def set_address(self, address: str | None) -> None:
+        """Replace the private address, or remove it. The public address stays."""
+        self._network.ip("-4", "address", "flush", "dev", "eth0")
+        if address is not None:
+            self.address = address
+            self._network.ip("address", "add", f"{address}/24", "dev", "eth0")
+            if self._lan.is_cloud:
+                self._network.ip("route", "add", "default", "via", f"{PRIVATE}.254")
+                rules = [
+                    f"ip daddr {each.public_address} dnat to {each.address}" for each in self._lan.servers
+                ]
+                _set_chain(self._lan.network, "type nat hook prerouting priority -100", rules)
+
+    def firewall(self, *rules: str) -> None:
+        """Drop inbound IPv4 connections, except for ssh and what these nftables rules decide."""
+        always = ("iif lo accept", "ct state established,related accept", "tcp dport 22 accept")
+        _set_chain(self._network, "type filter hook input priority 0; policy drop", [*always, *rules])
 
     def boot(self) -> None:
         """Boot the container."""
@@ -113,15 +164,23 @@ class Server:
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=environment,
         )  # fmt: skip
 
-    def close(self) -> None:
-        """Kill the container and remove its mounts."""
+    def power_off(self) -> None:
+        """Kill the container."""
         if self._system is not None:
             # Kill the descendants too, since they would outlive systemd-nspawn.
-            for process in psutil.Process(self._system.pid).children(recursive=True):
+            processes = psutil.Process(self._system.pid).children(recursive=True)
+            for process in processes:
                 with contextlib.suppress(psutil.NoSuchProcess):
                     process.kill()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._system.wait(10)
             self._system.kill()
             self._system.wait()
+            self._system = None
+
+    def close(self) -> None:
+        """Kill the container and remove its mounts."""
+        self.power_off()
         self._network.close()
         subprocess.run(["umount", "-l", self._disk], check=False, capture_output=True)
         self._overlay.close()
@@ -130,7 +189,9 @@ class Server:
 class Servers:
     """A network of servers. `prefix` runs a program in the administrator's network namespace."""
 
-    def __init__(self, directory: Path, count: int) -> None:
+    def __init__(self, directory: Path, count: int, *, is_cloud: bool = False) -> None:
+        self.is_cloud = is_cloud
+        self.ipv6_names = "".join(f"fd78::{n} six{n}.test\n" for n in range(1, count + 1))
         self.directory = directory
         self.key = directory / "key"
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.key], check=True)
@@ -138,14 +199,27 @@ class Servers:
         self.network.ip("link", "add", "br0", "type", "bridge")
         self.network.ip("address", "add", "10.78.0.254/24", "dev", "br0")
         self.network.ip("link", "set", "br0", "up")
-        self.prefix = self.network.prefix
+        self.network.ip("address", "add", "fd78::254/64", "dev", "br0", "nodad")
+        self._outside = Namespace() if is_cloud else None
+        if self._outside:
+            self._connect_outside(self._outside)
+        (directory / "hosts").write_text(f"127.0.0.1 localhost\n{self.ipv6_names}")
+        with_names = (
+            "unshare",
+            "--mount",
+            "sh",
+            "-c",
+            'mount --bind "$0" /etc/hosts && exec "$@"',
+            str(directory / "hosts"),
+        )
+        self.prefix = (*(self._outside or self.network).prefix, *with_names)
         self.ssh_config = directory / "ssh_config"
         self.servers: list[Server] = []
         with contextlib.ExitStack() as undo:
             undo.callback(self.close)
             for number in range(1, count + 1):
                 Server(self, number)
-            names = "".join(f"Host {each.name}\n  HostName {each.address}\n" for each in self.servers)
+            names = "".join(f"Host {each.name}\n  HostName {each.public_address}\n" for each in self.servers)
             self.ssh_config.write_text(
                 f"{names}Host *\n  User root\n  IdentityFile {self.key}\n  IdentitiesOnly yes\n"
                 "  StrictHostKeyChecking no\n  UserKnownHostsFile /dev/null\n  LogLevel ERROR\n"
@@ -153,12 +227,25 @@ class Servers:
             # A user's configuration is written for interactive sessions.
             self.user_ssh_config = directory / "user_ssh_config"
             self.user_ssh_config.write_text(
-                f"{self.ssh_config.read_text()}  RequestTTY force\n  RemoteCommand tmux new-session -A\n"
+                f"{self.ssh_config.read_text()}  RequestTTY force\n  RemoteCommand tmux new-session -A\n".replace(
+                    "User root", "User ops" if is_cloud else "User root"
+                )
             )
-            self._wait_booted()
-            for server in self.servers:
-                self.ssh(server, tunable_host.MOUNT_KERNEL_TREES)
+            self.wait_booted(*self.servers)
             undo.pop_all()
+
+    def _connect_outside(self, outside: Namespace) -> None:
+        """Route only the public addresses from the administrator to the servers' network."""
+        self.network.ip(
+            "link", "add", "wan", "type", "veth", "peer", "name", "wan", "netns", str(outside.pid)
+        )
+        for side, address in ((self.network, "198.51.100.1/24"), (outside, "198.51.100.2/24")):
+            side.ip("address", "add", address, "dev", "wan")
+            side.ip("link", "set", "wan", "up")
+        outside.ip("route", "add", f"{PUBLIC}.0/24", "via", "198.51.100.1")
+        subprocess.run(
+            [*self.network.prefix, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"], check=True
+        )
 
     def ssh(self, server: Server, script: str, *, check: bool = True) -> str:
         """Run a shell script on the server and return its stdout."""
@@ -186,9 +273,10 @@ class Servers:
                 stdin=file, check=True, timeout=120,
             )  # fmt: skip
 
-    def _wait_booted(self) -> None:
+    def wait_booted(self, *servers: Server) -> None:
+        """Wait until the servers have started all their services."""
         deadline = time.monotonic() + BOOT_SECONDS_MAX
-        for server in self.servers:
+        for server in servers:
             while (state := self.ssh(server, "systemctl is-system-running", check=False).strip()) not in (
                 "running",
                 "degraded",
@@ -201,6 +289,15 @@ class Servers:
         for server in self.servers:
             server.close()
         self.network.close()
+        if self._outside:
+            self._outside.close()
+
+
+def _set_chain(namespace: Namespace, hook: str, rules: list[str]) -> None:
+    script = "\n".join(
+        ["flush ruleset", "table ip test {", "chain rules {", f"{hook};", *rules, "}", "}", ""]
+    )
+    subprocess.run([*namespace.prefix, "nft", "-f", "-"], input=script, text=True, check=True)
 
 
 def _mount(*argv: object) -> None:

@@ -16,11 +16,12 @@ DISK_BYTES = 20 << 30
 _TREES = "/srv/kernel"
 MOUNT_KERNEL_TREES = f"""set -e
 cp /proc/sys/kernel/random/boot_id {_TREES}/proc/sys/kernel/random/
-mkdir -p {_TREES}/sys/fs/cgroup
+mkdir -p {_TREES}/sys/fs/cgroup {_TREES}/proc/sys/net/ipv4
+touch {_TREES}/proc/sys/net/ipv4/ip_local_reserved_ports
 mount --rbind /sys/fs/cgroup {_TREES}/sys/fs/cgroup
 for path in /sys /proc/sys /proc/irq /proc/interrupts; do mount --rbind {_TREES}$path $path; done
 """
-"""A script to run in the container once it has booted."""
+"""A script to run in the container at each boot."""
 
 
 def mount_new_disk(image: Path, mount_point: Path, filesystem: str) -> None:

@@ -1,0 +1,99 @@
+"""Chooses each host's address for brokers and its address for clients. Pure."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+from dataclasses import replace
+
+from rpk.config.node_profile import EVERY_ADDRESS
+from rpk.deploy.options import Options
+from rpk.deploy.servers import Server
+from rpk.out.errors import OperationFailed
+from rpk.redpanda.config_bootstrap import bind_address, is_ip_address, listener_host, moved_listeners
+
+
+def resolve(inspected: Sequence[Server], options: Options) -> list[Server]:
+    """Return the hosts with their final addresses. Raises OperationFailed if a host cannot use them."""
+    resolved: list[Server] = []
+    for server in inspected:
+        private, public = _kept(server) if _keeps_addresses(server, options) else _requested(server, options)
+        for other in resolved:
+            if other.address == private or other.client_address == public:
+                raise OperationFailed(
+                    f"{other.name} and {server.name} both have the address {private if other.address == private else public}",
+                    hint="give each host its own, with --hosts HOST=ADDRESS or --public-addresses HOST=ADDRESS",
+                )
+        resolved.append(replace(server, remote=server.remote.at(private), public_address=public))
+    return resolved
+
+
+def ignored(server: Server, options: Options) -> list[str]:
+    """Return a warning for each address in the command that the host does not adopt."""
+    if not _keeps_addresses(server, options):
+        return []
+    given = (server.remote.is_explicit and server.address, options.public_addresses.get(server.name))
+    return [
+        f"{server.name} keeps its address {kept}; to move it to {new}, run rpk cluster bootstrap with --change-address {server.name}"
+        for new, kept in zip(given, server.configured, strict=True)
+        if new and new != kept
+    ]
+
+
+def has_changed(server: Server) -> bool:
+    """Return whether a resolved host has other addresses than its redpanda.yaml."""
+    return _has_addresses(server) and server.configured != (server.address, server.client_address)
+
+
+def has_lost_address(server: Server) -> bool:
+    """Return whether the host no longer has the address that its broker binds."""
+    return server.lacks(listener_host(server.setting("redpanda.rpc_server")))
+
+
+def listener_changes(server: Server) -> dict[str, object]:
+    """Return the keys that move a host's existing redpanda.yaml to its resolved addresses."""
+    if server.configured == (server.address, server.client_address):
+        return {}
+    bind = bind_address(server.address, server.resolved)
+    return moved_listeners(server.setting, bind, server.address, server.client_address)
+
+
+def is_loopback(address: str) -> bool:
+    """Return whether only the host itself can reach the address."""
+    return ipaddress.ip_address(address).is_loopback if is_ip_address(address) else address == "localhost"
+
+
+def _has_addresses(server: Server) -> bool:
+    return not any(each in EVERY_ADDRESS for each in server.configured)
+
+
+def _keeps_addresses(server: Server, options: Options) -> bool:
+    if server.name in options.moving or not _has_addresses(server):
+        return False
+    # A packaged redpanda.yaml has loopback addresses, and an unfinished one may have wrong ones.
+    return server.is_member or not (server.is_unfinished or is_loopback(server.configured[0]))
+
+
+def _kept(server: Server) -> tuple[str, str]:
+    if has_lost_address(server):
+        raise OperationFailed(
+            f"{server.name} no longer has its address {server.configured[0]}",
+            hint=f"restore it, or run rpk cluster bootstrap with --change-address {server.name} to use the current one",
+        )
+    return server.configured
+
+
+def _requested(server: Server, options: Options) -> tuple[str, str]:
+    private = public = server.address
+    if server.lacks(private):
+        if server.remote.is_explicit or not server.main_ip_address:
+            raise OperationFailed(
+                f"{private} is not an address of {server.name}",
+                cause=f"it has {', '.join(each for each in server.ip_addresses if not is_loopback(each))}",
+                hint=f"behind NAT, use --hosts {server.name}={server.main_ip_address or 'PRIVATE'} "
+                f"--public-addresses {server.name}={private}",
+            )
+        private = server.main_ip_address  # ssh reached the host through NAT
+    elif server.is_member and _has_addresses(server) and len(set(server.configured)) == 2:
+        public = server.configured[1]
+    return private, options.public_addresses.get(server.name, public)

@@ -1,0 +1,205 @@
+"""`rpk cluster remove-host`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from typer import Argument, Option
+
+from rpk.client import admin
+from rpk.client.admin import Json
+from rpk.client.fan_out import fan_out
+from rpk.client.hosts import id_ranges
+from rpk.cluster.decommission import set_decommission, wait_until_removed
+from rpk.cluster.targets import find_host
+from rpk.config.endpoints import join_host_port
+from rpk.config.run import Run, current
+from rpk.config.settings import split_address
+from rpk.config.shared_flags import SshConfig
+from rpk.deploy import inventory, rolling, saved_addresses, servers
+from rpk.deploy.host_setup import HostSetup
+from rpk.deploy.servers import CONFIG, Server, run_on_all
+from rpk.deploy.stages import Stages, Step, plan_table
+from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError, UsageError
+from rpk.out.output import DONE_FIELDS
+from rpk.out.tables import Text
+from rpk.redpanda.ports import ADMIN_PORT
+from rpk.security.rollout.access import with_values
+from rpk.system.remote import LOCAL, Remote, remotes
+
+EXAMPLES = (
+    ("rpk cluster remove-host d --dry-run", "inspect the host and show the plan"),
+    ("rpk cluster remove-host d --delete-data", "remove the host, and empty its data directory"),
+)
+OUTPUT = {
+    **DONE_FIELDS,
+    "brokers": "list of integers, the brokers that were decommissioned",
+    "cleaned": "boolean, whether the host's service and keys were removed",
+    "stages": "list of {stage, seconds}",
+    "plan": "list of {host, does}; with --dry-run only",
+}
+STALLED_S = 300.0
+POLL_S = 0.5
+
+
+def command(
+    host: Annotated[str, Argument(metavar="HOST", help="SSH host, or the address of its brokers.")],
+    delete_data: Annotated[
+        bool, Option("--delete-data", help="Also delete its data and redpanda.yaml.")
+    ] = False,
+    ssh_config: SshConfig = None,
+    dry_run: Annotated[bool, Option("--dry-run", help="Inspect the hosts and show the plan.")] = False,
+) -> None:
+    """Remove a host from the cluster, and clean it up.
+
+    Moves the host's replicas to the other hosts, and removes it from their seeds and from your profile. Then removes
+    its service and keys, and reverts its tuning. Its data stays, unless --delete-data is given.
+
+    A host that is down leaves the cluster too, but keeps its keys; run the command again when it is back. The same
+    resumes an interrupted run.
+    """
+    run = current()
+    stages = Stages(run)
+    removal = stages.do("reach the servers", lambda: _Removal(run, host, ssh_config))
+    steps = removal.steps(delete_data=delete_data)
+    if dry_run:
+        rows = [{"host": host, "does": name} for name, _ in steps]
+        run.out.document({"ok": True, "plan": rows}, plan_table(rows))
+        return
+    if not run.out.confirm(
+        f"Remove {host} from cluster {removal.cluster}{' and delete its data' * delete_data}?"
+    ):
+        raise OperationFailed("nothing was changed", name="CANCELED")
+    with servers.locked(each.remote for each in (*removal.others, removal.server) if each):
+        stages.do_all("removing the host", steps)
+    sentence, server = f"{host} is no longer part of the cluster.", removal.server
+    kept = [f"Its data is still in {server.data_directory}."] if server and not delete_data else []
+    data = {"brokers": removal.nodes, "cleaned": server is not None, "stages": stages.as_json()}
+    run.out.document({"ok": True, "message": sentence, **data}, Text(sentence, *kept))
+
+
+class _Removal:
+    """The observed state of the host and of the remaining ones. The constructor changes nothing."""
+
+    def __init__(self, run: Run, name: str, ssh_config: str | None) -> None:
+        self._run = run
+        self.cluster = rolling.cluster_uuid(run)
+        known, addresses = inventory.load(run, self.cluster), rolling.host_addresses(run)
+        with admin.connect(run) as client:
+            self._brokers: Sequence[Json] = client.brokers.all()
+        host = _find(name, known, addresses, ssh_config)
+        others = [each for each in known.connect(addresses, ssh_config) if each.address != host.address]
+        servers.authenticate_locally(run, [host, *others])
+        inspected = fan_out([host, *others], self._inspect)
+        found = inspected.pop(host)
+        self.server = found if isinstance(found, Server) else None
+        """The host; None if it cannot be cleaned up."""
+        own = [each for each in self._brokers if self._is_on(each, host)]
+        self.nodes: list[int] = [each["node_id"] for each in own]
+        if isinstance(found, RpkError):
+            if any(each.get("is_alive") for each in own) or not (own or host.address in known.hosts):
+                raise found
+            if isinstance(found, TransientError) or own:
+                run.out.warning(
+                    f"{found.message}, so nothing is removed from its disk, which may hold records and the cluster's "
+                    "CA key; run the command again when the host is back, or erase that disk"
+                )
+        elif not (own or found.cluster or found.was_removed or host.address in known.hosts):
+            raise NotFound(
+                f"{name} is not a host of this cluster", hint="rpk cluster brokers list shows them"
+            )
+        gone = {each["internal_rpc_address"] for each in own}
+        self._remaining = {private: public for private, public in addresses.items() if private not in gone}
+        self._gone = {
+            host.address,
+            *gone,
+            *(addresses[each] for each in gone),
+            *(self.server.configured if self.server else ()),
+        }
+        self._gone -= {*self._remaining, *self._remaining.values()}
+        if not self._remaining:
+            raise OperationFailed(
+                f"{name} is the only host of the cluster",
+                hint="to end the cluster, run rpk redpanda service remove there",
+            )
+        self.others: list[Server] = []
+        for other, result in inspected.items():
+            if isinstance(result, RpkError):
+                run.out.warning(f"{result.message}; remove {host.address} from seed_servers in its {CONFIG}")
+            elif other.address in self._remaining:
+                self.others.append(result)
+
+    def _inspect(self, host: Remote) -> Server:
+        server = rolling.inspect_member(host)
+        is_foreign = server.is_member and server.cluster != self.cluster.replace("-", "")
+        if is_foreign or server.config is None or not server.installed_program:
+            raise NotFound(
+                f"{host.name} has no broker of this cluster that rpk installed",
+                hint="check the selected profile; rpk cluster brokers decommission removes any other broker",
+            )
+        return server
+
+    def _is_on(self, broker: Json, host: Remote) -> bool:
+        if self.server and self.server.is_member:
+            return broker["node_id"] in self.server.node_ids  # another host may have its address by now
+        return bool(broker["internal_rpc_address"] == (self.server or host).address)
+
+    def steps(self, *, delete_data: bool) -> list[Step]:
+        steps: list[Step] = (
+            [(f"decommission broker {id_ranges(self.nodes)}", self._decommission)] if self.nodes else []
+        )
+        steps.append(("update the seed servers and the profile", self._forget))
+        if self.server:
+            host = HostSetup(self.server, self.server.installed_program)
+            steps += [
+                ("remove the service and keys", host.remove_service),
+                ("revert the tuning", lambda: self._revert(host)),
+            ]
+            steps += [(f"delete the data in {self.server.data_directory}", host.delete_data)] * delete_data
+        return steps
+
+    def _decommission(self) -> None:
+        run = self._run
+        # A broker that has left no longer follows the cluster's state.
+        staying = [each for each in run.settings.admin_addresses if split_address(each)[0] not in self._gone]
+        staying = staying or [join_host_port(each, ADMIN_PORT) for each in self._remaining.values()]
+        run.settings = with_values(run.settings, {"admin.hosts": ",".join(staying)})
+        hosts = (find_host(self._brokers, str(node)) for node in self.nodes)
+        for target in {each.nodes: each for each in hosts}.values():
+            with admin.connect(run) as client:
+                set_decommission(client, target, enabled=True)
+            wait_until_removed(run, target, stalled_s=STALLED_S, pause_s=POLL_S)
+
+    def _forget(self) -> None:
+        seeds, profile = sorted(self._remaining), self._run.settings.profile
+        run_on_all(
+            self.others, lambda each: HostSetup(each, each.installed_program).update_seeds(seeds, self._gone)
+        )
+        if saved_addresses.names_any(self._run, profile, self._gone):
+            saved_addresses.add(self._run, profile, list(self._remaining.values()))
+        saved_addresses.replace(self._run, self.cluster, dict.fromkeys(self._gone), profile)
+
+    def _revert(self, host: HostSetup) -> None:
+        try:
+            host.revert_tuning()
+        except OperationFailed as error:  # for example, a value that something else has changed since
+            self._run.out.warning(
+                f"not all tuning was reverted: {error.message}; see rpk redpanda tune status there"
+            )
+
+
+def _find(name: str, known: inventory.Inventory, addresses: dict[str, str], ssh_config: str | None) -> Remote:
+    """Return the host with this SSH name or address."""
+    if name.isdecimal() or "," in name:
+        raise UsageError(
+            f"{name} is not one host", hint="name an SSH host, or an address of rpk cluster brokers list"
+        )
+    for address in (*addresses, *known.hosts):
+        recorded = known.hosts.get(address, address) or LOCAL
+        if name in (address, addresses.get(address), recorded, recorded.rpartition("@")[2]):
+            return known.connect({address: addresses.get(address, address)}, ssh_config)[0]
+    (host,) = remotes([name], ssh_config or known.ssh_config)
+    return host.at(
+        next((private for private, public in addresses.items() if public == host.address), host.address)
+    )

@@ -1,0 +1,136 @@
+"""The output of `rpk cluster bootstrap`: its plan and its result."""
+
+from __future__ import annotations
+
+from rpk.config.run import Run
+from rpk.config.settings import Settings
+from rpk.deploy.deployment import Deployment
+from rpk.deploy.host_ports import chosen_shards, ports_of, spans
+from rpk.deploy.options import Options
+from rpk.deploy.plan import REPLICAS, Plan
+from rpk.deploy.release import Release
+from rpk.deploy.servers import CONFIG, Server
+from rpk.deploy.stages import Stages, plan_table
+from rpk.out.tables import Column, Table, Text
+
+
+def show_plan(run: Run, plan: Plan, chosen: Release, options: Options) -> None:
+    """Print the plan of a dry run. `chosen` is the rpk release to install."""
+    rows: list[dict[str, object]] = [
+        {"host": server.name, "does": step} for server in plan.hosts for step in _steps(server, plan, chosen)
+    ]
+    if not options.is_open and not plan.joining and not plan.moving:
+        rows.append({"host": "all", "does": "require TLS and authentication, if not yet enabled"})
+    rows.append({"host": "all", "does": "write a record, read it, and delete its topic"})
+    hosts = [host_row(server, options) for server in plan.hosts]
+    columns = [Column(key.upper().replace("_", "-"), key) for key in hosts[0]]
+    run.out.document({"ok": True, "hosts": hosts, "plan": rows}, plan_table(rows), Table(columns, hosts))
+
+
+def host_row(server: Server, options: Options) -> dict[str, str]:
+    """Return a host's addresses, shards and ports."""
+    ports = ports_of(server, options)
+    return {
+        "host": server.name,
+        "address": server.address,
+        "public_address": server.client_address,
+        "shards": str(chosen_shards(server, options) or f"up to {len(ports.kafka)}"),
+        **{api: ",".join(spans(getattr(ports, api))) for api in ("kafka", "admin", "rpc")},
+    }
+
+
+def _steps(server: Server, plan: Plan, chosen: Release) -> list[str]:
+    steps = []
+    if server in plan.moving:
+        changes = dict.fromkeys(zip(server.configured, (server.address, server.client_address), strict=True))
+        steps += [f"restart with {new} in place of {old}" for old, new in changes if old != new]
+    elif not server.is_running:
+        if not server.has(chosen):
+            steps.append(f"copy rpk {chosen.version} to {server.program(chosen)}")
+        if not server.is_member:
+            steps.append(f"{'write' if server.config is None else 'update'} {CONFIG}")
+        steps += ["tune and check the server", "install and start the redpanda service"]
+    steps += [
+        f"add {', '.join(missing)} to seed_servers in {CONFIG}"
+        for member, missing in plan.missing_seeds
+        if member is server
+    ]
+    if server in plan.joining:
+        steps.append(f"join the cluster, and decommission any previous broker at {server.address}")
+    return steps or ["nothing: the broker is running"]
+
+
+def show_result(run: Run, deployment: Deployment, stages: Stages) -> None:
+    """Print the result, and how to use the cluster."""
+    sentence = f"The cluster is ready after {stages.total_s:.0f} s."
+    if deployment.restoring:
+        sentence = "The cluster serves clients, but is not fully replicated yet."
+    elif not deployment.changed:
+        sentence = "The cluster is ready; nothing was changed."
+    data = {
+        "ok": True,
+        "message": sentence,
+        "changed": deployment.changed,
+        "profile": deployment.cluster.profile,
+        "stages": stages.as_json(),
+        "added": [server.name for server in deployment.plan.joining],
+        "replaced": deployment.replaced,
+        "not_tuned": sorted(deployment.not_tuned),
+        "client": _client_properties(deployment.cluster.run.settings),
+    }
+    run.out.document(data, Text(sentence, *_changes(deployment), *_usage(deployment)))
+
+
+def _changes(deployment: Deployment) -> list[str]:
+    plan = deployment.plan
+    lines = [f"Joined the cluster: {', '.join(each.name for each in plan.joining)}."] if plan.joining else []
+    lines += [
+        f"{each.name} now has {each.address} for brokers and {each.client_address} for clients."
+        for each in plan.moving
+    ]
+    lines += [
+        f"The replicas of replaced broker {node} are still being restored: rpk cluster brokers decommission-status {node}"
+        if node in deployment.restoring
+        else f"Replaced broker {node} was decommissioned."
+        for node in deployment.replaced
+    ]
+    if plan.joining and not deployment.replaced and len(plan.members) < REPLICAS <= len(plan.hosts):
+        lines += [
+            "Topics keep their replication factor; docs/clusters.md explains how to raise it.",
+            f"To give new topics {REPLICAS} replicas: rpk cluster config set default_topic_replications {REPLICAS}",
+        ]
+    if deployment.not_tuned:
+        names = ", ".join(sorted(deployment.not_tuned))
+        lines.append(f"Not fully tuned: {names}. For details, run rpk redpanda tune all there.")
+    return lines
+
+
+def _usage(deployment: Deployment) -> list[str]:
+    cluster, is_new = deployment.cluster, bool(deployment.plan.creating or deployment.plan.first_user)
+    settings, lines = cluster.run.settings, []
+    if cluster.profile:
+        selected, option = (" and is now selected", "") if is_new else ("", f" --profile {cluster.profile}")
+        lines.append(
+            f"Profile {cluster.profile} has the credentials{selected}. Try: rpk cluster info{option}"
+        )
+    elif not cluster.is_secured:
+        addresses = f"-s brokers={settings.text('brokers')} -s admin.hosts={settings.text('admin.hosts')}"
+        lines += [
+            "TLS and authentication are not enabled: anyone who can reach the cluster has full access.",
+            f"To use it: rpk profile create NAME {addresses}",
+        ]
+    login = " a user from rpk security user create NAME, and" if settings.sasl else ""
+    properties = (f"  {name}={value}" for name, value in _client_properties(settings).items())
+    return [*lines, f"Applications connect with{login}:", *properties]
+
+
+def _client_properties(settings: Settings) -> dict[str, str]:
+    tls, properties = settings.kafka_tls, {"bootstrap.servers": ",".join(settings.brokers)}
+    properties["security.protocol"] = (
+        f"{'SASL_' if settings.sasl else ''}{'PLAINTEXT' if tls is None else 'SSL'}"
+    )
+    if settings.sasl:
+        properties["sasl.mechanism"] = "SCRAM-SHA-256"  # the default for new users
+    if tls is not None and tls.ca_file:
+        properties["ssl.ca.location"] = tls.ca_file
+    return properties
