@@ -192,6 +192,36 @@ class Absent(Names, forbid_unknown_fields=True):
     quotas: list[QuotaEntity] = field(default_factory=list)
 
 
+_Word = Annotated[str, Meta(pattern=r"^[^,=\s]*$")]
+
+
+class Host(Struct, forbid_unknown_fields=True):
+    """A host by its SSH name. address is for other brokers, and public_address for clients."""
+
+    name: _Word
+    address: _Word = ""
+    public_address: _Word = ""
+    rack: str = ""
+
+
+class Release(Struct, forbid_unknown_fields=True):
+    """The executable or .deb of make dist, from an HTTPS url or a file."""
+
+    sha256: Annotated[str, Meta(pattern="^[0-9a-fA-F]{64}$", max_length=64)]
+    url: str = ""
+    file: str = ""
+
+
+class Deployment(Struct, forbid_unknown_fields=True):
+    """The cluster's hosts and release. shards and data_directory apply to new hosts; open omits TLS and logins."""
+
+    hosts: Annotated[list[Host], Meta(min_length=1, max_length=256)]
+    release: Release
+    shards: Annotated[int, Meta(ge=1, le=4096)] | None = None
+    data_directory: str = ""
+    open: bool = False
+
+
 class ClusterFile(Struct, forbid_unknown_fields=True):
     """What a cluster is to have. With cluster_id, any other cluster is refused."""
 
@@ -208,6 +238,7 @@ class ClusterFile(Struct, forbid_unknown_fields=True):
     groups: list[Group] = field(default_factory=list)
     prune: Prefixes = field(default_factory=Prefixes)
     absent: Absent = field(default_factory=Absent)
+    deployment: Deployment | None = None
 
 
 def read(document: Document, *, any_engine: bool) -> ClusterFile:
@@ -225,7 +256,22 @@ def read(document: Document, *, any_engine: bool) -> ClusterFile:
         role.members = [_principal(document, ("roles", at, "members"), member) for member in role.members]
     for kind in ("topics", "users", "roles", "schemas", "transforms", "groups"):
         _check_unique(document, kind, getattr(cluster_file, kind))
+    if cluster_file.deployment:
+        _check_deployment(document, cluster_file.deployment)
     return cluster_file
+
+
+def _check_deployment(document: Document, section: Deployment) -> None:
+    if bool(section.release.url) == bool(section.release.file):
+        raise document.error(("deployment", "release"), "needs exactly one of url and file")
+    if section.release.url and not section.release.url.startswith("https://"):
+        raise document.error(("deployment", "release", "url"), "must be an https:// URL")
+    if section.data_directory and not section.data_directory.startswith("/"):
+        raise document.error(("deployment", "data_directory"), "must be an absolute path")
+    names = [host.name for host in section.hosts]
+    for at, name in enumerate(names):
+        if name in names[:at]:
+            raise document.error(("deployment", "hosts", at), f"{name} is listed twice")
 
 
 def _check_topic(document: Document, steps: Steps, topic: Topic, *, any_engine: bool) -> None:

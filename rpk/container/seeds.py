@@ -72,6 +72,8 @@ def desired_state(
         if path
         else Source(Document("", ""), Inputs("", environment))
     )
+    if source.deployment:
+        warn(f"the deployment section of {path} has no effect on a local cluster")
     desired = source.desired
     # An export of another cluster is a natural seed for a local one.
     desired.cluster_id = ""

@@ -4,14 +4,22 @@ from __future__ import annotations
 
 import os
 import shlex
-from typing import Annotated
+from dataclasses import replace
+from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
 from rpk.config.run import current
+from rpk.config.shared_flags import SshConfig
 from rpk.declarative import plan, views
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Text
+
+if TYPE_CHECKING:
+    from rpk.config.run import Run
+    from rpk.declarative.deployment import HostPlan
+    from rpk.declarative.session import Session
+    from rpk.declarative.steps import Plan, Step
 
 EXAMPLES = (
     ("rpk cluster apply -f cluster.yaml", "show the plan, confirm it, and apply it"),
@@ -39,6 +47,7 @@ def command(
     dry_run: Annotated[
         bool, Option("--dry-run", help="Only show the plan, as rpk cluster plan does.")
     ] = False,
+    ssh_config: SshConfig = None,
 ) -> None:
     """Make the cluster match a cluster file.
 
@@ -47,50 +56,70 @@ def command(
 
     A topic is never recreated, nothing is deleted without --prune, and a plan that would lock you out is refused. Before the first
     change, a file that reverts the plan is saved in rpk's state directory.
+
+    A deployment section is confirmed and applied first: it creates, grows or upgrades the cluster on its hosts.
     """
     if dry_run:
-        plan.command(file, prune, update_secrets)
+        plan.command(file, prune, update_secrets, ssh_config=ssh_config)
         return
     from rpk.declarative.merging import read_source
-    from rpk.declarative.session import SETTLE_S, Session
+    from rpk.declarative.session import Session
 
     if revert_file:
         _check_revert_file(revert_file, file)
     run = current()
-    session = Session(run, read_source(file, run.environment), prune=prune, update_secrets=update_secrets)
-    session.check()
-    steps, cluster_id = session.plan.steps, session.observed.cluster_id
-    if steps and not run.out.structured:
+    source = read_source(file, run.environment)
+    hosts = plan.plan_hosts(run, source, ssh_config)
+    if hosts and hosts.steps:
+        _confirm(run, hosts.steps, "Change the hosts")
+        hosts.apply()
+    session = Session((hosts and hosts.cluster) or run, source, prune=prune, update_secrets=update_secrets)
+    _apply(run, session, revert_file, hosts)
+
+
+def _confirm(run: Run, steps: list[Step], question: str, warned: Plan | None = None) -> None:
+    if not run.out.structured:
         run.out.emit(None, views.table(steps))
-    views.print_warnings(run.out, session.plan)
-    if not steps:
-        result = {"ok": True, "applied": 0, "skipped": 0, "revert_file": None}
-        run.out.document({**views.as_data(session.plan, cluster_id), **result}, Text("No changes."))
-        return
+    if warned:
+        views.print_warnings(run.out, warned)
     if run.out.structured and not run.options.yes:
         run.out.preview(views.table(steps))
-    if not run.out.confirm(f"Apply to cluster {cluster_id}: {views.summary(steps)}?"):
+    if not run.out.confirm(f"{question}: {views.summary(steps)}?"):
         raise OperationFailed("nothing was changed", name="CANCELED")
-    session.skip_finished_steps()
-    saved = session.save_revert_file(revert_file)
-    run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
-    known = len(session.plan.notes)
-    outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
-    failure, applied = outcome.failure(len(steps)), sum(error is None for _, error in outcome.results)
-    for note in session.plan.notes[known:]:
-        run.out.notice(note)
+
+
+def _apply(run: Run, session: Session, revert_file: str, hosts: HostPlan | None) -> None:
+    """Apply the sections other than deployment, and report them together with the `hosts` that were changed."""
+    from rpk.declarative.session import SETTLE_S, Outcome
+
+    session.check()
+    steps, cluster_id = session.plan.steps, session.observed.cluster_id
+    deployed, outcome, saved = hosts.steps if hosts else [], Outcome(), None
+    if steps:
+        _confirm(run, steps, f"Apply to cluster {cluster_id}", session.plan)
+        session.skip_finished_steps()
+        saved = session.save_revert_file(revert_file)
+        run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
+        known = len(session.plan.notes)
+        outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
+        for note in session.plan.notes[known:]:
+            run.out.notice(note)
+    else:
+        views.print_warnings(run.out, session.plan)
+    failure = outcome.failure(len(steps)) or (hosts.error if hosts else None)
+    steps, applied = [*deployed, *steps], len(deployed) + sum(error is None for _, error in outcome.results)
     matching = "the changed objects match" if session.plan.withheld else "the cluster matches"
     verdict = f"; {len(outcome.skipped)} had been made by another client" if outcome.skipped else ""
     verdict += "" if failure else f"; {matching} the file"
     run.out.document(
         {
-            **views.as_data(session.plan, cluster_id),
+            **views.as_data(replace(session.plan, steps=steps), cluster_id),
             "ok": not failure,
             "applied": applied,
             "skipped": len(outcome.skipped),
             "revert_file": saved,
         },
-        Text(f"Applied {applied} of {len(steps)} changes{verdict}."),
+        Text(f"Applied {applied} of {len(steps)} changes{verdict}." if steps else "No changes."),
     )
     if failure:
         raise failure

@@ -37,9 +37,13 @@ class Inputs:
         self.secrets: set[str] = set()
         """The values that were read, to be kept out of messages."""
 
+    def path(self, path: str) -> str:
+        """Return the local path that the cluster file refers to."""
+        return os.path.join(self._directory, path)
+
     def file(self, path: str) -> bytes:
         """Return the content of a schema or of a transform's code."""
-        return read_file(os.path.join(self._directory, path))
+        return read_file(self.path(path))
 
     def secret(self, secret: Secret) -> str:
         """Return a variable, or a file without its last line break. An empty one is an error."""

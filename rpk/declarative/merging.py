@@ -82,6 +82,12 @@ class MergedSource(Source):
                 problem = f"differs from the one at {identified[0].document.locate(('cluster_id',))}"
                 raise part.document.error(("cluster_id",), problem, hint="use the files of one cluster")
             self.desired.cluster_id = part.desired.cluster_id
+        for part in parts:
+            if part.deployment and self.deployment:
+                raise part.document.error(
+                    ("deployment",), "is also in another file", hint="declare it in one file"
+                )
+            self.deployment = self.deployment or part.deployment
         for kind in KINDS:
             self._merge(kind)
 

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Annotated, TypeAlias
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Option
 
 from rpk.config.run import current
+from rpk.config.shared_flags import SshConfig
 from rpk.declarative import views
+from rpk.declarative.steps import Plan
 from rpk.out.errors import DifferencesFound
 from rpk.out.tables import Text
+
+if TYPE_CHECKING:
+    from rpk.config.run import Run
+    from rpk.declarative.deployment import HostPlan
+    from rpk.declarative.source import Source
 
 EXAMPLES = (
     ("rpk cluster plan -f cluster.yaml", "show what rpk cluster apply would change"),
@@ -30,6 +37,7 @@ def command(
     prune: views.Prune = False,
     update_secrets: views.UpdateSecrets = False,
     exit_code: Annotated[bool, Option("--exit-code", help="Exit 11 if there are differences.")] = False,
+    ssh_config: SshConfig = None,
 ) -> None:
     """Show how the cluster differs from a cluster file.
 
@@ -40,13 +48,32 @@ def command(
     from rpk.declarative.session import Session
 
     run = current()
-    session = Session(run, read_source(file, run.environment), prune=prune, update_secrets=update_secrets)
-    session.check()
-    steps = session.plan.steps
+    source = read_source(file, run.environment)
+    hosts = plan_hosts(run, source, ssh_config)
+    plan, cluster_id = Plan(notes=["the other sections are planned once the cluster exists"]), ""
+    if cluster := hosts.cluster if hosts else run:
+        session = Session(cluster, source, prune=prune, update_secrets=update_secrets)
+        session.check()
+        plan, cluster_id = session.plan, session.observed.cluster_id
+    steps = plan.steps = [*(hosts.steps if hosts else ()), *plan.steps]
     shown = (views.table(steps), Text(f"Plan: {views.summary(steps)}.")) if steps else (Text("No changes."),)
-    run.out.document(views.as_data(session.plan, session.observed.cluster_id), *shown)
-    views.print_warnings(run.out, session.plan)
+    run.out.document(views.as_data(plan, cluster_id), *shown)
+    views.print_warnings(run.out, plan)
+    if hosts and hosts.error:
+        raise hosts.error
     if steps and exit_code:
         raise DifferencesFound(
             f"the cluster differs from {', '.join(file)}", hint="apply it with rpk cluster apply"
         )
+
+
+def plan_hosts(run: Run, source: Source, ssh_config: str | None) -> HostPlan | None:
+    """Plan the deployment section and print its warnings; None if the file has no such section."""
+    if source.deployment is None:
+        return None
+    from rpk.declarative.deployment import HostPlan
+
+    hosts = HostPlan(run, source.deployment, source.desired.cluster_id, ssh_config)
+    for note in hosts.notes:
+        run.out.warning(note)
+    return hosts

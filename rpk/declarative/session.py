@@ -99,7 +99,7 @@ class Session:
         check_placement(run, source.desired, self.observed, self.plan)
         self._skipped: list[Step] = []
         self._revert_path = ""
-        if not any(map(source.desired.concerns, KINDS)):
+        if not any(map(source.desired.concerns, KINDS)) and not source.deployment:
             self.plan.notes.append(f"{source.document.path} declares nothing")
 
     def require_safe(self) -> None:

@@ -58,6 +58,9 @@ class Source:
         file = cluster_file.read(document, any_engine=any_engine)
         _check_object_count(document, file)
         self.desired = Desired(cluster_id=file.cluster_id)
+        self.deployment = file.deployment
+        if file.deployment and file.deployment.release.file:
+            file.deployment.release.file = inputs.path(file.deployment.release.file)
         for name, value in file.properties.items():
             self._add("properties", name, self._property(name, value), ("properties", name))
         for name, text in file.registry.items():

@@ -23,6 +23,8 @@ KINDS = (
     "groups",
 )
 """The kinds of objects in a cluster file, one per section."""
+HOSTS = "hosts"
+"""The kind of the steps of the deployment section."""
 HIDDEN = "[secret]"
 """The placeholder that brokers return for a secret value."""
 KEY_PAIRS = {

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from rpk.config.cluster_file import Secret
 from rpk.declarative.agent import https
 from rpk.declarative.agent.git import CommitCache, Snapshot
+from rpk.declarative.agent.hosts import check_allowed
 from rpk.declarative.agent.settings import AgentSettings
 from rpk.declarative.guards import refuse_internal_topics
 from rpk.declarative.inputs import Inputs
@@ -77,5 +78,6 @@ def _source(settings: AgentSettings, name: str, data: bytes, inputs: Inputs) -> 
         if source.desired.concerns(kind) and kind not in settings.file.allow.kinds:
             hint = "add them to allow.kinds on the agent's host"
             raise source.error(Refusal(kind, None, f"the agent may not change {kind}", hint))
+    check_allowed(settings, source)
     refuse_internal_topics(source, "agent")
     return source

@@ -10,10 +10,12 @@ from pathlib import Path
 from rpk.config.run import Run
 from rpk.declarative.agent import https
 from rpk.declarative.agent.git import CommitCache
+from rpk.declarative.agent.hosts import reconcile_hosts
 from rpk.declarative.agent.pull import pull
 from rpk.declarative.agent.settings import AgentSettings
 from rpk.declarative.agent.status import Status
 from rpk.declarative.session import Session
+from rpk.declarative.source import Source
 from rpk.declarative.steps import Plan, Step
 from rpk.declarative.views import summary
 from rpk.out.errors import RpkError
@@ -22,38 +24,55 @@ from rpk.system import files
 
 def reconcile(run: Run, settings: AgentSettings, cache: CommitCache, *, apply: bool) -> Status:
     """Pull the cluster file, plan, and optionally apply it. Errors are returned in the status, not raised."""
-    status = Status()
+    status, hosts = Status(), None
 
     def on_revision(revision: str) -> None:
         status.revision, status.stage = revision, "file"
 
+    try:
+        source = pull(settings, run.environment, cache, on_revision)
+        if source.deployment:
+            status.stage = "hosts"
+            hosts = reconcile_hosts(
+                run, settings, source.deployment, source.desired.cluster_id, status, apply=apply
+            )
+        if cluster := hosts.cluster if hosts else run:
+            _reconcile_objects(cluster, settings, source, status, apply=apply)
+    except RpkError as error:
+        status.error = error
+    if hosts:
+        status.notes += hosts.notes
+        status.drift = [*hosts.steps, *(status.drift or ())] or status.drift
+        if hosts.error:
+            status.stage, status.error = "hosts", hosts.error
+    return status
+
+
+def _reconcile_objects(
+    run: Run, settings: AgentSettings, source: Source, status: Status, *, apply: bool
+) -> None:
     def on_result(step: Step, error: RpkError | None) -> None:
         if error is None:
             status.applied.append(step)
 
-    try:
-        source = pull(settings, run.environment, cache, on_revision)
-        status.stage = "plan"
-        session = Session(run, source, prune=settings.file.allow.prune)
-        status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
+    status.stage = "plan"
+    session = Session(run, source, prune=settings.file.allow.prune)
+    status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
+    status.notes = _notes(session.plan)
+    session.check()
+    if apply and session.plan.steps:
+        status.stage = "apply"
+        saved = Path(session.save_revert_file())
+        try:
+            outcome = session.apply(on_result)
+        finally:
+            if not _remove_if_duplicate(saved):
+                run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
         status.notes = _notes(session.plan)
-        session.check()
-        if apply and session.plan.steps:
-            status.stage = "apply"
-            saved = Path(session.save_revert_file())
-            try:
-                outcome = session.apply(on_result)
-            finally:
-                if not _remove_if_duplicate(saved):
-                    run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
-            status.notes = _notes(session.plan)
-            done = {(step.kind, step.action, step.key) for step in (*status.applied, *outcome.skipped)}
-            left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
-            status.drift = left or outcome.remaining
-            status.error = None if outcome.is_moving else outcome.failure(len(session.plan.steps))
-    except RpkError as error:
-        status.error = error
-    return status
+        done = {(step.kind, step.action, step.key) for step in (*status.applied, *outcome.skipped)}
+        left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
+        status.drift = left or outcome.remaining
+        status.error = None if outcome.is_moving else outcome.failure(len(session.plan.steps))
 
 
 def _notes(plan: Plan) -> list[str]:

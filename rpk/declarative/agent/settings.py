@@ -38,13 +38,15 @@ class Origin(Remote, forbid_unknown_fields=True):
 
 class Allowed(Struct, forbid_unknown_fields=True):
     """The allow-list: the sections that the cluster file may have, whether it may prune, and the secrets it
-    may reference.
+    may reference. A deployment section needs its `hosts` and one of the `release_sources`.
     """
 
     kinds: list[Kind] = field(default_factory=list)
     prune: bool = False
     secret_variables: list[Name] = field(default_factory=list)
     secret_files: list[Name] = field(default_factory=list)
+    hosts: list[Name] = field(default_factory=list)
+    release_sources: list[Name] = field(default_factory=list)
 
 
 class AgentFile(Struct, forbid_unknown_fields=True):
@@ -56,6 +58,8 @@ class AgentFile(Struct, forbid_unknown_fields=True):
     interval: str = "1m"
     metrics_file: str = ""
     report: Remote | None = None
+    ssh_config: str = ""
+    release_ca_file: str = ""
 
 
 class AgentSettings:
@@ -64,7 +68,8 @@ class AgentSettings:
     def __init__(self, path: str, environment: Mapping[str, str]) -> None:
         document = Document(path)
         self.file = file = document.decode(AgentFile)
-        self.directory = os.path.dirname(os.path.abspath(path))
+        self.own_path = os.path.abspath(path)
+        self.directory = os.path.dirname(self.own_path)
         self.inputs = Inputs(self.directory, environment)
         if bool(file.source.git) == bool(file.source.url):
             raise document.error(("source",), "needs exactly one of git and url")
@@ -85,7 +90,7 @@ class AgentSettings:
                 raise document.error(
                     (key, "url"), "has a login, which is never sent", hint="remove it, and set token instead"
                 )
-        if not file.allow.kinds:
+        if not (file.allow.kinds or file.allow.hosts):
             raise document.error(("allow",), "allows no kinds", hint="for example kinds: [topics, acls]")
         try:
             self.interval_s = parse_duration(file.interval, option_name="interval")

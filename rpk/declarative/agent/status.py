@@ -9,7 +9,7 @@ from typing import Any
 
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
-from rpk.declarative.state import KINDS
+from rpk.declarative.state import HOSTS, KINDS
 from rpk.declarative.steps import Step
 from rpk.out.errors import RpkError
 
@@ -24,7 +24,7 @@ class Status:
     """
 
     stage: str = "source"
-    """The stage in which the round ended: source, file, plan or apply."""
+    """The stage in which the round ended: source, file, hosts, plan or apply."""
     revision: str = ""
     cluster_id: str = ""
     applied: list[Step] = field(default_factory=list)
@@ -72,7 +72,7 @@ class Status:
                 gauge("drift", "Differences left after the last round.", "kind"),
                 Counter(step.kind for step in self.drift),
             )
-            for kind in KINDS:
+            for kind in (*KINDS, HOSTS):
                 drift.labels(kind).set(counts[kind])
         return generate_latest(registry)
 
