@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import struct
 from collections.abc import Iterator
+from functools import cached_property
 from typing import Any
 
 from avro.schema import Schema
@@ -23,9 +24,12 @@ from engine.schemas.avro_scalars import (
     LONG,
     SchemaMismatch,
     binary_as_json,
+    decimal_type,
     is_big_decimal,
 )
 from engine.schemas.avro_schemas import load, read
+from engine.schemas.avro_times import is_temporal
+from engine.schemas.cell_types import WHOLE, ColumnTypes
 from engine.schemas.json_text import read_record, write_record
 from engine.schemas.source import Reference, Source
 
@@ -40,6 +44,13 @@ class AvroRecords:
         """Load the schema. Raises `InvalidSchema`."""
         references = (Reference(name, _without_logical_types(text)) for name, text in source.references)
         self._schema = load(Source(_without_logical_types(source.text), tuple(references)), lenient=True)
+
+    @cached_property
+    def column_types(self) -> ColumnTypes:
+        """The types of the top-level fields."""
+        if self._schema.type != "record":
+            return {WHOLE: _json_types(self._schema)}
+        return {field.name: _json_types(field.type) for field in self._schema.fields}
 
     def encode(self, text: bytes) -> bytes:
         """Encode a JSON record. Raises ValueError."""
@@ -219,3 +230,16 @@ def _without_logical_types(text: str) -> str:
         return node
 
     return json.dumps(renamed(read(text)))
+
+
+def _json_types(schema: Schema) -> set[str]:
+    match schema.type:
+        case "union":
+            return {each for branch in schema.schemas for each in _json_types(branch)}
+        case "int" | "long" | "float" | "double":
+            return {"number", "time"} if is_temporal(schema) else {"number"}
+        case "bytes" | "fixed" | "enum":
+            return {"number" if decimal_type(schema) else "string"}
+        case "record" | "map":
+            return {"object"}
+    return {schema.type}

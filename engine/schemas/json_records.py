@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+from functools import cached_property
 from itertools import pairwise
+from typing import Any
 
 import jsonschema_rs
 
+from engine.schemas.cell_types import WHOLE, ColumnTypes
 from engine.schemas.json_text import read_record
 from engine.schemas.json_validators import validator
 from engine.schemas.source import Source
@@ -18,6 +21,18 @@ class JsonRecords:
     def __init__(self, source: Source) -> None:
         """Compile the schema. Raises ValueError."""
         self._schema = validator(source)
+        self._text = source.text
+
+    @cached_property
+    def column_types(self) -> ColumnTypes:
+        """The types of the top-level fields."""
+        root = json.loads(self._text)
+        columns: dict[str, set[str]] = {}
+        for part in _alternatives(root, root):
+            for name, field in part.get("properties", {}).items():
+                columns[name] = columns.get(name, set()) | _types(root, field)
+        own = _types(root, root)
+        return columns if columns or not own or "object" in own else {WHOLE: own}
 
     def encode(self, text: bytes) -> bytes:
         """Validate a record as strict JSON and against the schema, and return it unchanged. Raises ValueError."""
@@ -67,3 +82,25 @@ class JsonRecords:
         except jsonschema_rs.ValidationError as error:
             path = "/".join(map(str, error.instance_path))
             raise ValueError(f"{path or 'the record'}: {error.message}") from None
+
+
+def _alternatives(root: object, schema: object) -> list[dict[str, Any]]:
+    """Return a schema, its allOf, anyOf and oneOf parts, and the targets of its references within the document."""
+    found: dict[int, dict[str, Any]] = {}
+    pending = [schema]
+    while pending:
+        part = pending.pop()
+        if isinstance(part, dict) and id(part) not in found:
+            found[id(part)] = part
+            pending += [each for key in ("allOf", "anyOf", "oneOf") for each in part.get(key, ())]
+            if (reference := part.get("$ref", "")).startswith("#/"):
+                target = root
+                for name in reference.split("/")[1:]:
+                    target = target.get(name) if isinstance(target, dict) else None
+                pending.append(target)
+    return list(found.values())
+
+
+def _types(root: object, schema: object) -> set[str]:
+    named = (part.get("type", ()) for part in _alternatives(root, schema))
+    return {each for types in named for each in ([types] if isinstance(types, str) else types)}

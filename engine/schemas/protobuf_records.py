@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+from functools import cached_property
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from google.protobuf.message import DecodeError, EncodeError
 
+from engine.schemas.cell_types import ColumnTypes
 from engine.schemas.json_text import read_record
 from engine.schemas.protobuf_json import check_message, in_schema_order
 from engine.schemas.protobuf_schemas import compiled
@@ -35,6 +37,12 @@ class ProtobufRecords:
             self._name = f"{prefix}{self._name}"
         if self._name not in self._indexes_by_name:
             raise ValueError(f"the schema has no message {name!r}; it has {', '.join(self._indexes_by_name)}")
+
+    @cached_property
+    def column_types(self) -> ColumnTypes:
+        """The types of the top-level fields."""
+        fields = self._type(self._name).DESCRIPTOR.fields
+        return {name: _json_types(field) for field in fields for name in (field.name, field.json_name)}
 
     def encode(self, text: bytes) -> bytes:
         """Encode a JSON record as message indexes followed by the message. Raises ValueError."""
@@ -140,3 +148,13 @@ def _read_indexes(data: bytes) -> tuple[tuple[int, ...], int]:
             raise ValueError("its message indexes are negative, or not zigzag-encoded")
         numbers.append(value >> 1)
     return tuple(numbers[1:]) or (0,), at
+
+
+def _json_types(field: Any) -> set[str]:  # noqa: ANN401 - a FieldDescriptor
+    if field.default_value == []:  # repeated; protobuf's releases differ in their attribute for that
+        return {"array", "object"}
+    if (message := field.message_type) is None:
+        return {"boolean"} if field.type == field.TYPE_BOOL else {"string", "null"}  # numbers may be quoted
+    if message.file.name == "google/protobuf/wrappers.proto":
+        return _json_types(message.fields[0])
+    return {"object", "time"}

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from engine.model.schema_tag import Headers
+    from engine.schemas.cell_types import ColumnTypes
     from engine.schemas.source import Source
     from rpk.client.registry import RegistryClient
     from rpk.config.run import Run
@@ -23,6 +24,10 @@ BY_TOPIC = "topic"
 
 class Records(Protocol):
     """A codec for one schema. Its methods raise ValueError for invalid input."""
+
+    @property
+    def column_types(self) -> ColumnTypes:
+        """The types of the top-level fields."""
 
     def encode(self, text: bytes) -> bytes:
         """Encode JSON text in the schema's binary format."""
@@ -45,6 +50,14 @@ class SchemaRecords:
         self._known: dict[tuple[int | UUID, str | None], Records | RpkError] = {}
         self._latest: dict[str, int] = {}
         self._key_schemas: dict[int, bool] = {}
+        self.outage: RpkError | None = None
+        """The last failure to fetch a schema that says nothing about the record, unlike an unknown schema ID."""
+
+    def raise_outage(self, action: str) -> None:
+        """Raise `outage`, if there is one, as the reason why `action` failed."""
+        if self.outage is not None:
+            self.outage.message = f"{action}: {self.outage.message}"
+            raise self.outage
 
     def encode(self, schema: str, subject: str, message: str | None, text: bytes) -> bytes:
         """Encode JSON text as a record with a schema prefix.
@@ -117,6 +130,9 @@ class SchemaRecords:
                 known = self._build_codec(schema_id, message)
             except NotFound as error:  # cache the failure too
                 known = error
+            except RpkError as error:
+                self.outage = error
+                raise
             self._known[schema_id, message] = known
         if isinstance(known, RpkError):
             raise known.with_traceback(None)  # otherwise the traceback grows with each record

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import codecs
+
 MARK = "\ufeff"
 _ENCODINGS = ("utf-8", "utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be")
 _MARKS = (b"\xef\xbb\xbf", b"\xff\xfe\0\0", b"\0\0\xfe\xff", b"\xff\xfe", b"\xfe\xff")
@@ -18,3 +20,22 @@ def text_encoding(head: bytes) -> str:
     if len(head) >= 2 and head[:2].count(0) == 1:
         unmarked = "utf-16-le" if head[0] else "utf-16-be"
     return marked_encoding(head) or unmarked
+
+
+class TextDecoder:
+    """An incremental text decoder that detects the encoding from the first bytes."""
+
+    def __init__(self, errors: str = "strict") -> None:
+        self._errors = errors
+        self._head = b""
+        self._decoder: codecs.IncrementalDecoder | None = None
+
+    def decode(self, data: bytes, *, final: bool) -> str:
+        if self._decoder is not None:
+            return self._decoder.decode(data, final)
+        self._head += data
+        if len(self._head) < 4 and not final and not self._head.startswith(b"{}"):
+            return ""
+        self._decoder = codecs.getincrementaldecoder(text_encoding(self._head))(self._errors)
+        head, self._head = self._head, b""
+        return self._decoder.decode(head, final)

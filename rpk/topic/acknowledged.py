@@ -21,6 +21,8 @@ _PER_RECORD_ERRORS = frozenset((10, 18, 32, 87))
 _PURGED = frozenset((-152, -151))
 _TOO_LARGE = 10
 _TIMED_OUT = -192
+_UNSUPPORTED_CODEC = (43, 76)
+"""UNSUPPORTED_FOR_MESSAGE_FORMAT, with which Azure Event Hubs rejects snappy, and UNSUPPORTED_COMPRESSION_TYPE."""
 Message = Any
 
 
@@ -182,6 +184,8 @@ class DeliveryReports:
         needed = {"topic": ("write", topic), "cluster": ("write", f"topic {topic}")}
         required_acls = RequiredAcls(self._settings.principal, needed, self._settings.client_address)
         failure = library_error(error, f"cannot produce to topic {topic}", required_acls)
+        if code in _UNSUPPORTED_CODEC and self._codec:
+            failure.hint = f"the broker may not support {COMPRESSIONS[self._codec]} compression: try -z none"
         if self._diagnosis is None:
             return failure
         if code == _TIMED_OUT:

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from rpk.topic.produce_session import RecordDefaults
 
 DEFAULT_OUTPUT = r"Produced to partition %p at offset %o with timestamp %d.\n"
+SEPARATORS = {"csv": ",;\t", "tsv": "\t"}
+"""The separators that each table format may have."""
 PARTITION_MAX = 0x7FFF_FFFF
 TRANSACTIONAL_ID_BYTES_MAX = 0x7FFF
 AUTO_CREATION_S = 5.0
@@ -56,7 +58,7 @@ EXAMPLES = (
 )
 OUTPUT = {"(record format)": "the --output-format layout, for each acknowledged record"}
 COMPLETIONS = {
-    "format": lambda: ("json", "ndjson", "kcat", "value"),
+    "format": lambda: ("json", "ndjson", "kcat", "value", "csv", "tsv"),
     "output_format": lambda: (r"%o\n", r"%p:%o\n"),
     "compression": lambda: ("none", "gzip", "snappy", "lz4", "zstd"),
     "acks": lambda: ("-1", "0", "1"),
@@ -148,9 +150,16 @@ def _reader(
     strict: bool,
     keep_partitions: bool,
     encoded: bool,
+    key_column: str | None,
 ) -> Reader:
     from rpk.topic.record_formats import JSON_WORDS, partition_keeping_reader, reader_for
 
+    if format in SEPARATORS and not keep_partitions:
+        from rpk.out.records.csv_reader import CsvReader
+
+        return CsvReader(SEPARATORS[format], key_column)
+    if key_column is not None:
+        raise UsageError("--key-column requires -f csv or -f tsv")
     if not keep_partitions:
         out = current().out
         return reader_for(
@@ -183,7 +192,7 @@ def command(
             "-f",
             "--format",
             metavar="FORMAT",
-            help="Input format: a layout, json, ndjson, kcat or value.",
+            help="Input format: a layout, json, ndjson, kcat, value, csv or tsv.",
         ),
     ] = r"%v\n",
     output_format: Annotated[
@@ -271,6 +280,10 @@ def command(
         bool,
         Option("--keep-partitions", help="Produce each JSON record to the partition in its partition field."),
     ] = False,
+    key_column: Annotated[
+        str | None,
+        Option("--key-column", metavar="NAME", help="Column of csv or tsv input to use as the key."),
+    ] = None,
 ) -> None:
     r"""Read records from stdin and produce them.
 
@@ -287,13 +300,16 @@ def command(
     schema ID. Reading stops at the first record that does not match the schema. Blank lines are skipped, or
     produced as tombstones with -Z.
 
+    With -f csv or tsv, each row becomes a JSON object with the names in the header row. Its values are strings,
+    unless --schema-id gives them other types.
+
     With --transactional-id, read-committed consumers see all records at once, after the whole input has been
     produced. Any failure, including Ctrl-C, aborts the transaction. The transaction times out after 15 minutes, and
     another producer with the same ID aborts it.
     """
     run = current()
     collect_infrequently()
-    from rpk.client.records.producer import COMPRESSIONS, ProducerOptions
+    from rpk.client.records.producer import ProducerOptions
     from rpk.out.colour import is_terminal
     from rpk.out.records.formatter import Formatter
     from rpk.topic.record_formats import JSON_WORDS, reject_unknown_format
@@ -305,18 +321,7 @@ def command(
     ):
         if old is not None:
             run.out.warning(f"{flag} is deprecated and has no effect")
-    if compression not in COMPRESSIONS:
-        raise UsageError(f"unknown --compression {compression}", hint=f"use one of {', '.join(COMPRESSIONS)}")
-    if transactional_id is not None and (acks != -1 or not transactional_id):
-        raise UsageError("a transaction requires a transactional ID and --acks -1")
-    if len((transactional_id or "").encode()) > TRANSACTIONAL_ID_BYTES_MAX:
-        raise UsageError(f"the transactional ID is longer than {TRANSACTIONAL_ID_BYTES_MAX} bytes")
-    if acks not in (-1, 0, 1):
-        raise UsageError(f"invalid --acks {acks}", hint="use -1, 0 or 1")
-    if not -1 <= partition <= PARTITION_MAX:
-        raise UsageError(f"--partition {partition} is not a partition number")
-    if max_message_bytes != -1 and not 1000 <= max_message_bytes <= 1_000_000_000:
-        raise UsageError(f"--max-message-bytes must be between 1000 and 1000000000, got {max_message_bytes}")
+    _check_flags(compression, acks, transactional_id, partition, max_message_bytes)
     headers = tuple(parse_header(text) for text in header or ())
     check = TopicCheck(run, create=allow_auto_topic_creation and not dry_run)
     reader = _reader(
@@ -327,6 +332,7 @@ def command(
         strict=strict,
         keep_partitions=keep_partitions,
         encoded=bool(schema_id),
+        key_column=key_column,
     )
     reject_unknown_format("--output-format", output_format, ())
     formatter = Formatter(output_format, terminal=is_terminal(run.out.stdout)) if output_format else None
@@ -337,10 +343,16 @@ def command(
             "missing topic", hint=f"omit -t, as in rpk topic produce {timestamp}" if timestamp else hint
         )
     if any((schema_id, schema_key_id, schema_type, schema_key_type)):
+        import json
+
         from rpk.topic.schemas import encoding_reader, selected_schema
 
         values = selected_schema("value", schema_id, schema_type)
         keys = selected_schema("key", schema_key_id, schema_key_type)
+        if format in SEPARATORS:
+            values = values and values._replace(to_row=json.loads)
+            if keys and key_column:
+                keys = keys._replace(to_row=lambda cell: {key_column: cell.decode()})
         topic_override = topic if format in JSON_WORDS else None
         reader = encoding_reader(
             run,
@@ -394,6 +406,25 @@ def command(
         _produce(run, reader, producer, formatter, defaults, check_topic, options)
 
 
+def _check_flags(
+    compression: str, acks: int, transactional_id: str | None, partition: int, max_message_bytes: int
+) -> None:
+    from rpk.client.records.producer import COMPRESSIONS
+
+    if compression not in COMPRESSIONS:
+        raise UsageError(f"unknown --compression {compression}", hint=f"use one of {', '.join(COMPRESSIONS)}")
+    if transactional_id is not None and (acks != -1 or not transactional_id):
+        raise UsageError("a transaction requires a transactional ID and --acks -1")
+    if len((transactional_id or "").encode()) > TRANSACTIONAL_ID_BYTES_MAX:
+        raise UsageError(f"the transactional ID is longer than {TRANSACTIONAL_ID_BYTES_MAX} bytes")
+    if acks not in (-1, 0, 1):
+        raise UsageError(f"invalid --acks {acks}", hint="use -1, 0 or 1")
+    if not -1 <= partition <= PARTITION_MAX:
+        raise UsageError(f"--partition {partition} is not a partition number")
+    if max_message_bytes != -1 and not 1000 <= max_message_bytes <= 1_000_000_000:
+        raise UsageError(f"--max-message-bytes must be between 1000 and 1000000000, got {max_message_bytes}")
+
+
 def _produce(
     run: Run,
     reader: Reader,
@@ -445,6 +476,10 @@ def _produce(
                     )
 
             error = session.run(source, interrupt, report)
+        if count := session.possible_duplicates():
+            run.out.warning(
+                f"up to {count} records may be duplicates, because they were sent again; --acks -1 prevents that"
+            )
         keep = error is None and not interrupt.signal_number
         if producer.end(run.timeout_s(TRANSACTION_STEP_S), keep=keep) and not keep:
             run.out.notice("the transaction was aborted: read-committed consumers will not see its records")

@@ -1,23 +1,26 @@
 """Reads records from a stream and produces them, printing acknowledgements as they come.
 
-Input is consumed as it arrives; while nothing arrives, acknowledgements are waited for. Nothing is buffered
-beyond one chunk of input and what the producer has in flight.
+Input is read as it arrives, but no faster than it is acknowledged (`produce_pacing`).
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Any, NamedTuple, cast
 
-from rpk.client.records.producer import OutgoingRecord, RecordProducer
+from rpk.client.records.producer import RETRY_BACKOFF_S, OutgoingRecord, RecordProducer
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.records.incoming import InputRecord, Reader
 from rpk.topic.acknowledged import DeliveryReports
 from rpk.topic.interrupt import Interrupt
+from rpk.topic.produce_pacing import Pacer
 from rpk.topic.record_streams import InputStream
 from rpk.topic.stalled import StallDetector
 
 _ACK_WAIT_S = 0.01
+_IDLE_S = 1.0
+"""How often an idle producer is polled, so that its events do not accumulate."""
 _INTERRUPTED_FLUSH_S = 1.5
 
 
@@ -67,6 +70,7 @@ class ProduceSession:
     ) -> None:
         self._reader = reader
         self._stall = stall
+        self._pacer = Pacer()
         self._producer = producer
         self._acks = acks
         self._defaults = defaults
@@ -89,21 +93,39 @@ class ProduceSession:
         report: called frequently with the number of completed records.
         """
         while not interrupt.signal_number and not self._acks.has_fatal_error and self._reading_error is None:
-            in_flight = self._producer.in_flight
-            report(max(self._acks.read - in_flight, 0))
-            wait_s = 0.0 if in_flight else None
-            chunk = source.read(wait_s)
+            in_flight, now_s = self._producer.in_flight, time.monotonic()
+            report(self._completed())
+            while self._producer.throttles:
+                self._pacer.throttled(self._producer.throttles.pop(), now_s)
+            allowed = self._pacer.allowed_bytes(now_s)
+            chunk = source.read(0.0 if in_flight else _IDLE_S, allowed) if allowed else None
             if chunk is None:
-                self._producer.poll(_ACK_WAIT_S)
+                # Without success reports, no event ends the poll early.
+                wait_s = min(max(self._pacer.waited_s(now_s) / 4, 0.001), _ACK_WAIT_S)
+                self._producer.poll(wait_s if in_flight or not allowed else 0)
                 self._acks.drain()
-                self._stall.check(self._acks.acked + self._acks.failed)
+                if in_flight:
+                    self._stall.check(self._completed())
                 continue
+            now_s = time.monotonic()
             if not chunk:
                 self._take(self._reader.finish(), 0)
+                self._pacer.sent(self._acks.read, 0, now_s)
                 break
             self._take(self._reader.feed(chunk), len(chunk))
+            self._pacer.sent(self._acks.read, len(chunk), now_s)
         self._flush(interrupt, report)
         return self._acks.error(self._reading_error)
+
+    def possible_duplicates(self) -> int:
+        """Return how many records a retry may have stored twice."""
+        self._completed()
+        return self._producer.resent_records() if self._pacer.slowest_s >= RETRY_BACKOFF_S else 0
+
+    def _completed(self) -> int:
+        count = max(self._acks.read - self._producer.in_flight, 0)
+        self._pacer.completed(count, time.monotonic())
+        return count
 
     def _take(self, records: list[InputRecord], size_bytes: int) -> None:
         self._reading_error = self._reader.error
@@ -151,13 +173,13 @@ class ProduceSession:
     def _flush(self, interrupt: Interrupt, report: Callable[[int], None]) -> None:
         """Wait for the records in flight; after a signal, only briefly."""
         waited_s = 0.0
-        while in_flight := self._producer.in_flight:
-            report(max(self._acks.read - in_flight, 0))
-            self._producer.poll(0.1)
+        while self._producer.in_flight:
+            report(self._completed())
+            self._producer.poll(_ACK_WAIT_S)
             self._acks.drain()
-            self._stall.check(self._acks.acked + self._acks.failed)
+            self._stall.check(self._completed())
             if interrupt.signal_number:
-                waited_s += 0.1
+                waited_s += _ACK_WAIT_S
                 if waited_s > _INTERRUPTED_FLUSH_S:
                     self._producer.purge()
         self._acks.drain()

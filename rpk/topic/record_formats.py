@@ -41,7 +41,7 @@ def reader_for(
     lines: passed to `LayoutReader`. keeps_cr: False if a schema encodes the values, which drops carriage
     returns.
     """
-    reject_unknown_format("--format", format)
+    reject_unknown_format("--format", format, (*WORDS, "csv", "tsv"))
     if format in JSON_WORDS:
         from rpk.out.records.json_reader import JsonReader, from_envelope, from_kcat
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, TextIO
 
 from rpk.out.errors import output_lost
 from rpk.out.output import Output
+from rpk.system.platform import IS_MACOS, wait_writable
 
 if TYPE_CHECKING:
     from rpk.topic.interrupt import Interrupt
@@ -21,7 +22,7 @@ GRACE_S = 2.0
 """How long a write that has begun may continue after a signal."""
 _PIPE_BYTES = 1 << 20
 _F_SETPIPE_SZ = 1031
-_POLL_MS = 100
+_POLL_S = 0.1
 
 
 class InputStream:
@@ -50,13 +51,14 @@ class InputStream:
     def is_terminal(self) -> bool:
         return self.fd >= 0 and os.isatty(self.fd)
 
-    def read(self, wait_s: float | None) -> bytes | None:
+    def read(self, wait_s: float | None, size_bytes: int = CHUNK_BYTES) -> bytes | None:
         """Return the available bytes: b"" at end of input, or None on a signal or after `wait_s` (None: no timeout)."""
         if not self._is_file:
             ready, _, _ = select.select([self.fd, self._wake_fd], [], [], wait_s)
             if self.fd not in ready:
                 return None
-        chunk = os.read(self.fd, CHUNK_BYTES) if self.fd >= 0 else self._buffer.read(CHUNK_BYTES)
+        size_bytes = min(size_bytes, CHUNK_BYTES)
+        chunk = os.read(self.fd, size_bytes) if self.fd >= 0 else self._buffer.read(size_bytes)
         self._read_bytes += len(chunk)
         return chunk
 
@@ -106,7 +108,7 @@ class OutputStream:
         deadline_s = None
         while written < len(data):
             # A write that starts on a writable descriptor returns its count when a signal interrupts it.
-            is_writable = self._poll.poll(_POLL_MS)
+            is_writable = wait_writable(self._fd, _POLL_S)
             end = len(data)
             if interrupt is not None and interrupt.signal_number:
                 deadline_s = deadline_s or time.monotonic() + GRACE_S
@@ -122,7 +124,7 @@ class OutputStream:
 
     def check_reader(self) -> None:
         """Raise BrokenPipeError if the reader has closed the pipe, without writing anything."""
-        if any(event & select.POLLERR for _, event in self._poll.poll(0)):
+        if any(event & (select.POLLERR | select.POLLHUP * IS_MACOS) for _, event in self._poll.poll(0)):
             raise BrokenPipeError
 
 

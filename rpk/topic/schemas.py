@@ -6,6 +6,7 @@ from codecs import BOM_UTF8
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from engine.model.schema_tag import HEADERS, tag_header
+from engine.schemas.cell_types import typed_row
 from rpk.client.record_display import Display
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
 from rpk.client.records.header_names import text_header_names
@@ -15,7 +16,7 @@ from rpk.out.records.errors import InputError
 from rpk.out.records.view import RecordProxy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from rpk.config.run import Run
     from rpk.out.records.incoming import InputRecord, Reader
@@ -32,10 +33,16 @@ class SelectedSchema(NamedTuple):
     """``key`` or ``value``."""
     schema: str
     message: str | None = None
+    to_row: Callable[[bytes], Mapping[str, str]] | None = None
+    """For table input: returns the cells of a key or value, which the schema then types."""
 
     def encode(self, records: SchemaRecords, topic: str, text: bytes) -> bytes:
         """Encode JSON text with this schema; the subject is `TOPIC-key` or `TOPIC-value`."""
-        return records.encode(self.schema, f"{topic}-{self.side}", self.message, text)
+        subject = f"{topic}-{self.side}"
+        if self.to_row is not None:
+            schema_id = records.latest_id(subject) if self.schema == BY_TOPIC else int(self.schema)
+            text = typed_row(self.to_row(text), records.codec(schema_id, self.message).column_types)
+        return records.encode(self.schema, subject, self.message, text)
 
 
 def selected_schema(side: str, schema: str | None, message: str | None) -> SelectedSchema | None:
@@ -127,7 +134,7 @@ class EncodingReader:
             side in self.fields
             and not _content(fields[side])
             and not (side == "value" and self._empty_is_null)
-            for side, _, _ in self._selected
+            for side, *_ in self._selected
         )
 
     def _encode(self, record: InputRecord, selected: SelectedSchema) -> None:
@@ -196,6 +203,8 @@ class Decoder:
         self._records = records
         self._sides = sides
         self._warn = warn
+        self.requires_registry = False
+        """Whether a registry failure stops the read, because its records would be committed or processed undecoded."""
         self.failed = 0
         self.reason = ""
         """The first decoding error."""
@@ -229,8 +238,13 @@ class Decoder:
         self, record: RecordView, headers: Headers | None
     ) -> tuple[bytes | None, bytes | None, str | None]:
         """Return the decoded key and value, and the error if either failed to decode."""
+        self._records.outage = None
         key, key_error = self._part(record.key(), headers, "key")
         value, value_error = self._part(record.value(), headers, "value")
+        if self.requires_registry and (key_error or value_error):
+            self._records.raise_outage(
+                f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}"
+            )
         return key, value, value_error or (key_error and f"the key: {key_error}")
 
     def _part(

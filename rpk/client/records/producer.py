@@ -16,7 +16,13 @@ import confluent_kafka
 
 from rpk.client.deadline import Deadline
 from rpk.client.records.header_names import check_header_name
-from rpk.client.records.librdkafka import FATAL, FATAL_CAUSE_S, library_error, librdkafka_settings
+from rpk.client.records.librdkafka import (
+    FATAL,
+    FATAL_CAUSE_S,
+    SOCKET_TIMEOUT_MS,
+    library_error,
+    librdkafka_settings,
+)
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.out.errors import OperationFailed, UsageError
 
@@ -33,6 +39,11 @@ DELIVERY_TIMEOUT_DEFAULT_MS = 120_000
 RECORD_BYTES_MAX = 1_000_000
 TRANSACTION_TIMEOUT_MS = 900_000
 """The brokers' default for the maximum transaction timeout."""
+UNSAFE_RETRY_MS = 60_000
+"""The socket timeout without idempotence, where a retry can duplicate. Brokers throttle for up to 30 s."""
+RETRY_BACKOFF_S = 0.08
+"""librdkafka's shortest pause before a retry."""
+_STATISTICS_MS = 250
 _BATCH = 10_000
 _RECORD_OVERHEAD_BYTES = 36
 """librdkafka adds this to a record's size before comparing it with message.max.bytes."""
@@ -147,6 +158,17 @@ class RecordProducer:
                 None
             ),  # each record reports its own failure; librdkafka would write to stderr
         }
+        self.throttles: list[float] = []
+        """The throttle delays, in seconds, that brokers have imposed; the caller removes them."""
+        self._statistics: deque[str] = deque(maxlen=1)
+        throttles = self.throttles
+        config["throttle_cb"] = lambda event: throttles.append(event.throttle_time)
+        if options.acks != -1 and run.settings.is_default("globals.request_timeout_overhead"):
+            config["socket.timeout.ms"] = max(
+                min(UNSAFE_RETRY_MS, options.delivery_timeout_ms // 2), SOCKET_TIMEOUT_MS
+            )
+        if options.acks == 1:
+            config |= {"statistics.interval.ms": _STATISTICS_MS, "stats_cb": self._statistics.append}
         if options.transactional_id is not None:
             config["transactional.id"] = options.transactional_id
             config["transaction.timeout.ms"] = TRANSACTION_TIMEOUT_MS
@@ -355,6 +377,17 @@ class RecordProducer:
                     return
             with suppress(self._exception):
                 self._producer.list_topics(self._topic, timeout=_METADATA_S)
+
+    def resent_records(self) -> int:
+        """Return how many records were sent again without idempotence. Waits for librdkafka's next statistics."""
+        import json
+
+        self._poll(0)
+        self._statistics.clear()
+        deadline = Deadline(10 * _STATISTICS_MS / 1000)
+        while self._options.acks == 1 and not self._statistics and not deadline.is_expired:
+            self._poll(_CAPACITY_WAIT_S)
+        return max(int(json.loads(self._statistics[0])["txmsgs"]) - self._sent, 0) if self._statistics else 0
 
     def purge(self) -> None:
         """Fail all unacknowledged records."""

@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import base64
 import binascii
-import codecs
 import json
 from collections.abc import Callable
 from difflib import get_close_matches
 
-from rpk.out.byte_order_mark import MARK, text_encoding
+from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.records.errors import InputError, UnexpectedEnd
 from rpk.out.records.incoming import RECORD_BYTES_MAX, InputRecord
 
@@ -180,24 +179,6 @@ def from_kcat(item: dict[str, object]) -> InputRecord:
     return _finish(item, record, _integer(item, "ts"))
 
 
-class _TextDecoder:
-    """An incremental text decoder that detects the encoding from the first bytes."""
-
-    def __init__(self) -> None:
-        self._head = b""
-        self._decoder: codecs.IncrementalDecoder | None = None
-
-    def decode(self, data: bytes, *, final: bool) -> str:
-        if self._decoder is not None:
-            return self._decoder.decode(data, final)
-        self._head += data
-        if len(self._head) < 4 and not final and not self._head.startswith(b"{}"):
-            return ""
-        self._decoder = codecs.getincrementaldecoder(text_encoding(self._head))()
-        head, self._head = self._head, b""
-        return self._decoder.decode(head, final)
-
-
 class JsonReader:
     """A `Reader` for a stream of JSON objects."""
 
@@ -205,7 +186,7 @@ class JsonReader:
         self.fields = frozenset(("topic", "key", "value", "headers", "timestamp"))
         self.error: InputError | None = None
         self._convert = convert
-        self._decode = _TextDecoder()
+        self._decode = TextDecoder()
         self._scan = json.JSONDecoder(parse_float=_number, parse_constant=_reject_constant).raw_decode
         self._pending = ""
         self._reparse_at_length = 0

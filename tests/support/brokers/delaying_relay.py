@@ -1,6 +1,7 @@
 """A relay that makes a local broker behave like a distant one."""
 
 import asyncio
+import math
 import threading
 from collections import Counter
 from contextlib import closing, suppress
@@ -18,7 +19,10 @@ class DelayingRelay:
     Responses name the relay instead of the broker. `requests` counts requests by API key.
     """
 
-    def __init__(self, broker: str, delay_s: float) -> None:
+    def __init__(self, broker: str, delay_s: float, *, bytes_per_s: float = math.inf) -> None:
+        self._bytes_per_s = bytes_per_s
+        self.lost_response_to: int | None = None
+        """An API key. Its next request reaches the broker, and the connection then breaks."""
         self._host, _, port = broker.rpartition(":")
         self._port, self._delay_s = int(port), delay_s
         self.requests: Counter[int] = Counter()
@@ -44,6 +48,7 @@ class DelayingRelay:
 
     async def _relay(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
         to_rewrite: set[bytes] = set()
+        to_lose: set[bytes] = set()
         delayed: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(64)
         actual, relayed = (self._host.encode() + port.to_bytes(4) for port in (self._port, self._own_port))
 
@@ -53,11 +58,17 @@ class DelayingRelay:
                 self.requests[api_key] += 1
                 if api_key in _ADDRESS_APIS:
                     to_rewrite.add(correlation_id)
+                await asyncio.sleep(len(frame) / self._bytes_per_s)
+                if api_key == self.lost_response_to:
+                    self.lost_response_to = None
+                    to_lose.add(correlation_id)
                 to_broker.write(frame)
                 await to_broker.drain()
 
         async def receive() -> None:
             while frame := await _frame(from_broker):
+                if frame[4:8] in to_lose:
+                    raise ConnectionResetError
                 if frame[4:8] in to_rewrite:
                     to_rewrite.remove(frame[4:8])
                     frame = frame.replace(actual, relayed)

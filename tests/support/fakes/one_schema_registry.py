@@ -1,0 +1,31 @@
+"""A Schema Registry that has one JSON Schema under every ID, and can be made unavailable."""
+
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class _Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        body = json.dumps({"schemaType": "JSON", "schema": json.dumps(self.server.schema)}).encode()
+        self.send_response(200 if self.server.is_available else 503)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_arguments):
+        pass
+
+
+class OneSchemaRegistry(ThreadingHTTPServer):
+    """A context manager that serves at `address`."""
+
+    def __init__(self, schema=None):
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.schema, self.is_available = schema or {}, True
+        self.address = f"127.0.0.1:{self.server_port}"
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def __exit__(self, *_exception):
+        self.shutdown()
+        self.server_close()
