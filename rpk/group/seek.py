@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from typing import TYPE_CHECKING, Annotated
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import TopicPartition
     from rpk.config.run import Run
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk group seek billing --to start", "consume everything again"),
     ("rpk group seek billing --to @-1h --topics orders --dry-run", "preview rewinding one topic by an hour"),
@@ -73,6 +75,10 @@ def command(
     dry_run: Annotated[
         bool, Option("--dry-run", "--dry", help="Show the plan without changing offsets.")
     ] = False,
+    to_offset: Annotated[
+        list[str] | None,
+        Option("--to-offset", metavar="LIST", help="Seek partitions to offsets, such as orders/0=42."),
+    ] = None,
 ) -> None:
     """Reset the committed offsets of an empty group.
 
@@ -80,12 +86,14 @@ def command(
     first record written at or after it, or the end of the partition if there is no such record.
     """
     run = current()
-    if sum(each is not None for each in (to, to_group, to_file)) != 1:
+    if sum(each is not None for each in (to, to_group, to_file, to_offset)) != 1:
         raise UsageError(
-            "specify exactly one of --to, --to-group and --to-file", hint="for example: --to start"
+            "specify exactly one of --to, --to-group and --to-file",
+            hint="for example: --to start, or else --to-offset orders/0=42",
         )
     names = comma_separated(topics)
     timestamp = None if to is None else timestamp_of(to)
+    given = dict(map(_partition_offset, ",".join(to_offset).split(","))) if to_offset else {}
     with connect(run) as client:
         exists = check_empty(client, group)
         committed = {
@@ -95,14 +103,14 @@ def command(
         if timestamp is not None:
             targets = offsets_by_time(client, group, committed, timestamp, names, allow_new=allow_new_topics)
         else:
-            offsets = (
+            offsets = given or (
                 partition_offsets(to_file) if to_file is not None else offsets_of_group(client, str(to_group))
             )
             targets = {key: offset for key, offset in offsets.items() if not names or key[0] in names}
             refuse_new_topics(group, committed, targets, allow_new=allow_new_topics)
         if not targets:
             if timestamp is None:
-                source = to_file if to_file is not None else f"group {to_group}"
+                source = "--to-offset" if given else to_file if to_file is not None else f"group {to_group}"
                 raise NotFound(
                     f"{source} has no offsets" + (f" for {', '.join(names)}" if names else ""),
                     hint="check --topics" if names else "check the source, or use --to",
@@ -110,6 +118,13 @@ def command(
             raise _no_offsets(client, group, exists=exists)
         errors = predict_errors(client, targets) if dry_run else client.groups.commit(group, targets)
     report(run, committed, targets, errors)
+
+
+def _partition_offset(text: str) -> tuple[TopicPartition, int]:
+    match = re.fullmatch(r"(\S+)/(\d{1,9})=(\d{1,18})", text.strip(), re.ASCII)
+    if match is None:
+        raise UsageError(f"--to-offset {text} is not TOPIC/PARTITION=OFFSET", hint="for example: orders/0=42")
+    return (match[1], int(match[2])), int(match[3])
 
 
 def report(

@@ -354,6 +354,7 @@ def command(
 
         sides = decoded_sides(use_schema_registry or ())
         decoder = (DisplayDecoder if display else Decoder)(SchemaRecords(run), sides, run.out.warning)
+        decoder.requires_registry = bool(group or exec_)
     render, layout = writer_for(
         format,
         pretty=pretty_print,
@@ -410,7 +411,7 @@ def command(
         decoder=decoder,
     )
     printing = RecordPrinter(
-        render=render, translator=translator, selection=selection, command=exec_, in_group=bool(group)
+        render=render, translator=translator, selection=selection, command=exec_, group=group or ""
     )
     selected, round_trip_s = _topics(run, topics, regex=regex)
     chosen = [key for topic in selected for key in select_partitions(topic, requested)]

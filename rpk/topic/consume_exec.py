@@ -4,58 +4,105 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 import subprocess
 import threading
 import time
 
+from rpk.config.redact import is_secret_key
+from rpk.config.run import Run
 from rpk.out.errors import OperationFailed
 from rpk.out.records.view import RecordView
 from rpk.topic.interrupt import Interrupt
 
 GRACE_S = 5.0
-"""How long a running command may continue after a signal."""
+"""How long a running command may continue after a signal or --timeout."""
 _POLL_S = 0.1
 
 
-def run_command(command: str, record: RecordView, data: bytes, interrupt: Interrupt) -> bool:
-    """Run `command` with `data` on its stdin. Return True if it succeeded, and False if a signal prevented that.
+class CommandRunner:
+    """Runs the command for one record at a time. Close it afterwards."""
 
-    Raises OperationFailed if it fails.
-    """
-    if interrupt.signal_number:
-        return False
-    failed = (
-        f"the --exec command failed for {record.topic()}/{record.partition()} at offset {record.offset()}"
-    )
-    environment = os.environ | {
-        "RECORD_TOPIC": str(record.topic()),
-        "RECORD_PARTITION": str(record.partition()),
-        "RECORD_OFFSET": str(record.offset()),
-    }
-    try:
-        process = subprocess.Popen(command, shell=True, stdin=subprocess.PIPE, env=environment)
-    except OSError as error:
-        raise OperationFailed(failed, cause=str(error), name="EXEC_FAILED") from error
-    # In a thread, because a command that does not read a large record blocks the write.
-    feeder = threading.Thread(target=process.communicate, args=(data,), daemon=True)
-    feeder.start()
-    deadline_s = time.monotonic() + GRACE_S
-    while feeder.is_alive():
-        feeder.join(_POLL_S)
-        if not interrupt.signal_number:
-            deadline_s = time.monotonic() + GRACE_S
-        elif time.monotonic() >= deadline_s:
-            _terminate(process.pid)
+    def __init__(self, run: Run, command: str, group: str, interrupt: Interrupt) -> None:
+        self._run, self._command, self._group, self._interrupt = run, command, group, interrupt
+        # Ctrl-C, timeout(1) and systemd signal the command too, whose trap may then exit 0 halfway through. This
+        # idle sibling dies of such a signal, but not of one that is sent to rpk alone.
+        self._sentinel = subprocess.Popen(
+            "read line",
+            shell=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        )
+
+    def close(self) -> None:
+        self._sentinel.kill()
+        self._sentinel.communicate()
+
+    def run(self, record: RecordView, data: bytes, end_s: float) -> bool:
+        """Run the command with `data` on its stdin, and return whether it finished its work.
+
+        A signal or the monotonic time `end_s` may prevent that. Raises OperationFailed if the command fails.
+        """
+        interrupt = self._interrupt
+        if interrupt.signal_number:
             return False
-    status = process.returncode
-    if status == 0 or interrupt.signal_number:
-        return status == 0
-    raise OperationFailed(
-        failed,
-        cause=f"it exited with status {status}" if status > 0 else f"it was killed by signal {-status}",
-        hint="with --group, the next run starts at this record; to ignore failures, end the command with || true",
-        name="EXEC_FAILED",
-    )
+        self._run.out.streaming = True
+        failed = (
+            f"the --exec command failed for {record.topic()}/{record.partition()} at offset {record.offset()}"
+        )
+        environment = os.environ | {
+            "RECORD_TOPIC": str(record.topic()),
+            "RECORD_PARTITION": str(record.partition()),
+            "RECORD_OFFSET": str(record.offset()),
+        }
+        try:
+            process = subprocess.Popen(self._command, shell=True, stdin=subprocess.PIPE, env=environment)
+        except OSError as error:
+            raise OperationFailed(failed, cause=str(error), name="EXEC_FAILED") from error
+        # In a thread, because a command that does not read a large record blocks the write.
+        feeder = threading.Thread(target=process.communicate, args=(data,), daemon=True)
+        feeder.start()
+        while feeder.is_alive():
+            if interrupt.signal_number:
+                end_s = min(end_s, time.monotonic())
+            if time.monotonic() >= end_s + GRACE_S:
+                _terminate(process.pid)
+                return False
+            feeder.join(_POLL_S)
+        status = process.returncode
+        if interrupt.signal_number:
+            return status == 0 and not self._was_signalled()
+        if status == 0:
+            return True
+        raise OperationFailed(
+            failed,
+            cause=f"it exited with status {status}" if status > 0 else f"it was killed by signal {-status}",
+            hint=self._hint(record),
+            name="EXEC_FAILED",
+        )
+
+    def _was_signalled(self) -> bool:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self._sentinel.communicate(b"\n", GRACE_S)
+        return self._sentinel.returncode != 0
+
+    def _hint(self, record: RecordView) -> str:
+        if not self._group:
+            return "with --group, the next run starts at this record; to ignore failures, end the command with || true"
+        options, following = (
+            self._run.options,
+            f"{record.topic()}/{record.partition()}={(record.offset() or 0) + 1}",
+        )
+        words = ["rpk", "group", "seek", self._group, "--to-offset", following, "--allow-new-topics"]
+        flags = [("--profile", options.profile), ("--config", options.config)]
+        flags += [
+            ("-X", each)
+            for each in (*options.legacy, *options.overrides)
+            if not is_secret_key(each.partition("=")[0])
+        ]
+        words += [word for flag, value in flags if value for word in (flag, value)]
+        return f"the next run starts at this record; to skip it once the group has no members: {shlex.join(words)}"
 
 
 def _terminate(pid: int) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import select
 import time
+from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.records.header_names import text_header_names
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 
     from rpk.config.run import Run
     from rpk.out.records.view import RecordView, Render
+    from rpk.topic.consume_exec import CommandRunner
     from rpk.topic.consume_session import ConsumeSession, Progress, Selection
     from rpk.topic.interrupt import Interrupt
     from rpk.topic.translate import Translator
@@ -32,7 +34,7 @@ class RecordPrinter(NamedTuple):
     translator: Translator | None
     selection: Selection
     command: str | None = None
-    in_group: bool = False
+    group: str = ""
 
     def read(
         self, run: Run, session: ConsumeSession, interrupt: Interrupt, *, idle_hint: bool = False
@@ -59,51 +61,56 @@ class RecordPrinter(NamedTuple):
         idle_hint: bool,
     ) -> None:
         # Records buffered in a pipe are committed but unread, so a group does not enlarge the pipe.
-        output = OutputStream(run.out, interrupt, widen=not (self.in_group or self.command))
-        sliced = self.in_group and not goes_to_a_file(run.out.stdout)
-        for records in session:
-            if records:
-                with text_header_names():
-                    if not self._deliver(run, records, session, output, interrupt, sliced=sliced):
-                        return
-                count(session.progress.shown)
-                continue
-            output.check_reader()
-            if idle_hint and session.progress.idle_s >= IDLE_HINT_S:
-                run.out.notice(
-                    "waiting for more records; press Ctrl-C to stop, or use -o :end to stop at the current end"
-                )
-                idle_hint = False
+        output = OutputStream(run.out, interrupt, widen=not (self.group or self.command))
+        sliced = bool(self.group) and not goes_to_a_file(run.out.stdout)
+        with ExitStack() as stack:
+            runner = None
+            if self.command is not None:
+                from rpk.topic.consume_exec import CommandRunner
+
+                runner = stack.enter_context(closing(CommandRunner(run, self.command, self.group, interrupt)))
+            for records in session:
+                if records:
+                    with text_header_names():
+                        if not self._deliver(records, session, output, runner, sliced=sliced):
+                            return
+                    count(session.progress.shown)
+                    continue
+                output.check_reader()
+                if idle_hint and session.progress.idle_s >= IDLE_HINT_S:
+                    run.out.notice(
+                        "waiting for more records; press Ctrl-C to stop, or use -o :end to stop at the current end"
+                    )
+                    idle_hint = False
 
     def _deliver(
         self,
-        run: Run,
         records: Sequence[RecordView],
         session: ConsumeSession,
         output: OutputStream,
-        interrupt: Interrupt,
+        runner: CommandRunner | None,
         *,
         sliced: bool,
     ) -> bool:
-        """Deliver a batch, acknowledging each part that is complete. Return False if a signal stopped it."""
+        """Deliver a batch, acknowledging each part that is complete. Return False if a signal or --timeout stopped it."""
         singly = self.command is not None or self.translator is not None
         size = 1 if singly or sliced else len(records)
         start = 0
         while start < len(records):
             part = records[start : start + size]
             data = self.render(part if self.translator is None else self.translator(part))
-            if self.command is None:
+            if singly and time.monotonic() >= session.end_s:
+                is_complete = False
+            elif runner is None:
                 is_complete = output.write_unless_interrupted(data)
             else:
-                from rpk.topic.consume_exec import run_command
-
-                run.out.streaming = True
                 try:
-                    is_complete = run_command(self.command, part[0], data, interrupt)
+                    is_complete = runner.run(part[0], data, session.end_s)
                 except OperationFailed:
                     output.check_reader()  # the command shares stdout, so a closed pipe fails it too
                     raise
             if not is_complete:
+                session.abandon(len(records) - start)
                 return False
             session.acknowledge(part)
             start += size

@@ -137,6 +137,8 @@ class ConsumeSession:
         self._behind_since_s: float | None = None
         self._selection = selection
         self.progress = Progress()
+        self.end_s = float("inf")
+        """When --timeout expires, once the read has begun."""
         # Check each record's offset only if a range or a per-partition limit can end within a batch.
         self._needs_bounds_check = bool(selection.per_partition) or any(
             b.end is not None or b.floor > b.start for b in self._unfinished.values()
@@ -149,7 +151,7 @@ class ConsumeSession:
         """Yield records until the range ends, a limit is reached or the read is cancelled; an idle fetch yields none."""
         selection, watch = self._selection, self._selection.watch
         last_record_s = self._idle_since_s = time.monotonic()
-        end_s = last_record_s + selection.total_s if selection.total_s else float("inf")
+        end_s = self.end_s = last_record_s + selection.total_s if selection.total_s else float("inf")
         while not selection.cancelled() and not self._done():
             if time.monotonic() >= end_s:
                 self._on_timeout()
@@ -174,6 +176,11 @@ class ConsumeSession:
 
     def acknowledge(self, records: Sequence[RecordView]) -> None:
         """Mark the next records of the current batch as completely written. Only a group keeps track."""
+
+    def abandon(self, count: int) -> None:
+        """Record that the last `count` records of the current batch are not delivered."""
+        self.progress.shown -= count
+        self.progress.timed_out = time.monotonic() >= self.end_s and self._is_incomplete()
 
     def _delivered(self, records: Sequence[Record], elapsed_s: float) -> None:
         """Hook: these records were written or filtered out, which took `elapsed_s`."""

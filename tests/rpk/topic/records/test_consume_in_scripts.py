@@ -6,7 +6,9 @@ import os
 import pty
 import random
 import select
+import shlex
 import signal
+import subprocess
 import sys
 import termios
 import threading
@@ -20,6 +22,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from rpk.topic import consume_watch
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.fakes.one_schema_registry import OneSchemaRegistry
 from tests.support.seeds import seeds
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
@@ -371,3 +374,58 @@ def test_no_record_is_missing_over_reruns_with_signals_stalls_and_broker_kills(
     printed.update(complete_lines(cli("consume", *arguments)[0]))
     assert printed == set(range(count))
     assert sum(committed(broker, topic, 3)) == count
+
+
+def test_timeout_stops_exec_between_records(cli, broker):
+    topic = filled_topic(broker, 200)
+    out, _ = cli(
+        "consume", topic, "-o", ":end", "-f", "value", "--timeout", "1s", "--exec", "cat; sleep 0.1", status=3
+    )
+    assert len(out.split()) <= 11
+
+
+def test_the_printed_command_skips_a_failing_record(cli, broker):
+    topic = filled_topic(broker, 3)
+    arguments = ("consume", topic, "-g", topic, "-o", ":end", "-f", "value", "--exec", "grep -v 0")
+    _, error = cli(*arguments, status=1)
+    subprocess.run(
+        [cli.forked_program, *shlex.split(error.rpartition(": rpk ")[2])], env=cli.environment, check=True
+    )
+    assert cli(*arguments)[0].split() == [b"1", b"2"]
+
+
+@pytest.mark.parametrize("seed", seeds(1, soak=8))
+def test_only_finished_work_is_committed_over_ctrl_c_and_registry_outages(cli, broker, seed):
+    rng, count = random.Random(seed), 12
+    topic = filled_topic(broker, 0)
+    with OneSchemaRegistry() as registry:
+        flags = ("-X", f"registry.hosts={registry.address}", "-X", "globals.retry_timeout=200ms")
+        cli.produce(topic, b"".join(b"\0\0\0\0\1%d\n" % number for number in range(count)))
+        arguments = (
+            topic,
+            "-g",
+            topic,
+            "-o",
+            ":end",
+            "-f",
+            "value",
+            "--use-schema-registry=value",
+            *flags,
+            "--exec",
+        )
+        handled = []
+        for fault in rng.sample(["registry", signal.SIGINT, signal.SIGTERM], 3):
+            registry.is_available = fault != "registry"
+            pause = f"[ $RECORD_OFFSET != {len(handled) + rng.randrange(4)} ] || sh -c 'echo busy >&2; exec sleep 60'"
+            with consuming(
+                cli, *arguments, f"trap 'exit 0' INT TERM; {pause}; cat", start_new_session=True
+            ) as process:
+                if registry.is_available:
+                    read_until(process.stderr, b"busy")
+                    os.killpg(process.pid, fault)
+                handled += process.communicate(timeout=WAIT_SECONDS_MAX)[0].split()
+            assert process.returncode == (128 + fault if registry.is_available else 3)
+            assert max(committed(broker, topic)[0], 0) == len(handled)
+        registry.is_available = True
+        handled += cli("consume", *arguments, "cat")[0].split()
+    assert handled == [b"%d" % number for number in range(count)]
