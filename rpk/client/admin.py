@@ -76,6 +76,7 @@ def connect(run: Run, *, timeout_s: float | None = None) -> AdminClient:
     """Return a client for `admin.hosts`; use it as a context manager."""
     run.check_addresses(run, ADMIN)
     deadline = start_deadline(run.timeout_s(timeout_s), run.settings.retry_timeout_s)
+    deadline.follows_progress = timeout_s is None and not run.has_timeout
     return connect_to(run, run.settings.admin_addresses, deadline, dry_run=run.options.dry_run)
 
 
@@ -262,6 +263,7 @@ class AdminClient:
                 raise
             self.debug("dry run: the cluster cannot validate this request, so it was skipped")
             return None
+        self.deadline.progress((method, path, query, None if isinstance(body, bytes) else body))
         if not data.strip():
             return None
         try:

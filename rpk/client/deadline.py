@@ -17,6 +17,15 @@ class Deadline:
         self.seconds = seconds
         self.retry_s = retry_s
         self._end_s = time.monotonic() + seconds
+        self.follows_progress = False
+        """Whether `progress` restarts it, so that a bulk command continues against a slow, healthy peer."""
+        self._completed: set[int] = set()
+
+    def progress(self, work: object) -> None:
+        """Record finished work. Repeating the same `work`, as polling does, is no progress."""
+        if self.follows_progress and (key := hash(repr(work))) not in self._completed:
+            self._completed.add(key)
+            self._end_s = time.monotonic() + self.seconds
 
     def remaining_s(self, at_most_s: float | None = None) -> float:
         """Return the seconds left, up to `at_most_s`. The result is at least 1 ms, so that a socket timeout

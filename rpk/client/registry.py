@@ -71,6 +71,7 @@ def connect(run: Run) -> RegistryClient:
     """Return a client for the run's settings; use it as a context manager."""
     run.check_addresses(run, REGISTRY)
     deadline = start_deadline(run.timeout_s(), run.settings.retry_timeout_s)
+    deadline.follows_progress = not run.has_timeout
     return RegistryClient(
         run.settings,
         deadline,
@@ -280,7 +281,7 @@ class RegistryClient:
             )
 
         # Retrying is safe because requests are idempotent: registering a schema again returns the same id.
-        return retry(
+        response = retry(
             lambda: self._api.first(send, lambda _: not self._deadline.is_expired),
             f"{method} {path}",
             self._deadline,
@@ -288,6 +289,8 @@ class RegistryClient:
             debug=self._debug,
             waiting=self._waiting,
         )
+        self._deadline.progress((method, path, data))
+        return response
 
     def _send(
         self,

@@ -50,7 +50,7 @@ def wait_until_removed(
 ) -> None:
     """Wait until the target has left the cluster.
 
-    Raises TransientError after `limit_s`, unless that is 0, or after `stalled_s` without progress. `follow` is the
+    Raises TransientError after `limit_s`, or --timeout if that is 0, or after `stalled_s` without progress. `follow` is the
     command that the error recommends.
     """
     begin = time.monotonic()
@@ -61,7 +61,8 @@ def wait_until_removed(
             if status["finished"]:
                 return
             progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
-            if (limit_s and time.monotonic() - begin + pause_s > limit_s) or progress.idle_s > stalled_s:
+            is_late = time.monotonic() - begin + pause_s > limit_s if limit_s else run.is_out_of_time(pause_s)
+            if is_late or progress.idle_s > stalled_s:
                 raise TransientError(
                     f"{target.name} is still being decommissioned",
                     hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",

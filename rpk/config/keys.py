@@ -132,7 +132,7 @@ KEYS: tuple[Key, ...] = (
         "false", "globals.no_default_cluster",
     ),
     Key(
-        "globals.command_timeout", "duration", "10s", "Total time a command may wait for the cluster.", "30s",
+        "globals.command_timeout", "duration", "10s", "Total time a command may wait; the default restarts with progress.", "30s",
         "globals.command_timeout",
     ),
     Key("globals.dial_timeout", "duration", "3s", "Timeout for opening a connection.", "3s", "globals.dial_timeout"),

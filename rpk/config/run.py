@@ -109,6 +109,18 @@ class Run:
         """Return a context that shows a wait indicator on a terminal, unless `-v` prints debug lines instead."""
         return NOT_SHOWN if self.options.verbose else self.out.waiting(description)
 
+    @property
+    def has_timeout(self) -> bool:
+        """Whether the user has limited the command's total time. The default limits only the time without progress."""
+        return self.options.timeout is not None or not self.settings.is_default("globals.command_timeout")
+
+    def is_out_of_time(self, pause_s: float = 0.0) -> bool:
+        """Return whether `--timeout` was given, and expires within `pause_s`."""
+        return (
+            self.options.timeout is not None
+            and time.monotonic() + pause_s >= self.started_s + self.timeout_s()
+        )
+
     def timeout_s(self, default_s: float | None = None) -> float:
         """Return the command's timeout in seconds: `--timeout`, else `default_s`, else the setting."""
         if self.options.timeout is not None:

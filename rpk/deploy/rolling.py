@@ -120,6 +120,6 @@ def wait_healthy(run: Run, expected: int, limit_s: float) -> Json:
             reasons, hint = describe_reasons(overview), main_hint(overview)
         except RpkError as error:
             reasons, hint = error.message, error.hint
-        if time.monotonic() >= deadline_s:
+        if time.monotonic() >= deadline_s or run.is_out_of_time():
             raise Unhealthy("the cluster is not healthy", cause=reasons, hint=hint)
         time.sleep(POLL_S)

@@ -70,7 +70,9 @@ def connect(run: Run, *, timeout_s: float | None = None, deadline: Deadline | No
     import rpk.client.kafka.connection  # noqa: F401 - loading kafka-python must not count against the deadline
 
     run.check_addresses(run, KAFKA)
-    deadline = deadline or Deadline(run.timeout_s(timeout_s), run.settings.retry_timeout_s)
+    if deadline is None:
+        deadline = Deadline(run.timeout_s(timeout_s), run.settings.retry_timeout_s)
+        deadline.follows_progress = timeout_s is None and not run.has_timeout
     return KafkaClient(run.settings, deadline, debug=run.debug, waiting=run.waiting)
 
 
@@ -376,7 +378,7 @@ class KafkaClient:
             else:
                 self._rotate_bootstrap()
 
-        return retry(
+        result = retry(
             attempt,
             action,
             self.deadline,
@@ -387,6 +389,8 @@ class KafkaClient:
             debug=self.debug,
             waiting=self.waiting,
         )
+        self.deadline.progress(action)
+        return result
 
     def retry_each(
         self,
@@ -408,6 +412,8 @@ class KafkaClient:
         def attempt() -> None:
             results.update(send(left))
             failed = {key: error for key in left if isinstance(error := results.get(key), RpkError)}
+            if finished := [key for key in left if key not in failed]:
+                self.deadline.progress((action, finished))
             left[:] = [key for key, error in failed.items() if should_retry(key, error)]
             if left:
                 raise _PartialFailure(failed[left[0]])

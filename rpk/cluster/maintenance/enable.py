@@ -9,8 +9,9 @@ from typer import Option
 
 from rpk.client import admin
 from rpk.cluster.maintenance.drain import host_status, set_maintenance
-from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_host
-from rpk.config.run import current
+from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, Target, find_host
+from rpk.config.run import Run, current
+from rpk.out.errors import TransientError
 from rpk.out.output import DONE_FIELDS
 
 EXAMPLES = (
@@ -19,6 +20,7 @@ EXAMPLES = (
 )
 OUTPUT = {**DONE_FIELDS, **TARGET_FIELDS}
 DRY_RUN = True
+STALLED_S = 60.0
 POLL_S = 0.5
 
 
@@ -36,9 +38,28 @@ def command(
         target = find_host(client.brokers.all(), broker)
         client.brokers.describe(target.node)
         set_maintenance(client, target, enabled=True)
-        while wait and not client.dry_run:
-            shards = [each for each in client.brokers.all() if each["node_id"] in target.nodes]
-            if host_status(shards).get("finished"):
-                break
-            time.sleep(POLL_S)
+    if wait and not client.dry_run:
+        _wait_until_drained(run, target)
     run.out.done(f"Successfully enabled maintenance mode for {target.name}.", **target.fields)
+
+
+def _wait_until_drained(run: Run, target: Target) -> None:
+    """Raise TransientError at --timeout or, without one, after `STALLED_S` without progress."""
+    seen, progressed_s = set(), time.monotonic()
+    while True:
+        with admin.connect(run) as client:
+            status = host_status([each for each in client.brokers.all() if each["node_id"] in target.nodes])
+        if status.get("finished"):
+            return
+        if (
+            left := (status.get("partitions"), status.get("eligible"), status.get("transferring"))
+        ) not in seen:
+            seen.add(left)
+            progressed_s = time.monotonic()
+        if run.is_out_of_time() or time.monotonic() - progressed_s > run.timeout_s(STALLED_S):
+            raise TransientError(
+                f"{target.name} is in maintenance mode, but still leads partitions",
+                hint="check progress with rpk cluster maintenance status",
+                name="TIMED_OUT",
+            )
+        time.sleep(POLL_S)

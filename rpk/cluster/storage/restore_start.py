@@ -115,6 +115,9 @@ def _wait_for_end(run: Run, restore_id: str | None, interval_s: float, progress:
             responded_s = time.monotonic()
             if counts := status.get("counts"):
                 progress.update(sum(counts.values()) - counts.get("pending", 0))
+        if run.is_out_of_time(interval_s):
+            hint = "it continues; check with rpk cluster storage restore status"
+            raise TransientError("the restore has not finished within --timeout", hint=hint, name="TIMED_OUT")
         time.sleep(interval_s)
 
 
