@@ -19,7 +19,7 @@ from engine.admin.services.users import UserService
 from engine.base.conditions import FROM_TABLE, RECENT_S, Kind
 from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
-from engine.http.credentials import credentials
+from engine.http.credentials import CLAIMED_USER, credentials
 from engine.security.errors import LoginFailed, LoginPostponed
 from engine.security.superusers import SUPERUSERS, superuser_names
 
@@ -123,8 +123,12 @@ class Authentication:
         except LoginPostponed as error:
             return error_response(503, f"the credentials cannot be verified now, try again: {error}")
         except LoginFailed as error:
-            if not required and not users.names():
-                return None  # no user exists yet; this request may create the first
+            # An existing user's wrong password still fails: rpk security enable verifies its credentials that way.
+            is_unknown = not users.names() or (
+                not presented.is_token and scope.get(CLAIMED_USER) not in users.names()
+            )
+            if is_unknown and not required:
+                return None
             self._log(scope, str(error), is_token=presented.is_token)
             return _unauthorized("Unauthorized")
         scope[USER] = user

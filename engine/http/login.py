@@ -64,8 +64,11 @@ async def authenticate_request(rules: LoginRules, scope: Scope) -> str | None:
             return user
         return await presented.user(rules.users, scope)
     except ValueError:
-        raise LoginRefused(400, "Malformed Authorization header") from None
+        refusal = LoginRefused(400, "Malformed Authorization header")
     except LoginPostponed as error:
         raise LoginRefused(503, f"the credentials cannot be verified now, try again: {error}") from None
     except LoginFailed:
-        raise LoginRefused(401, "Unauthorized: unknown user or wrong password") from None
+        refusal = LoginRefused(401, "Unauthorized: unknown user or wrong password")
+    if rules.login_required(server_port(scope)):
+        raise refusal
+    return None  # some libraries always send credentials

@@ -196,3 +196,13 @@ def test_the_schema_id_can_be_in_a_header(broker, registry, topic):
     assert payload == b"\x12green tea"
     with SchemaRegistryClient({"url": broker.registry_url}) as without_cache:
         assert AvroDeserializer(without_cache)(payload, context) == "green tea"
+
+
+def test_a_client_that_always_sends_credentials_works_without_a_login(broker, topic):
+    from schema_registry.client import SchemaRegistryClient, schema
+    from schema_registry.serializers import AvroMessageSerializer
+
+    writer, reader = (AvroMessageSerializer(SchemaRegistryClient(broker.registry_url)) for _ in range(2))
+    avro = schema.AvroSchema({"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"}]})
+    payload = writer.encode_record_with_schema(f"{topic}-value", avro, {"n": 7})
+    assert reader.decode_message(round_trip(broker, topic, payload)) == {"n": 7}
