@@ -10,6 +10,8 @@ import time
 from collections.abc import Callable
 from typing import Protocol
 
+from engine.base import platform
+
 _logger = logging.getLogger(__name__)
 
 JUMP_MS = 60_000
@@ -64,7 +66,7 @@ class SystemClock:
 
 def since_boot_ms() -> int:
     """Return the milliseconds since the host booted, including time spent suspended."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
+    return time.clock_gettime_ns(platform.BOOT_CLOCK) // 1_000_000
 
 
 class SteadyClock(SystemClock):

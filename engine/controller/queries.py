@@ -9,6 +9,7 @@ from types import MappingProxyType
 from uuid import UUID
 
 from engine.base.errors import invariant
+from engine.base.platform import IS_MACOS
 from engine.controller.applier import Applier
 from engine.controller.backend import PartitionBackend
 from engine.controller.decisions.limits import Limits
@@ -166,7 +167,12 @@ class ControllerQueries:
     def limits(self) -> Limits:
         """Topic defaults and limits, from the current cluster properties and live brokers."""
         offline = frozenset(int(node_id) for node_id in self.brokers if not self.alive(node_id))
-        return replace(Limits.of(self._properties()), offline=offline, last_epochs=self._last_epochs)
+        return replace(
+            Limits.of(self._properties()),
+            offline=offline,
+            last_epochs=self._last_epochs,
+            ignores_case=IS_MACOS,
+        )
 
     def _note_last_epochs(self, topics: Sequence[TopicMetadata]) -> None:
         """Keep the nonzero leader epochs of deleted topics: a topic recreated under the same name continues from them."""

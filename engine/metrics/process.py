@@ -3,14 +3,13 @@
 import os
 import time
 
-_PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")
+from engine.base import platform
 
 
 def resident_bytes() -> int:
     """Return the resident set size, or 0 if /proc is unavailable."""
     try:
-        with open("/proc/self/statm", "rb") as file:
-            return int(file.read().split()[1]) * _PAGE_BYTES
+        return platform.process_usage(os.getpid())[1]
     except (OSError, ValueError, IndexError):
         return 0
 
@@ -18,8 +17,7 @@ def resident_bytes() -> int:
 def peak_resident_bytes() -> int:
     """Return the peak resident set size, or 0 if /proc is unavailable."""
     try:
-        with open("/proc/self/status", "rb") as file:
-            return next((int(line.split()[1]) * 1024 for line in file if line.startswith(b"VmHWM:")), 0)
+        return platform.peak_resident_bytes()
     except (OSError, ValueError, IndexError):
         return 0
 

@@ -13,6 +13,8 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
+from engine.base import platform
+
 
 class FilePart(Protocol):
     """`length` bytes of an open file from `position`; holding it keeps the file open."""
@@ -160,7 +162,7 @@ class DirectOutput(Output):
         part = self._queue[0]
         assert not isinstance(part, _MEMORY)
         count = min(part.length - self._file_sent, ITERATION_BYTES_MAX)
-        sent = os.sendfile(self._fd, part.fileno(), part.position + self._file_sent, count)
+        sent = platform.send_file(self._fd, part.fileno(), part.position + self._file_sent, count)
         if not sent:
             raise OSError(f"the segment file is {part.length - self._file_sent} bytes shorter than expected")
         self.progress_bytes += sent

@@ -4,6 +4,7 @@ import gc
 import sys
 import time
 
+from engine.base import platform
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
 from engine.base.startup import StartFailed
@@ -27,6 +28,11 @@ def main(argv: list[str]) -> int:
         from engine.base.logs import set_up_logs
 
         set_up_logs(arguments.log_level, arguments.logger_levels)
+        platform.raise_open_file_limit()
+        if (arguments.smp > 1 or arguments.cpus) and (
+            refusal := platform.linux_only("--smp above 1 or --cpuset")
+        ):
+            raise StartFailed(refusal, ExitCode.USAGE)
         if arguments.recover is not None:
             from engine.node.recover import run_recover
 

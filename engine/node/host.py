@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from engine.base.clock import SystemClock
+from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
@@ -43,8 +44,18 @@ from engine.storage.disk import Buffer, Disk, HostDisk
 from engine.storage.errors import StorageFailed
 from engine.storage.slow_disk import SlowableDisk
 from engine.tls.enrollment import enroll
+from engine.wire import varint
 
 logger = logging.getLogger(__name__)
+
+INTERPRETED = Kind(
+    name="broker_interpreted",
+    area="cpu",
+    summary="a production broker runs interpreted, at about half its speed",
+    fix="install a compiled release as in docs/install.md, then run rpk cluster upgrade or restart the broker",
+    logger=logger,
+    log_level=logging.INFO,
+)
 
 GC_THRESHOLDS = (20_000, 20, 50)
 """Collections can be rare, because long-lived objects are frozen and the hot path creates no cycles."""
@@ -85,6 +96,8 @@ def run_host(arguments: Arguments, started: float) -> ExitCode:
     """Run until stopped. `started` is the monotonic time of the process's start. Raises `StartFailed`."""
     config = load_node_file(arguments)
     report_settings(config, arguments)
+    if not config.developer_mode and varint.__file__.endswith(".py"):
+        INTERPRETED.report("", "its hot modules were not compiled when it was installed")
     root = config.data_directory
     if arguments.shard is None:
         check_no_shard_omitted(root, 1)
@@ -161,8 +174,9 @@ async def _run_shard(make_shard: Callable[[], Shard], arguments: Arguments, dire
         if arguments.shard is None or not shard.is_decommissioned():
             raise
         code = ExitCode.OK  # the error advises emptying the data directory, which the other shards still use
-    if arguments.shard is not None and shard.is_decommissioned():
-        mark_decommissioned(directory)
+    finally:
+        if shard.is_decommissioned():
+            mark_decommissioned(directory)
     return code
 
 

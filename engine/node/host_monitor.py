@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+from engine.base import platform
 from engine.base.conditions import RECENT_S, Kind
 from engine.base.os_conditions import OPEN_FILE_LIMIT, report_os_error
 from engine.base.tasks import BackgroundTask
@@ -130,8 +131,7 @@ def check_open_files(connections: str) -> None:
     """
     try:
         os.close(os.open(os.devnull, os.O_RDONLY))
-        # Since Linux 6.2, the directory's size is the number of open files.
-        count = os.stat("/proc/self/fd").st_size or len(os.listdir("/proc/self/fd"))
+        count = platform.open_file_count()
     except OSError as error:
         FEW_FILE_DESCRIPTORS.clear()
         report_os_error(error, f"with {connections}, opening a file or connection")

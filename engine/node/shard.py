@@ -67,6 +67,7 @@ from engine.node.recovery_mode import RecoveryModePartitions
 from engine.node.registration import BrokerIdentity
 from engine.node.registry import ShardRegistry
 from engine.node.settings import group_config, storage_config, transform_settings
+from engine.node.shards.directories import mark_decommissioned
 from engine.node.stop_stack import StopStack
 from engine.node.transactions import start_transactions
 from engine.partition.producer_limit import ProducerLimit
@@ -322,6 +323,11 @@ class Shard:
         backend_type = RecoveryModePartitions if config.recovery_mode_enabled else LocalPartitions
         cluster = Cluster(local, identity, discovered, backend_type)
         self.is_decommissioned = cluster.is_decommissioned
+        cluster.controller.on_records.append(
+            lambda _: (
+                mark_decommissioned(self._config.data_directory) if cluster.is_decommissioned() else None
+            )
+        )
         self._stops.push("Raft groups", cluster.close_groups)
         self._stops.push("controller", cluster.close_controller)
         self._stops.push("leaderships", cluster.resign)

@@ -20,6 +20,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import Any, NamedTuple, TypeVar
 
+from engine.base import platform
 from engine.base.rates import TokenBucket
 from engine.config.cluster_config import bucket_directory
 from engine.config.extras import how_to_install
@@ -423,7 +424,7 @@ def _sync_file(folder: str, key: str) -> None:
     while True:
         handle = os.open(path, os.O_RDONLY)
         try:
-            os.fsync(handle)
+            platform.sync_file(handle)
         finally:
             os.close(handle)
         if len(path) <= len(folder):

@@ -7,14 +7,13 @@ is invalid; the next request gets a new process.
 import asyncio
 import json
 import logging
-import os
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from hashlib import sha256
-from pathlib import Path
 from typing import Any, NamedTuple
 
+from engine.base import platform
 from engine.base.fair_lock import FairLock
 from engine.base.worker import Worker, WorkerFailed
 from engine.registry import conditions
@@ -76,14 +75,8 @@ class HostBusy(Exception):
 
 
 def _cpu_seconds(process_id: int | None) -> float:
-    """Return a process's CPU time in seconds (proc_pid_stat(5)). Raises OSError if it has exited."""
-    fields = (
-        Path(f"/proc/{process_id}/stat")
-        .read_text(encoding="ascii", errors="replace")
-        .rpartition(")")[2]
-        .split()
-    )
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    """Return a process's CPU time in seconds. Raises OSError if it has exited."""
+    return platform.process_usage(process_id)[0]
 
 
 async def _call_with_timeouts(worker: Worker, request: bytes) -> bytes:

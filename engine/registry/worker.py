@@ -13,6 +13,7 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Any
 
+from engine.base import platform
 from engine.base.broker_link import BrokerLink
 from engine.schemas.source import InvalidSchema, Reference, Source
 
@@ -139,7 +140,7 @@ def handle_request(line: bytes) -> dict[str, object]:
 
 def main() -> None:
     """Serve requests until the broker closes the connection."""
-    resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES_MAX, MEMORY_BYTES_MAX))
+    platform.limit_memory(MEMORY_BYTES_MAX)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     broker = BrokerLink(NICENESS)
     while True:

@@ -13,6 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import NamedTuple, Protocol
 
+from engine.base import platform
+
 Buffer = bytes | bytearray | memoryview
 
 Syncs = Callable[[], list[OSError | None]]
@@ -162,6 +164,10 @@ class HostDisk:
         if _DSYNC is not None:
             _write_all(handle, buffers, position, _DSYNC)
             return
+        if platform.IS_MACOS:  # where O_DSYNC leaves the data in the drive's cache
+            self.write(handle, buffers, position)
+            self.sync(handle)
+            return
         synced = self._synced.get(handle)
         if synced is None:
             synced = os.open(f"/proc/self/fd/{handle}", os.O_WRONLY | os.O_DSYNC | os.O_CLOEXEC)
@@ -169,7 +175,7 @@ class HostDisk:
         _write_all(synced, buffers, position, 0)
 
     def sync(self, handle: int) -> None:
-        os.fdatasync(handle)
+        platform.sync_data(handle)
 
     def begin_syncs(self, handles: Sequence[int]) -> Syncs:
         """Sync the files in parallel threads: ext4 and XFS merge concurrent syncs into one journal commit."""
@@ -195,7 +201,7 @@ class HostDisk:
     def sync_directory(self, path: str) -> None:
         handle = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            os.fsync(handle)
+            platform.sync_file(handle)
         finally:
             os.close(handle)
 

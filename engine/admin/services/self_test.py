@@ -18,6 +18,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from engine.admin.services.disk_test import DiskTest, DurationMs, Parallelism, summary
+from engine.base import platform
 from engine.base.errors import ChangeRefused
 from engine.base.tasks import end_tasks
 from engine.base.worker import Worker, WorkerFailed
@@ -86,6 +87,8 @@ class SelfTest:
 
     async def start(self, plan: TestPlan) -> str:
         """Start the tests and return the test id. Raises `ChangeRefused`."""
+        if refusal := platform.linux_only("the self-test"):
+            raise ChangeRefused(400, refusal)
         brokers = [int(node) for node in sorted(self._controller.brokers)]
         nodes = sorted(set(plan.nodes) or set(brokers))
         if unknown := sorted(set(nodes) - set(brokers)):

@@ -11,6 +11,7 @@ from msgspec import Meta, Struct
 
 from engine.admin.services.fan_out import fan_out
 from engine.admin.services.state import TIMEOUT_MS
+from engine.base import platform
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused, OperatingError
 from engine.controller.decisions.commands import ChangeTransform, DeleteTransform, DeployTransform
@@ -107,6 +108,8 @@ class TransformService:
         """Check that the code loads, deploy it, and return any warnings."""
         if not self._manager.settings().enabled:
             raise ChangeRefused(400, DISABLED)
+        if refusal := platform.linux_only("the sandbox of data transforms"):
+            raise ChangeRefused(400, refusal)
         transform = await self._transform(new, source)
         if not new.input_topic:
             transform = await self._with_declared_topics(transform, source)

@@ -61,6 +61,10 @@ def decide_create_topics(
                 # A retry: the first response was lost when the controller leader changed.
                 outcomes.append(TopicOutcome(name=existing.name, topic_id=existing.topic_id, topic=existing))
                 continue
+            if limits.ignores_case:
+                _check_case(
+                    topic.name, [*state.topics.by_name, *(each.topic.name for each in outcomes if each.topic)]
+                )
             created = _create(state, topic, limits, placement, internal=command.internal)
         except TopicChangeRefused as refusal:
             outcomes.append(TopicOutcome(name=topic.name, error=refusal.code, message=refusal.message))
@@ -200,6 +204,14 @@ def _continue_from_archive(
             )
         )
     return partitions
+
+
+def _check_case(name: str, others: Sequence[str]) -> None:
+    if name not in others and name.lower() in map(str.lower, others):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_TOPIC_EXCEPTION,
+            f"topic {name!r} differs from another only in case, which file names on macOS ignore: choose another name",
+        )
 
 
 def _check_name(state: ClusterState, name: str, *, internal: bool) -> None:

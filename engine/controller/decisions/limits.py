@@ -29,6 +29,8 @@ class Limits:
     """Brokers that are down, as the controller leader sees it. Not a property, but decisions depend on it in the same way."""
     last_epochs: Mapping[str, Sequence[int]] = field(default_factory=dict)
     """The last leader epochs of deleted topics' partitions, by topic name, if the controller leader knows them."""
+    ignores_case: bool = False
+    """Whether the directories of topics whose names differ only in case would collide."""
     nodelete_topics: frozenset[str] = frozenset({AUDIT_LOG, CONSUMER_OFFSETS, "_schemas"})
     noproduce_topics: frozenset[str] = frozenset()
     transforms_max: int = 16

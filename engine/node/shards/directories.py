@@ -23,7 +23,7 @@ def shard_directory(directory: Path, index: int) -> Path:
 
 
 def mark_decommissioned(directory: Path) -> None:
-    """Record in a shard's directory that the supervisor must not start it again."""
+    """Record in a shard's directory that the supervisor, or rpk container start, must not start it again."""
     try:
         (directory / DECOMMISSIONED).touch()
     except OSError as error:

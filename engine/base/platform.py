@@ -1,0 +1,102 @@
+"""The system calls of the broker that differ between Linux and macOS."""
+
+import errno
+import fcntl
+import os
+import resource
+import sys
+import time
+from contextlib import suppress
+
+IS_MACOS = sys.platform == "darwin"
+
+if sys.platform == "darwin":
+    BOOT_CLOCK = time.CLOCK_MONOTONIC
+    """A clock that continues while the host sleeps."""
+    OPEN_FILES = "/dev/fd"
+    _OPEN_FILES_MAX = 10_240  # OPEN_MAX: setrlimit may reject more, although the hard limit is infinite
+
+    def sync_file(handle: int) -> None:
+        """Flush a file or directory to stable storage. fsync stops at the drive's cache here."""
+        try:
+            fcntl.fcntl(handle, fcntl.F_FULLFSYNC)
+        except OSError as error:
+            if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
+                raise
+            os.fsync(handle)  # all that a network file system offers
+
+    sync_data = sync_file
+
+    def send_file(socket: int, file: int, position: int, count: int) -> int:
+        """Send part of a file, and return the bytes sent. sendfile reports a partial write as an error here."""
+        return os.write(socket, os.pread(file, count, position))
+
+else:
+    BOOT_CLOCK = time.CLOCK_BOOTTIME
+    OPEN_FILES = "/proc/self/fd"
+    _OPEN_FILES_MAX = 1 << 20
+    send_file = os.sendfile
+
+    def sync_file(handle: int) -> None:
+        """Flush a file or directory to stable storage."""
+        os.fsync(handle)
+
+    def sync_data(handle: int) -> None:
+        """Flush a file's data, and the metadata that is needed to read it."""
+        os.fdatasync(handle)
+
+
+def linux_only(feature: str) -> str | None:
+    """Return why the feature is refused on this host, or None if it is available."""
+    return (
+        f"{feature} needs Linux, and the broker runs on macOS: use rpk container start --runtime docker"
+        if IS_MACOS
+        else None
+    )
+
+
+def raise_open_file_limit() -> None:
+    """Raise the soft limit to the hard one. Shells start with 1,024 files, or 256 on macOS."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    target = _OPEN_FILES_MAX if hard == resource.RLIM_INFINITY else min(hard, _OPEN_FILES_MAX)
+    if 0 <= soft < target:
+        with suppress(OSError, ValueError):  # a condition reports a limit that turns out too low
+            resource.setrlimit(resource.RLIMIT_NOFILE, (target, hard))
+
+
+def open_file_count() -> int:
+    """Return the number of open descriptors. Raises OSError."""
+    # Since Linux 6.2, the directory's size is that number.
+    return (0 if IS_MACOS else os.stat(OPEN_FILES).st_size) or len(os.listdir(OPEN_FILES))
+
+
+def limit_memory(size_bytes: int) -> None:
+    """Limit this process's data segment. macOS has no such limit that can be enforced."""
+    if not IS_MACOS:
+        resource.setrlimit(resource.RLIMIT_DATA, (size_bytes, size_bytes))
+
+
+def process_usage(process_id: int | None) -> tuple[float, int]:
+    """Return a process's CPU seconds and resident bytes. Raises OSError if it has exited."""
+    if not IS_MACOS:  # psutil would add megabytes to every shard
+        with open(f"/proc/{process_id}/stat", "rb") as file:
+            fields = file.read().rpartition(b")")[2].split()
+        with open(f"/proc/{process_id}/statm", "rb") as file:
+            pages = int(file.read().split()[1])
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"), pages * resource.getpagesize()
+    import psutil
+
+    try:
+        process = psutil.Process(process_id or -1)
+        return sum(process.cpu_times()[:2]), process.memory_info().rss
+    except (psutil.Error, ValueError) as error:
+        raise ProcessLookupError(errno.ESRCH, str(error)) from error
+
+
+def peak_resident_bytes() -> int:
+    """Return this process's peak resident set size. Raises OSError."""
+    if IS_MACOS:
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    # Linux's ru_maxrss includes the parent's peak from before exec.
+    with open("/proc/self/status", "rb") as file:
+        return next((int(line.split()[1]) * 1024 for line in file if line.startswith(b"VmHWM:")), 0)
