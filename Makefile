@@ -10,20 +10,21 @@ LOCK   := requirements.lock
 # The variables also reach the environment in which pip builds the package; older releases of pip read the first.
 LOCKED := env PIP_CONSTRAINT=$(LOCK) PIP_BUILD_CONSTRAINT=$(LOCK)
 # The slowest comes first.
-LINTS  := lint-types lint-unused lint-style lint-imports lint-maps
+LINTS  := lint-types lint-unused lint-style lint-imports lint-maps lint-macos
 # Runs targets two at a time and prints the output of each in one piece, which the make of macOS cannot do.
 PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
 
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help up interpreted install develop peers check test lint $(LINTS) lock man reference dist release publish bench soak soak-summary clean
+.PHONY: help up interpreted install develop peers check test lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
 	@echo "make lint      check style, types and import layers"
 	@echo "make check     lint, and run the tests that start no broker (needs no compiler or system package)"
 	@echo "make test      lint, and run the whole test suite"
+	@echo "make wheel     build a compiled wheel for PYTHON in dist/"
 	@echo "make dist      build a self-contained executable, a wheel and a .deb in dist/"
 	@echo "make release   add the image, the Helm chart and checksums to dist/"
 	@echo "make lock      update $(LOCK) to the newest allowed versions; PACKAGES=... updates only those"
@@ -69,6 +70,9 @@ lint: $(DEV)
 lint-types: $(DEV)
 	$(BIN)/mypy
 
+lint-macos: $(DEV)
+	$(BIN)/mypy --platform darwin --follow-imports silent --cache-dir .mypy_cache/darwin engine/base/platform.py rpk/system/platform.py
+
 lint-unused: $(DEV)
 	$(BIN)/python tools/unused.py
 
@@ -100,6 +104,9 @@ check: $(DEV)
 test: $(DEV)
 	@$(MAKE) --no-print-directory --jobs 3 install peers $(LINTS) $(CACHED)
 	$(BIN)/python -m pytest -n 3 --dist loadgroup --maxfail 20
+
+wheel:
+	$(LOCKED) $(PYTHON) -m pip wheel --no-deps --wheel-dir dist .
 
 dist:
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)

@@ -62,7 +62,10 @@ def write_checksums(files: list[Path], target: Path) -> None:
 
 def main() -> None:
     version = identify(ROOT).version
-    files = []
+    # The release workflow downloads the builds of other machines into these directories.
+    files = [path.replace(DIST / f"rpk-{path.parent.name}") for path in DIST.glob("built/*/rpk")]
+    for path in DIST.glob("built/*/*"):
+        path.replace(DIST / path.name)
     for pattern in ("rpk", f"rpk_{version}_*.deb", f"rpk-{version}-*.whl"):
         if not (matches := list(DIST.glob(pattern))):
             sys.exit(f"error: dist/{pattern} is missing\nhint: run make dist on Debian or Ubuntu")

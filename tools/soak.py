@@ -69,7 +69,14 @@ PARTS = {
     "guest": Part(
         ("tests/guest",),
         workers=0,
-        packages=("qemu-system-x86", "mmdebstrap", "debian-archive-keyring", "e2fsprogs", "xfsprogs"),
+        packages=(
+            "qemu-system-x86",
+            "qemu-user",
+            "mmdebstrap",
+            "debian-archive-keyring",
+            "e2fsprogs",
+            "xfsprogs",
+        ),
     ),
     "kubernetes": Part(
         ("tests/rpk/kubernetes",),

@@ -11,8 +11,49 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  wheels:
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+        python: ["3.11", "3.12", "3.13", "3.14"]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: make wheel
+      - uses: actions/upload-artifact@v4
+        with:
+          name: wheel-${{ matrix.runner }}-${{ matrix.python }}
+          path: dist/*.whl
+
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: make dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: arm64
+          path: dist/
+
   release:
-    needs: test
+    needs: [test, wheels, arm64]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -29,6 +70,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - uses: actions/download-artifact@v5
+        with:
+          path: dist/built
       - run: make release
       - run: make publish
         env:

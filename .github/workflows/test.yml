@@ -26,3 +26,16 @@ jobs:
           python: ${{ matrix.python }}
       # As root, the tests install their system packages, and may use namespaces and mounts.
       - run: sudo --preserve-env env "PATH=$PATH" make test
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      - run: make up
