@@ -202,6 +202,15 @@ class Leaf(TyperCommand):
             apply_compatibility(run, self.path)
         if self.entry.deprecated:
             run.out.warning(f'"{self.path}" is deprecated; use "{self.entry.deprecated}"')
+        module = import_module(self.entry.module)
+        if getattr(module, "LINUX_ONLY", False):
+            from rpk.system.platform import require_linux
+
+            require_linux(self.path)
+        if getattr(module, "DESTRUCTIVE", False):
+            from rpk.cli.target import announce_target
+
+            announce_target(run)
         # The command may run for days: freeze the objects allocated during startup and re-enable collection.
         gc.freeze()
         gc.enable()

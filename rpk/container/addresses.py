@@ -7,12 +7,13 @@ import random
 import socket
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from rpk.config.lists import comma_separated
 from rpk.container.cluster import Ports
 from rpk.out.errors import OperationFailed, UsageError
+from rpk.system.platform import is_locked_by_another
 
 HOST = "127.0.0.1"
 DEFAULT_PORTS = {"kafka": 9092, "admin": 9644, "proxy": 8082, "schema_registry": 8081, "rpc": 33145}
@@ -23,7 +24,7 @@ RANDOM_PORTS = range(20_000, 32_768)
 the port first.
 """
 TRIES_MAX = 1000
-LOCK_NAME = "\0rpk-container-ports"
+LOCK_NAME = "rpk-container-ports"
 LOCK_WAIT_S = 30.0
 
 
@@ -31,19 +32,12 @@ LOCK_WAIT_S = 30.0
 def port_lock() -> Iterator[None]:
     """Hold a host-wide lock from choosing ports until the brokers listen on them.
 
-    The lock is an abstract Unix socket, so it covers all users of the network namespace and is released when
-    its holder exits. After 30 s, or without abstract sockets, continue without the lock.
+    After 30 s, or if the lock cannot be created, continue without it.
     """
-    with socket.socket(socket.AF_UNIX) as name:
-        give_up_s = time.monotonic() + LOCK_WAIT_S
-        while True:
-            try:
-                name.bind(LOCK_NAME)
-            except OSError as error:
-                if error.errno == errno.EADDRINUSE and time.monotonic() < give_up_s:
-                    time.sleep(0.02)
-                    continue
-            break
+    with ExitStack() as held:
+        deadline_s = time.monotonic() + LOCK_WAIT_S
+        while is_locked_by_another(LOCK_NAME, held) and time.monotonic() < deadline_s:
+            time.sleep(0.02)
         yield
 
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import select
 import signal
-import sys
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
+from rpk import __version__
 from rpk.container import node_file, secure
 from rpk.container.addresses import HOST
 from rpk.container.cluster import Cluster, Node
@@ -105,7 +105,7 @@ class ProcessRuntime:
                 self.resume(cluster, node)  # a paused process cannot handle SIGTERM
                 ended.append((node, process.terminate(node.identity, grace_s=STOP_S)))
             cluster = cluster.with_node(replace(node, pid=0, started=0, wanted=False))
-            cluster.save()
+        cluster.save()  # last, so that a full disk keeps no broker running
         return cluster, ended
 
     def state(self, cluster: Cluster, node: Node) -> State:
@@ -119,7 +119,10 @@ class ProcessRuntime:
         return State(status=STOPPED if ended else FAILED, reason=exit_reason(cluster, tail))
 
     def remove(self, cluster: Cluster) -> None:
-        """Do nothing: an exited process leaves nothing to remove."""
+        """Kill the brokers, whose data is about to be deleted."""
+        for node in cluster.nodes:
+            if self.kill(cluster, node):
+                process.wait_for_exit(node.identity, STOP_S)
 
     def kill(self, cluster: Cluster, node: Node) -> bool:
         """Send SIGKILL, and return whether the process existed."""
@@ -134,13 +137,9 @@ class ProcessRuntime:
         return process.send_signal(node.identity, signal.SIGCONT)
 
 
-def require_linux() -> None:
-    """Raise OperationFailed where brokers cannot run as processes."""
-    if sys.platform != "linux":
-        raise OperationFailed(
-            f"the broker does not run on {sys.platform}",
-            hint="use Linux or WSL 2, or rpk container start --runtime docker (or podman)",
-        )
+def is_decommissioned(cluster: Cluster, node: Node) -> bool:
+    """Return whether the broker has recorded that it left the cluster."""
+    return os.path.exists(os.path.join(cluster.node_directory(node), "data", "decommissioned"))
 
 
 def with_bytecode_cache(environment: Mapping[str, str]) -> dict[str, str]:
@@ -164,7 +163,9 @@ def _spawn(cluster: Cluster, node: Node, environment: Mapping[str, str]) -> tupl
         raise
     finally:
         os.close(writer)
-    return replace(node, pid=identity.pid, started=identity.start_ticks, wanted=True), reader
+    return replace(
+        node, pid=identity.pid, started=identity.start_ticks, release=__version__, wanted=True
+    ), reader
 
 
 def _await_ready(
@@ -176,7 +177,7 @@ def _await_ready(
     On failure, the log lines after byte offset `logged` are passed to `notice`.
     """
     readable, _, _ = select.select([ready], [], [], max(0.0, deadline - time.monotonic()))
-    if readable and os.read(ready, 64):
+    if readable and (os.read(ready, 64) or is_decommissioned(cluster, node)):
         return True
     log = cluster.log_path(node)
     tail = [line for line in cluster.log_tail(node, since=logged) if line.strip()]

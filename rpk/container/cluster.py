@@ -60,6 +60,8 @@ class Node:
     pid: int = 0
     started: int = 0
     """The process's start time in clock ticks, used to detect PID reuse."""
+    release: str = ""
+    """The version of rpk that started the process; empty for an earlier one."""
     wanted: bool = False
     """Whether the broker should be running. If so, a missing process means that it failed."""
     others: dict[str, object] = field(default_factory=dict)

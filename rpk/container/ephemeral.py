@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from rpk.container import addresses
-from rpk.container.brokers import START_S, ProcessRuntime, require_linux, with_bytecode_cache
+from rpk.container.brokers import START_S, ProcessRuntime, with_bytecode_cache
 from rpk.container.cluster import Cluster, Node
 from rpk.system import process
+from rpk.system.platform import require_broker_support
 from rpk.system.python import module_command
 
 
@@ -38,7 +39,7 @@ def watched_directory(environment: Mapping[str, str]) -> Iterator[tuple[str, int
 
     The caller owns the descriptor; it is closed here only on an exception.
     """
-    require_linux()
+    require_broker_support()
     directory = tempfile.mkdtemp(prefix="rpk-container-")
     lifeline = _watch(directory, environment)
     try:

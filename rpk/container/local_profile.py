@@ -91,14 +91,16 @@ def follow_ports(before: Cluster, after: Cluster, environment: Mapping[str, str]
         file.save()
 
 
-def remove(directory: str, cluster: Cluster | None, environment: Mapping[str, str]) -> None:
+def remove(directory: str, cluster: Cluster | None, environment: Mapping[str, str]) -> str:
     """Delete a purged cluster's profiles and the certificate authority that `rpk security enable` created for it.
 
-    If one of them was selected, selects the previous profile. `cluster` is None if its file was missing or corrupt.
+    If one of them was selected, selects the previous profile and returns its name.
+    `cluster` is None if its file was missing or corrupt.
     """
     if not _removable(directory, cluster, load(environment)):
-        return
+        return ""
     with _editing(environment) as file:
+        before = file.current_profile
         removed = _removable(directory, cluster, file)
         file.data["profiles"] = [profile for profile in file.profiles if profile not in removed]
         if file.current_profile in [profile["name"] for profile in removed]:
@@ -113,6 +115,7 @@ def remove(directory: str, cluster: Cluster | None, environment: Mapping[str, st
     for path in _ca_directories(removed, file.path) - _ca_directories(others, file.path):
         if os.path.dirname(path) == journals:
             shutil.rmtree(path, ignore_errors=True)
+    return "" if file.current_profile == before else file.current_profile
 
 
 def _removable(directory: str, cluster: Cluster | None, file: RpkYaml) -> list[Profile]:

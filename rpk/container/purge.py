@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import shutil
 
-from rpk.config.run import current
+from rpk.config.run import Run, current
 from rpk.container import cluster as clusters
 from rpk.container import console, local_profile, selection
 from rpk.container.cluster import DEFAULT_NAME, Cluster
 from rpk.container.runtimes import runtime
+from rpk.out.colour import is_terminal
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.output import DONE_FIELDS
 
@@ -24,8 +25,8 @@ DRY_RUN = True
 def command(name: selection.Name = DEFAULT_NAME) -> None:
     """Stop and delete the local cluster.
 
-    Does not ask for confirmation. Removes the cluster's profile and, if it was selected, selects the previous one. Other
-    local clusters are not affected. Exits 0 if the cluster does not exist.
+    Removes the cluster's profile and, if it was selected, selects the previous one. On a terminal, asks first if
+    another cluster's profile is selected. Other local clusters are not affected. Exits 0 if the cluster does not exist.
     """
     run = current()
     home = clusters.home(run.environment, name)
@@ -35,26 +36,54 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
         except OperationFailed as error:  # a corrupt file must not prevent the deletion
             run.out.warning(error.message)
             cluster = None
-        subject = "the local cluster" if name == DEFAULT_NAME else f"the local cluster {name}"
+        subject = (
+            "the local cluster"
+            if name == DEFAULT_NAME and len(clusters.names(run.environment)) < 2
+            else f"the local cluster {name}"
+        )
         absent = (
             "" if cluster else f"No{selection.missing_cluster_error(run, name).message.removeprefix('no')}."
         )
         if run.options.dry_run:
             run.out.done(absent or f"Would stop {subject} and delete its data.", purged=cluster is not None)
             return
+        if cluster is not None:
+            _confirm_target(run, cluster)
         console.stop(home)
         if cluster is not None:
             broker_runtime = runtime(cluster.runtime)
             with run.waiting("the local cluster to stop"):
-                cluster, _ = broker_runtime.stop(cluster)
                 broker_runtime.remove(cluster)
                 cluster.forget()
         elif os.path.isdir(home):
             shutil.rmtree(home, ignore_errors=True)
         try:
-            local_profile.remove(home, cluster, run.environment)
+            if selected := local_profile.remove(home, cluster, run.environment):
+                run.out.warning(f"profile {selected} is selected again: further commands use its cluster")
         except RpkError as error:  # the data is already deleted, so only warn
             cause = f": {error.cause}" if error.cause else ""
             profile = (cluster and cluster.profile) or next(Cluster(directory=home).resource_names())
             run.out.warning(f"profile {profile} was not removed: {error.message}{cause}")
     run.out.done(absent or f"Stopped {subject} and deleted its data.", purged=cluster is not None)
+
+
+def _confirm_target(run: Run, cluster: Cluster) -> None:
+    if (
+        run.options.no_input
+        or run.out.compatible
+        or not all(map(is_terminal, (run.out.stdin, run.out.stdout, run.out.stderr)))
+    ):
+        return
+    try:
+        file = local_profile.load(run.environment)
+    except RpkError:
+        return  # reported when the profile is removed
+    selected = run.options.profile or run.environment.get("RPK_PROFILE") or file.current_profile
+    if not selected or any(each["name"] == selected for each in local_profile.owned(cluster, file)):
+        return
+    if not run.out.confirm(
+        f"The selected profile is {selected}. Delete the local cluster {cluster.name} and its data?"
+    ):
+        raise OperationFailed(
+            "nothing was changed", hint="rpk container list shows the names", name="CANCELED"
+        )

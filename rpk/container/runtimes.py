@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from rpk.container.brokers import START_S, ProcessRuntime, require_linux
+from rpk.container.brokers import START_S, ProcessRuntime
 from rpk.out.errors import UsageError
+from rpk.system.platform import require_broker_support
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
             """Stop all brokers. Return the updated cluster and whether each running broker exited gracefully."""
 
         def remove(self, cluster: Cluster) -> None:
-            """Delete the runtime's own resources, such as containers and networks."""
+            """End the brokers and delete their containers and networks, without writing to the disk."""
 
         def kill(self, cluster: Cluster, node: Node) -> bool:
             """Kill a broker to simulate a crash. Return whether it was running."""
@@ -49,7 +50,7 @@ NAMES = ("process", "docker", "podman")
 def runtime(name: str, image: str | None = None, start_s: float = START_S) -> Runtime:
     """Return the named runtime, or raise UsageError. `start_s` is the startup timeout of the process runtime."""
     if name == "process":
-        require_linux()
+        require_broker_support()
         return ProcessRuntime(start_s)
     if name not in NAMES:
         raise UsageError(f"unknown --runtime {name}; use one of {', '.join(NAMES)}")

@@ -16,6 +16,7 @@ from rpk.config.settings import Settings
 from rpk.container import (
     addresses,
     local_profile,
+    members,
     neighbors,
     node_file,
     runtimes,
@@ -29,6 +30,7 @@ from rpk.container import secure as access
 from rpk.container.brokers import RUNNING, START_S, brokers
 from rpk.container.cluster import DEFAULT_NAME, SUBNET, Cluster, Node
 from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError, UsageError
+from rpk.system import platform
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -59,6 +61,7 @@ OUTPUT = {
 }
 DRY_RUN = True
 PROBE_S = 20.0
+CONSOLE_PORT, GATEWAY = "8080", "172.24.1.1"
 SUBNET_PREFIX_MAX = 27
 _PORTS_HELP = "ports, comma-separated, or any; each further broker adds 1000."
 
@@ -113,12 +116,12 @@ def command(
     console_port: Annotated[
         str,
         Option(metavar="PORT", help="Port of the console, or any; if 8080 is in use, the next free port."),
-    ] = "8080",
+    ] = CONSOLE_PORT,
     pull: Annotated[bool, Option("--pull", hidden=True)] = False,
     subnet: Annotated[
         str, Option(help="Subnet of the container network; further clusters take the next one.")
     ] = SUBNET,
-    gateway: Annotated[str, Option(hidden=True)] = "172.24.1.1",
+    gateway: Annotated[str, Option(hidden=True)] = GATEWAY,
     secure: Annotated[
         bool,
         Option("--secure", help="Require TLS and authentication, and configure the profile for both."),
@@ -147,11 +150,6 @@ def command(
     With --secure, all listeners require TLS, including inter-broker RPC, and clients authenticate as admin or as a user
     that you create.
     """
-    del (
-        console_image,
-        pull,
-        gateway,
-    )  # the console needs no image, and the gateway is the subnet's first address
     run = current()
     port_flags = {
         "kafka": kafka_ports,
@@ -160,13 +158,7 @@ def command(
         "proxy": proxy_ports,
         "rpc": rpc_ports,
     }
-    ports = {kind: addresses.parse(kind.replace("_", "-"), words or ()) for kind, words in port_flags.items()}
-    if any_port:
-        if any(port_flags.values()):
-            raise UsageError(
-                "--any-port cannot be combined with explicit ports", hint="omit --any-port or the port flags"
-            )
-        ports = dict.fromkeys(ports)
+    ports = _parse_ports(port_flags, any_port=any_port)
     if secure and runtime not in ("", "process"):
         raise UsageError(
             "--secure requires --runtime process",
@@ -177,15 +169,29 @@ def command(
     desired = seeds.desired_state(file, topic or (), user or (), run.environment, run.out.warning)
     _check_subnet(subnet)
     console_flags = consoles.listen_flags(console_port) if console else []
-    broker_runtime = runtimes.runtime(runtime or "process", image or None, run.timeout_s(START_S))
     begin = time.monotonic()
     home = clusters.home(run.environment, name)
     with clusters.locked(home):
         with addresses.port_lock():
             cluster = before = clusters.load(home)
+            kind = runtime or (cluster.runtime if cluster else "process")
+            broker_runtime = runtimes.runtime(kind, image or None, run.timeout_s(START_S))
+            no_container = "without --runtime docker or podman" * (kind == "process")
+            existing = "on an existing cluster" * (cluster is not None)
+            _warn_of_ignored_flags(
+                run,
+                ("--image", image, no_container),
+                ("--subnet", subnet not in (SUBNET, cluster and cluster.subnet), no_container or existing),
+                ("--console-port", console_port != CONSOLE_PORT and not console, "without --console"),
+                ("--console-image", console_image, "because --console runs the bundled console"),
+                ("--pull", pull, no_container or f"here; run {kind} pull first"),
+                ("--gateway", gateway != GATEWAY, "because the gateway is the subnet's first address"),
+            )
             others = neighbors.other_clusters(home, run.environment)
             reserved = neighbors.ports(node for other in others for node in other.nodes)
             if cluster is None:
+                if platform.IS_MACOS and kind == "process":
+                    run.out.warning(platform.MACOS_NOTICE)
                 explicit = {port for listed in ports.values() for port in listed or ()}
                 taken = () if strict_ports else reserved - explicit
                 plan, notes = addresses.plan(nodes or 1, ports, strict=strict_ports, taken=taken)
@@ -208,7 +214,7 @@ def command(
                     run.out.warning(
                         f"the existing local cluster keeps its original ports; {_recreate_hint(cluster)}"
                     )
-                broker_runtime = runtimes.runtime(cluster.runtime, image or None, run.timeout_s(START_S))
+                cluster = members.without_decommissioned(run, cluster)
                 cluster = prepare_restart(
                     run,
                     broker_runtime,
@@ -229,6 +235,8 @@ def command(
                 cluster = broker_runtime.start(cluster, run.environment, run.out.notice)
         try:
             if before is not None:
+                cluster = members.without_decommissioned(run, cluster)  # some learn it only at their start
+                members.warn_if_outdated(run, cluster)
                 _follow_ports(run, before, cluster)
             in_use = access.settings(run, cluster)
             _check_authentication(run, in_use)
@@ -253,6 +261,26 @@ def command(
     start_report.report(
         run, cluster, seconds, seed_changes, profile=profile, switched=switched, started=started
     )
+
+
+def _parse_ports(
+    port_flags: Mapping[str, list[str] | None], *, any_port: bool
+) -> dict[str, list[int] | None]:
+    ports = {kind: addresses.parse(kind.replace("_", "-"), words or ()) for kind, words in port_flags.items()}
+    if any_port:
+        if any(port_flags.values()):
+            raise UsageError(
+                "--any-port cannot be combined with explicit ports", hint="omit --any-port or the port flags"
+            )
+        ports = dict.fromkeys(ports)
+    return ports
+
+
+def _warn_of_ignored_flags(run: Run, *flags: tuple[str, object, str]) -> None:
+    """Each flag comes with whether it was given, and the reason why it has no effect, if any."""
+    for flag, is_given, reason in flags:
+        if is_given and reason:
+            run.out.warning(f"{flag} has no effect {reason}")
 
 
 def _recreate_hint(cluster: Cluster) -> str:

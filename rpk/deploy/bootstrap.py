@@ -21,6 +21,7 @@ from rpk.out.errors import UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.redpanda.config_bootstrap import check_address
 from rpk.system.default_address import default_address
+from rpk.system.platform import require_linux
 from rpk.system.remote import Local, Remote, remotes
 
 EXAMPLES = (
@@ -152,6 +153,7 @@ def choose_hosts(
         raise UsageError("--self requires --local", hint="for an SSH host, use --hosts HOST=ADDRESS")
     targets = remotes(hosts, ssh_config)
     if local:
+        require_linux("rpk cluster bootstrap --local")
         address = check_address(own_address or default_address())
         if any(host.address == address for host in targets):
             raise UsageError(f"--hosts lists this host, {address}, which --local already selects")

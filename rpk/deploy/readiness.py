@@ -29,14 +29,17 @@ def require_healthy(run: Run, expected: Collection[str]) -> None:
         return sorted(down.difference(expected))
 
     try:
-        wait_healthy(run, 0, UNLISTED_S)
+        overview = wait_healthy(run, 0, UNLISTED_S)
     except Unhealthy as error:
         if down := others_down():
             raise Unhealthy(
                 f"the listed hosts are running, but the cluster is not healthy: host {', '.join(down)} is down",
                 hint=f"start it; if it is lost, run rpk cluster remove-host {down[0]}",
             ) from error
-        wait_healthy(run, 0, HEALTHY_S)
+        overview = wait_healthy(run, 0, HEALTHY_S)
+    interpreted = (each for each in overview["conditions"] if each["kind"] == "broker_interpreted")
+    if condition := next(interpreted, None):
+        run.out.warning(f"{condition['summary']}; {condition['fix']}")
 
 
 def reach_shards(run: Run) -> None:

@@ -28,6 +28,7 @@ from rpk.redpanda.ports import ADMIN_PORT
 from rpk.security.rollout.access import with_values
 from rpk.system.remote import LOCAL, Remote, remotes
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk cluster remove-host d --dry-run", "inspect the host and show the plan"),
     ("rpk cluster remove-host d --delete-data", "remove the host, and empty its data directory"),

@@ -13,6 +13,7 @@ from rpk.out.errors import NotFound, OperationFailed, RpkError
 from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import REMOVED
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk group delete billing", "delete a group and its committed offsets"),
     ("rpk group delete billing audit --dry-run", "check which groups can be deleted"),

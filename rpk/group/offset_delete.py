@@ -18,6 +18,7 @@ from rpk.out.errors import NotFound, RpkError, UsageError
 from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import REMOVED, Column
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk group offset-delete billing -t orders:0,1", "delete the offsets of two partitions"),
     ("rpk group offset-delete billing -t orders", "delete the offsets of a whole topic"),

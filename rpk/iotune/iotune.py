@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from rpk.iotune.phases import MountResult
     from rpk.iotune.places import TargetMount
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk iotune", "benchmark the data directory's disk for ten minutes"),
     (

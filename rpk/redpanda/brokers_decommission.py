@@ -17,6 +17,7 @@ from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed
 from rpk.out.output import DONE_FIELDS
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk redpanda admin brokers decommission 4", "move its replicas to other brokers and remove it"),
     ("rpk redpanda admin brokers decommission-status 4", "check progress"),

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from rpk.out.tables import View
     from rpk.tune.checks.row import Row
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda check", "show all checks and how to fix the failures"),
     ("rpk redpanda check --strict --format json", "for CI: fail on warnings too"),

@@ -22,6 +22,7 @@ from rpk.system import accounts, files, paths, systemd
 from rpk.system.program import program
 from rpk.tune.parameters import BALLAST_NAME
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda service install --dry-run", "print the unit without installing it"),
     ("rpk redpanda service install --now", "install and start the service"),

@@ -9,6 +9,7 @@ from rpk.redpanda import service_unit
 from rpk.redpanda.service_install import check_host, reserve_ports
 from rpk.system import files, systemd
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda service remove --dry-run", "preview the removal"),
     ("rpk redpanda service remove --yes", "skip the confirmation prompt"),

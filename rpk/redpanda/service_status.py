@@ -12,6 +12,7 @@ from rpk.redpanda import service_unit
 from rpk.redpanda.service_install import check_systemd
 from rpk.system import systemd
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda service status", "state, restart count and recent log lines"),
     ("rpk redpanda service status --format json", "for scripts; exits 10 unless the broker is ready"),

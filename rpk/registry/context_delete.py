@@ -10,6 +10,7 @@ from rpk.client.registry import connect
 from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk registry context delete .scratch --dry-run", "check that it has no subjects"),
     ("rpk registry context delete .scratch --no-confirm", "skip the confirmation"),

@@ -11,6 +11,7 @@ from rpk.config.run import current
 from rpk.out.errors import NotFound
 from rpk.registry.schema_file import version_text
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk registry schema delete orders-value --schema-version 2", "soft delete: the id still resolves"),
     ("rpk registry schema delete orders-value --schema-version 2 --permanent", "delete permanently"),

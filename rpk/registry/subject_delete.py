@@ -12,6 +12,7 @@ from rpk.out.errors import NotFound, RpkError
 from rpk.out.output import ItemResult
 from rpk.out.tables import Column
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk registry subject delete orders-value", "soft delete: records can still be decoded"),
     ("rpk registry subject delete orders-value --permanent", "permanently"),

@@ -23,6 +23,7 @@ from rpk.security.acl_selection import (
 )
 from rpk.security.acl_subsystems import Subsystems
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk security acl delete --allow-principal app --dry-run", "list the ACLs without deleting them"),
     (

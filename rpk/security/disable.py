@@ -16,6 +16,7 @@ from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.plan import roll_back, started_steps
 from rpk.security.state import read_security_state, requires_nothing
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk security disable --dry-run", "list the steps to revert"),
     ("rpk security disable", "revert rpk security enable"),

@@ -13,6 +13,7 @@ from rpk.out.errors import OperationFailed
 from rpk.out.output import DONE_FIELDS
 from rpk.security.role_describe import read, views
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk security role delete operators --dry-run", "show its ACLs and members without deleting it"),
     ("rpk security role delete operators --no-confirm", "skip the confirmation prompt"),

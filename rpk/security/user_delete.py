@@ -10,6 +10,7 @@ from rpk.client.users import Users
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk security user delete alice", "also closes the user's connections"),
     ("rpk security user delete alice --dry-run", "preview the change"),

@@ -9,6 +9,7 @@ import stat
 
 from rpk.out.byte_order_mark import MARK, text_encoding
 from rpk.out.errors import NotFound, OperationFailed, UsageError
+from rpk.system.platform import sync_file
 
 PRIVATE_MODE = 0o600
 
@@ -179,7 +180,7 @@ def _replace(path: str, data: bytes, mode: int) -> bool:
             if status is not None and (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
                 os.chown(file.fileno(), status.st_uid, status.st_gid)
             os.fchmod(file.fileno(), (status.st_mode & 0o7777) if status is not None else mode)
-            os.fsync(file.fileno())
+            sync_file(file.fileno())
         os.rename(temporary, path)
         _sync_directory(os.path.dirname(path))
     except BaseException as error:
@@ -199,12 +200,12 @@ def _in_place(path: str, data: bytes) -> None:
         file.write(data)
         file.truncate()
         file.flush()
-        os.fsync(file.fileno())
+        sync_file(file.fileno())
 
 
 def _sync_directory(directory: str) -> None:
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        os.fsync(descriptor)
+        sync_file(descriptor)
     finally:
         os.close(descriptor)

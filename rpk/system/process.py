@@ -1,7 +1,7 @@
 """Starts, identifies, signals and waits for local processes.
 
-PIDs are reused, so a process is identified by its PID and its start time in clock ticks since boot. Outside
-Linux the start time is always 0.
+PIDs are reused, so a process is identified by its PID and its start time in clock ticks since boot. On
+macOS, which stores a wall clock time, the ticks count from the Unix epoch.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import time
 from collections.abc import Mapping, Sequence
 
 from rpk.out.errors import OperationFailed
+from rpk.system.platform import IS_MACOS
 
 POLL_S = 0.01
 
@@ -70,7 +71,7 @@ def _inspect(pid: int) -> tuple[Identity, bool] | None:
         return None
     if status in (psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD):
         return None
-    ticks = round((created_s - boot_s) * os.sysconf("SC_CLK_TCK")) if psutil.LINUX else 0
+    ticks = round((created_s if IS_MACOS else created_s - boot_s) * os.sysconf("SC_CLK_TCK"))
     return Identity(pid, ticks), status in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP)
 
 

@@ -15,6 +15,7 @@ from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import REMOVED
 from rpk.topic.selection import matching_topics
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk topic delete orders", "delete one topic without confirmation"),
     ("rpk topic delete -r 'test-.*'", "list the matching topics, then ask for confirmation"),

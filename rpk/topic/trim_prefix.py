@@ -20,6 +20,7 @@ from rpk.out.tables import ADDED, REMOVED, Column
 from rpk.topic.offsets import Position, parse_offset_range
 from rpk.topic.selection import select_partitions
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk topic trim-prefix orders -o 1000 -p 0", "delete the records before offset 1000 in partition 0"),
     ("rpk topic trim-prefix orders -o end", "delete every record"),

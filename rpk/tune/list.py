@@ -11,6 +11,7 @@ from rpk.out.tables import Column
 from rpk.tune.session import TuneFlags, open_session, split
 from rpk.tune.tuners.table import TUNERS
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda tune list", "show which tuners are enabled and supported"),
     ("rpk redpanda tune list --format wide", "include a summary of each tuner"),

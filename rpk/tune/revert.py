@@ -20,6 +20,7 @@ from rpk.tune.session import broker_service_tunes, split
 from rpk.tune.tuners.table import TUNERS
 from rpk.tune.verify import read_back
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda tune revert", "revert all tuners"),
     ("rpk redpanda tune revert net disk_irq --dry-run", "preview reverting two tuners"),

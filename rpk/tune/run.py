@@ -39,6 +39,7 @@ from rpk.tune.session import (
 from rpk.tune.tuned_conflicts import conflicts
 from rpk.tune.tuners.table import TUNERS
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda tune all --dry-run", "show the plan without changing anything"),
     ("rpk redpanda tune all", "apply and verify all enabled tuners"),

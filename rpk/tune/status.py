@@ -20,6 +20,7 @@ from rpk.tune.persist import NAME as PERSIST
 from rpk.tune.session import TuneFlags, broker_service_tunes, open_session
 from rpk.tune.verify import read_back
 
+LINUX_ONLY = True
 EXAMPLES = (
     ("rpk redpanda tune status", "show tuned values, drift and persistence"),
     ("rpk redpanda tune status --exit-code", "exit 11 on drift, for monitoring"),

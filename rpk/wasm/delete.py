@@ -12,6 +12,7 @@ from rpk.out.errors import OperationFailed
 from rpk.out.output import DONE_FIELDS
 from rpk.wasm.deployed import find_transform
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk transform delete mask", "asks first"),
     ("rpk transform delete mask --no-confirm", "skip the confirmation"),

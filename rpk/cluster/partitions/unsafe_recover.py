@@ -13,6 +13,7 @@ from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.out.tables import Column, Table, Text
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk cluster partitions unsafe-recover --from-nodes 1,2 --dry", "show the recovery plan"),
     ("rpk cluster partitions unsafe-recover --from-nodes 1,2", "show the plan, confirm and recover"),

@@ -11,6 +11,7 @@ from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed
 from rpk.out.tables import Column, Table, Text
 
+DESTRUCTIVE = True
 EXAMPLES = (
     (
         "rpk cluster storage reset-archive --dry-run",

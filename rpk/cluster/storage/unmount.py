@@ -11,6 +11,7 @@ from rpk.cluster.storage.mounts import reference
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk cluster storage unmount orders", "remove the topic from the cluster and keep it in object storage"),
     ("rpk cluster storage unmount orders --dry-run", "check that the topic can be unmounted"),

@@ -12,6 +12,7 @@ from rpk.config.run import current
 from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.out.output import ItemResult
 
+DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk cluster txn abort billing", "abort the open transaction and fence its producer"),
     ("rpk cluster txn abort billing --dry-run", "check for an open transaction"),

@@ -142,6 +142,8 @@ class SaveProfile(Step):
         if file.current_profile == name:
             file.data["current_profile"] = before["current_profile"]
             file.data["previous_profile"] = before["previous_profile"] or ""
+            if file.current_profile:
+                access.run.out.notice(f"profile {file.current_profile} is selected again")
         file.data["profiles"] = [each for each in file.profiles if each.get("name") != name]
         file.save()
 
