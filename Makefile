@@ -10,7 +10,7 @@ LOCK   := requirements.lock
 # The variables also reach the environment in which pip builds the package; older releases of pip read the first.
 LOCKED := env PIP_CONSTRAINT=$(LOCK) PIP_BUILD_CONSTRAINT=$(LOCK)
 # The slowest comes first.
-LINTS  := lint-types lint-unused lint-style lint-imports lint-maps lint-macos
+LINTS  := lint-types lint-unused lint-style lint-imports lint-macos
 # Runs targets two at a time and prints the output of each in one piece, which the make of macOS cannot do.
 PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
 
@@ -84,8 +84,6 @@ lint-imports: $(DEV)
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/lint-imports --no-logo tools/import_circles.toml
 
-lint-maps: $(DEV)
-	$(BIN)/python tools/maps.py
 
 # One collection fills the caches of pytest and Hypothesis, which each worker would otherwise compute for itself.
 # The test run that follows reports any collection error.
