@@ -76,4 +76,6 @@ def plan_hosts(run: Run, source: Source, ssh_config: str | None) -> HostPlan | N
     hosts = HostPlan(run, source.deployment, source.desired.cluster_id, ssh_config)
     for note in hosts.notes:
         run.out.warning(note)
+    if hosts.error:
+        run.out.warning("the deployment section is skipped because of the error below")
     return hosts

@@ -63,7 +63,11 @@ def _download(url: str, ca_file: str) -> bytes:
                 target = url_target(url)
                 response = session.send(Request("GET", target, {}, None, bytes_max=BYTES_MAX), deadline)
             except (NoResponse, ValueError) as failure:
-                raise TransientError("cannot download the release", cause=str(failure)) from failure
+                raise TransientError(
+                    "cannot download the release",
+                    cause=str(failure),
+                    hint="check deployment.release.url; for a private CA, set SSL_CERT_FILE",
+                ) from failure
             if response.status == 200:
                 return response.body
             url = urljoin(url, response.headers.get("Location", ""))
@@ -71,5 +75,5 @@ def _download(url: str, ca_file: str) -> bytes:
                 break
     raise TransientError(
         f"cannot download the release: {target.host_port} responded with HTTP {response.status}",
-        hint="check deployment.release.url in the cluster file",
+        hint="check deployment.release.url in the cluster file; only redirects to https:// are followed",
     )

@@ -180,9 +180,9 @@ def _firewalls(blocked: Sequence[_Blocked]) -> Iterator[_Problem]:
             for source in sources.values() or ["CLIENT_NETWORK"]
         )
         yield _Problem(
-            f"{', '.join(sources) or 'this machine'} cannot reach "
+            f"{'the other hosts' if sources.keys() & targets else ', '.join(sources) or 'this machine'} cannot reach "
             f"{', '.join(f'{name} at {address}' for name, address in targets.items())} on TCP port {ports}",
-            f"on {', '.join(targets)}, run {' && '.join(rules)}",
+            f"on {', '.join(targets)}, open them, for example with {' && '.join(rules)}",
         )
 
 

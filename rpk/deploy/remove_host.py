@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Argument, Option
@@ -12,7 +13,7 @@ from rpk.client.admin import Json
 from rpk.client.fan_out import fan_out
 from rpk.client.hosts import id_ranges
 from rpk.cluster.decommission import set_decommission, wait_until_removed
-from rpk.cluster.targets import find_host
+from rpk.cluster.targets import Target, find_host
 from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run, current
 from rpk.config.settings import split_address
@@ -63,6 +64,7 @@ def command(
     run = current()
     stages = Stages(run)
     removal = stages.do("reach the servers", lambda: _Removal(run, host, ssh_config))
+    removal.check()
     steps = removal.steps(delete_data=delete_data)
     if dry_run:
         rows = [{"host": host, "does": name} for name, _ in steps]
@@ -100,6 +102,8 @@ class _Removal:
         self.nodes: list[int] = [each["node_id"] for each in own]
         if isinstance(found, RpkError):
             if any(each.get("is_alive") for each in own) or not (own or host.address in known.hosts):
+                if not own:
+                    found.hint = f"the cluster's hosts are {', '.join(each.name for each in others)}"
                 raise found
             if isinstance(found, TransientError) or own:
                 run.out.warning(
@@ -166,11 +170,36 @@ class _Removal:
         staying = [each for each in run.settings.admin_addresses if split_address(each)[0] not in self._gone]
         staying = staying or [join_host_port(each, ADMIN_PORT) for each in self._remaining.values()]
         run.settings = with_values(run.settings, {"admin.hosts": ",".join(staying)})
-        hosts = (find_host(self._brokers, str(node)) for node in self.nodes)
-        for target in {each.nodes: each for each in hosts}.values():
-            with admin.connect(run) as client:
+        for target in self._targets():
+            with (
+                suppress(NotFound),
+                admin.connect(run) as client,
+            ):  # an earlier run's request may just have finished
                 set_decommission(client, target, enabled=True)
             wait_until_removed(run, target, stalled_s=STALLED_S, pause_s=POLL_S)
+
+    def _targets(self) -> list[Target]:
+        hosts = (find_host(self._brokers, str(node)) for node in self.nodes)
+        return list({each.nodes: each for each in hosts}.values())
+
+    def check(self) -> None:
+        """Raise if the cluster would refuse the decommission, or could never finish it."""
+        down = [
+            each["node_id"]
+            for each in self._brokers
+            if each["node_id"] in self.nodes and not each.get("is_alive")
+        ]
+        with suppress(NotFound), admin.connect(self._run) as client:
+            client.dry_run = True
+            for target in self._targets():
+                set_decommission(client, target, enabled=True)
+            ids = ",".join(map(str, down))
+            if down and (lost := client.partitions.majority_lost(down)):
+                raise OperationFailed(
+                    f"{len(lost)} partitions cannot move while the host is down, such as "
+                    f"{lost[0]['ntp']['topic']}/{lost[0]['ntp']['partition']}",
+                    hint=f"start it, or give up its records with rpk cluster partitions unsafe-recover --from-nodes {ids}",
+                )
 
     def _forget(self) -> None:
         seeds, profile = sorted(self._remaining), self._run.settings.profile
@@ -192,9 +221,10 @@ class _Removal:
 
 def _find(name: str, known: inventory.Inventory, addresses: dict[str, str], ssh_config: str | None) -> Remote:
     """Return the host with this SSH name or address."""
-    if name.isdecimal() or "," in name:
+    if not name or name.isdecimal() or "," in name:
         raise UsageError(
-            f"{name} is not one host", hint="name an SSH host, or an address of rpk cluster brokers list"
+            f"{name!r} does not name one host; broker IDs are not accepted",
+            hint="name an SSH host, or an address of rpk cluster brokers list",
         )
     for address in (*addresses, *known.hosts):
         recorded = known.hosts.get(address, address) or LOCAL

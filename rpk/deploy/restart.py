@@ -56,6 +56,7 @@ def command(
     stages = Stages(run)
     with nullcontext() if dry_run else servers.locked(targets):
         inspected = stages.do("reach the servers", lambda: rolling.inspect_members(run, targets))
+        run_on_all(inspected, _check_config)
         progress = _Progress(run, inspected)
         stopped = [each for each in inspected if each.state != "active"]
         running = [each for each in inspected if each not in stopped and not progress.has(each)]
@@ -79,6 +80,14 @@ def command(
     restarted = [each.name for each in (*stopped, *running)]
     run.out.document(
         {"ok": True, "message": sentence, "restarted": restarted, "stages": stages.as_json()}, Text(sentence)
+    )
+
+
+def _check_config(server: Server) -> None:
+    """Raise if the host's own rpk rejects its redpanda.yaml, with which the broker would not start again."""
+    program = shlex.quote(server.service_program or "rpk")
+    server.remote.run(
+        f"{program} redpanda service install --dry-run --config {servers.CONFIG}", timeout_s=STEP_S
     )
 
 

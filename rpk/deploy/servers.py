@@ -19,7 +19,7 @@ from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
 from rpk.deploy.installation import LAUNCHER
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
 from rpk.system.accounts import LOST_AND_FOUND
@@ -285,7 +285,7 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
         running_interpreter=first.get("runs", ""),
         free_kib=int(first.get("free") or 0),
         unresolved_host=first.get("unknown", ""),
-        config=parse_mapping(config, f"{CONFIG} of {host.name}") if config.strip() else None,
+        config=_parse_config(config, host) if config.strip() else None,
         first_properties="".join(f"{line}\n" for line in facts.get("first_properties", ())),
         first_user=first.get(FIRST_USER_VARIABLE, ""),
         first_cluster=first.get(UUID_VARIABLE, ""),
@@ -300,6 +300,14 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
         clock_offset_s=max(clock_s - time.time(), 0) or min(clock_s + 1 - sent_s, 0),
         can_hold_ports="holds_ports" in facts,
     )
+
+
+def _parse_config(text: str, host: Remote) -> Mapping[str, Any]:
+    try:
+        return parse_mapping(text, f"{host.name}:{CONFIG}")
+    except ConfigError as error:
+        error.hint = f"correct the file on {host.name}"
+        raise
 
 
 def _listener(line: str) -> Listener:

@@ -139,6 +139,12 @@ def _copied(run: Run, file: RpkYaml, source: str) -> dict[str, Any]:
             profile = source_file.profile(source_file.current_profile)
             if profile is None:
                 raise NotFound(f"{source} is an rpk.yaml without a selected profile", name="NO_PROFILE")
+        if not profile:
+            raise UsageError(f"{source} is empty", hint="get the file again")
+    if profile is None and (os.sep in source or source.endswith((".yaml", ".yml"))):
+        raise NotFound(
+            f"neither a profile nor a file {source} exists", hint="check the path", name="PROFILE_NOT_FOUND"
+        )
     if profile is None:
         raise unknown_profile(source, file.names(), file.path)
     copied = copy.deepcopy(profile)

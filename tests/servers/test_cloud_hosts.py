@@ -99,7 +99,11 @@ def restart_in_turn(lan, colleague):
             lan.ssh(each, "systemctl show --property MainPID redpanda; hostname") for each in lan.servers[:3]
         }
 
-    before = pids()
+    before, config = pids(), "/etc/redpanda/redpanda.yaml"
+    lan.ssh(lan.servers[1], f"sed -i s/9092/ninety/ {config}")
+    assert "kafka_api" in colleague.rpk("cluster", "restart", *colleague.ssh, check=False).stderr
+    lan.ssh(lan.servers[1], f"sed -i s/ninety/9092/ {config}")
+    assert pids() == before
     killed_after(colleague, "restart ", "cluster", "restart", *colleague.ssh)
     done = json.loads(colleague.rpk("cluster", "restart", *colleague.ssh, "--format", "json").stdout)
     assert len(done["restarted"]) == 2
@@ -139,10 +143,14 @@ def change_an_address(lan, admin):
 
 def replace_a_dead_host(lan, admin, colleague):
     dead = lan.servers[1]
+    assert "cannot leave" in admin.rpk("cluster", "remove-host", "server2", "--dry-run", check=False).stderr
+    admin.rpk("topic", "create", "unreplicated", "-p", "12", "-r", "1")
     dead.power_off()
     done = bootstrap(colleague, "server1,server3,server4", check=False)
     assert (done.returncode, "rpk cluster remove-host 10.78.0.22" in done.stderr) == (10, True), done.stderr
     remove = ("cluster", "remove-host", "server2", "--yes", "--format", "json")
+    assert "unsafe-recover" in admin.rpk(*remove, check=False).stderr
+    admin.rpk("topic", "delete", "unreplicated")
     done = json.loads(admin.rpk(*remove).stdout)
     assert (len(done["brokers"]), done["cleaned"]) == (2, False)
     wait_healthy(admin, 6)
