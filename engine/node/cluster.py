@@ -223,7 +223,7 @@ class Cluster:
         self._tasks.spawn(self._addresses.discover_peers())
         self._tasks.spawn(
             StaleTerms(
-                self.network, membership.node_id, self.controller.leaders, self.gossip, self.groups
+                self.network, membership.node_id, self.controller.leaders, self.gossip, self.partitions
             ).run()
         )
         self.peer_requests.serve()

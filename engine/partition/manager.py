@@ -225,6 +225,17 @@ class PartitionManager:
             log, topic_id, leader_epoch, config, voters, is_only_replica=is_only_replica
         )
 
+    def lead_after(self, terms: Mapping[int, int]) -> None:
+        """Move each leader to an epoch above the one that other brokers remember for its log id."""
+        for partition in [each for served in self._topics.values() for each in served.values()]:
+            if (term := terms.get(partition.log.log_id)) is None:
+                continue
+            if partition.group is not None:
+                partition.group.campaign_after(term)
+            elif partition.leader_epoch <= term:
+                partition.leader_epoch = LeaderEpoch(term + 1)
+                self._leadership_changed(partition)
+
     async def _open_with_log(
         self,
         log: "Log",

@@ -5,6 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from engine.controller.leaders import Leader
+from engine.model.ids import NO_NODE
 from engine.raft.durable_records import mark_key
 from engine.raft.integrity import Integrity
 from engine.raft.messages import AppendResponse, HeartbeatResponse, VoteResponse
@@ -256,3 +258,16 @@ async def test_unsafe_recovery_in_a_move_does_not_elect_a_stale_former_member(cl
     assert cluster.history.metadata.previous
     await cluster.unsafe_recover(1, 2)
     assert len(await cluster.consume()) == 8
+
+
+@schedule()
+async def test_an_unreplicated_partition_that_lost_its_term_is_advertised(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce(3)
+    leaders = cluster.world.shards[1].cluster.controller.leaders
+    log_id = cluster.history.log_id
+    leaders.learn(log_id, Leader(NO_NODE, 7))
+    await cluster.stop(0)
+    await cluster.start(0)
+    await cluster.until(lambda: leaders.get(log_id).node_id == 0)
+    assert leaders.get(log_id).term == 8

@@ -11,7 +11,7 @@ from contextlib import suppress
 from engine.controller.leaders import Leaders
 from engine.controller.members.gossip import INTERVAL_S, Gossip
 from engine.controller.members.leadership_feed import PAGE_SIZE
-from engine.raft.driver import GroupManager
+from engine.partition.manager import PartitionManager
 from engine.rpc.errors import RpcError
 from engine.rpc.methods import Method
 from engine.rpc.network import RpcNetwork
@@ -23,13 +23,18 @@ class StaleTerms:
     """Client and server of `Method.STALE_TERMS`. Event loop thread only."""
 
     def __init__(
-        self, network: RpcNetwork, node_id: int, leaders: Leaders, gossip: Gossip, groups: GroupManager
+        self,
+        network: RpcNetwork,
+        node_id: int,
+        leaders: Leaders,
+        gossip: Gossip,
+        partitions: PartitionManager,
     ) -> None:
         self._network = network
         self._node_id = node_id
         self._leaders = leaders
         self._gossip = gossip
-        self._groups = groups
+        self._partitions = partitions
 
     async def run(self) -> None:
         """Notify leaders that stay overruled for a whole interval, which an ordinary election does not cause."""
@@ -67,6 +72,4 @@ class StaleTerms:
             await Method.STALE_TERMS.call(self._network, node, terms, timeout_ms=REQUEST_TIMEOUT_MS)
 
     async def _handle(self, _sender: int, terms: Sequence[tuple[int, int]]) -> None:
-        for log_id, term in terms:
-            if (group := self._groups.groups.get(log_id)) is not None:
-                group.campaign_after(term)
+        self._partitions.lead_after(dict(terms))
