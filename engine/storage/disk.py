@@ -162,8 +162,13 @@ class HostDisk:
     def write_durable(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
         """Write and sync in one system call, so that the GIL is reacquired only once."""
         if _DSYNC is not None:
-            _write_all(handle, buffers, position, _DSYNC)
-            return
+            try:
+                _write_all(handle, buffers, position, _DSYNC)
+            except OSError as error:
+                if error.errno not in (errno.EOPNOTSUPP, errno.ENOSYS):  # emulators lack pwritev2
+                    raise
+            else:
+                return
         if platform.IS_MACOS:  # where O_DSYNC leaves the data in the drive's cache
             self.write(handle, buffers, position)
             self.sync(handle)
