@@ -1,4 +1,4 @@
-"""Rules that detect stuck consumers, endless rebalances and committed offsets outside the log. Pure.
+"""Rules that detect stuck or slow consumers, endless rebalances and committed offsets outside the log. Pure.
 
 The Kafka API does not tell when a group last committed, and a short sample cannot tell a stuck consumer from one
 that commits infrequently. A consumer is therefore suspected only if its pending records are also older than the
@@ -16,6 +16,7 @@ from rpk.doctor.finding import WARNING, Finding
 from rpk.doctor.survey import capped, counted, named, named_partitions, not_checked
 from rpk.doctor.transaction_checks import transaction_kind
 from rpk.group import stalls
+from rpk.group.lag_trends import SKEW_FIX, Progress, Trend, classify, slow_fix
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -99,6 +100,8 @@ class GroupHistory(NamedTuple):
     """The ids of the transactions that may hold the group's offsets."""
     retention: Retention | None = None
     """The retention of the first partition in `overtaken`."""
+    ends: Mapping[TopicPartition, int] = MappingProxyType({})
+    """The partitions' end offsets after the last sample, if the group is behind."""
 
     def _is_unchanged(self, key: TopicPartition) -> bool:
         return self.samples[0].committed.get(key) == self.samples[-1].committed.get(key)
@@ -151,17 +154,32 @@ class GroupHistory(NamedTuple):
             key: each for key, each in self.outside_log.items() if (each.committed or 0) < (each.start or 0)
         }
 
+    def progress(self, old_below: Mapping[TopicPartition, int]) -> dict[TopicPartition, Progress]:
+        """Return the progress of each assigned partition. Records below `old_below` are old."""
+        first, last = self.samples[0], self.samples[-1]
+        progress = {}
+        for member in last.members:
+            for key in member.assigned:
+                offsets, committed = self.offsets.get(key), last.committed.get(key, 0)
+                progress[key] = Progress(
+                    member=member.member_id,
+                    # Applications that commit the last offset instead of the next one always lag by one.
+                    is_behind=offsets is not None
+                    and max(offsets.position, committed) + 1 < old_below.get(key, 0),
+                    written=max(0, self.ends.get(key, 0) - (offsets.end or 0)) if offsets else 0,
+                    read=abs(committed - first.committed.get(key, 0)),
+                )
+        return progress
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether an assigned partition has overdue records."""
+        return any(each.is_behind for each in self.progress(self.overdue).values())
+
     def waiting(self, old_below: Mapping[TopicPartition, int]) -> dict[TopicPartition, GroupMember]:
         """Return the partitions with old pending records whose member has committed nothing since the first sample."""
-        first, last = self.samples[0], self.samples[-1]
-        return {
-            key: member
-            for member in last.members
-            if all(first.committed.get(key) == last.committed.get(key) for key in member.assigned)
-            for key in member.assigned & self.offsets.keys()
-            # Applications that commit the last offset instead of the next one always lag by one.
-            if self.offsets[key].position + 1 < old_below.get(key, 0)
-        }
+        stopped = classify(self.progress(old_below))[Trend.STOPPED]
+        return {key: member for member in self.samples[-1].members for key in member.assigned & stopped}
 
     @property
     def outside_log(self) -> dict[TopicPartition, PartitionOffsets]:
@@ -186,17 +204,13 @@ class GroupHistory(NamedTuple):
         """Whether further samples are needed."""
         recent = self._replace(samples=self.samples[-SETTLED_SAMPLES:])
         return bool(
-            recent.rebalances
-            or self.waiting(self.overdue)
-            or self.held
-            or self.unassigned
-            or self.stalled_by_restarts
+            recent.rebalances or self.is_behind or self.held or self.unassigned or self.stalled_by_restarts
         )
 
 
 def group_findings(histories: Sequence[GroupHistory]) -> Iterator[Finding]:
     """Report the groups' problems, and name the groups that may only commit infrequently."""
-    held, rebalancing, stuck, undecided = [], [], [], []
+    held, rebalancing, stuck, behind, undecided = [], [], [], [], []
     for each in histories:
         if each.seconds and each.held:
             held.append(_held(each))
@@ -204,6 +218,8 @@ def group_findings(histories: Sequence[GroupHistory]) -> Iterator[Finding]:
             rebalancing.append(finding)
         elif each.seconds and each.samples[0].members and each.waiting(each.overdue):
             stuck.append(_stuck(each))
+        elif each.seconds and each.samples[0].members and (finding := _behind(each)):
+            behind.append(finding)
         elif each.waiting(each.late):
             undecided.append(each.name)
     yield from capped(held, "groups cannot fetch their offsets")
@@ -213,6 +229,7 @@ def group_findings(histories: Sequence[GroupHistory]) -> Iterator[Finding]:
     )
     yield from capped(rebalancing, "groups are rebalancing")
     yield from capped(stuck, "groups are not committing")
+    yield from capped(behind, "groups are falling behind")
     yield from capped(
         [finding for each in histories for finding in _outside_log(each)],
         "groups have offsets outside the log",
@@ -322,6 +339,35 @@ def _stuck(group: GroupHistory) -> Finding:
         f"rpk topic consume {key[0]} -p {key[1]} -o {group.offsets[key].position} -n 1 shows their next record; "
         f"rpk group why {quote(group.name)} --for 60s rules out infrequent commits and quotas",
     )
+
+
+def _behind(group: GroupHistory) -> Finding | None:
+    progress = group.progress(group.overdue)
+    trends = classify(progress)
+    if keys := trends[Trend.STUCK]:
+        topic, index = min(keys)
+        offset = group.offsets[topic, index].position
+        problem = f"group {group.name} is stuck at offset {offset} of {topic}/{index}, while it commits other partitions"
+        fix = (
+            "read the consumer's log: it has paused the partition or fails on a record; "
+            f"rpk topic consume {topic} -p {index} -o {offset} -n 1 shows that record"
+        )
+    elif keys := trends[Trend.SKEWED]:
+        problem = (
+            f"group {group.name} is falling behind in {named_partitions(keys)}, which receives most records"
+        )
+        fix = SKEW_FIX
+    elif keys := trends[Trend.SLOW]:
+        problem = f"group {group.name} is falling behind"
+        fix = f"{slow_fix(len(group.samples[-1].members), len(progress))}; rpk group why {quote(group.name)} rules out quotas"
+    else:
+        return None
+    evidence = (
+        f"{counted(sum(group.offsets[key].lag for key in keys), 'record')} pending in {named_partitions(keys)}, "
+        f"the oldest for more than {OVERDUE_S:.0f} s; {sum(progress[key].written for key in keys)} written and "
+        f"{sum(progress[key].read for key in keys)} committed there in {group.seconds:.0f} s"
+    )
+    return Finding(AREA, WARNING, problem, evidence, fix)
 
 
 def _deleting_limit(topic: str, retention: Retention | None) -> tuple[str, str]:

@@ -58,8 +58,11 @@ def sample_groups(survey: Survey, settings: Settings, restarts: Mapping[str, str
             else:
                 del histories[name]  # deleted, or its coordinator moved
         watched = [name for name in samples if histories[name].is_suspicious]
+    ends = survey.offsets(
+        AREA, {key for each in histories.values() if each.is_behind for key in each.offsets}, LATEST
+    )
     _discount_markers(survey, settings, histories, lambda each: each.stalled_by_restarts)
-    return _with_causes(survey, list(histories.values()))
+    return _with_causes(survey, [each._replace(ends=ends) for each in histories.values()])
 
 
 def _with_causes(survey: Survey, histories: list[GroupHistory]) -> list[GroupHistory]:

@@ -115,6 +115,7 @@ def measure(run: Run, client: KafkaClient, name: str, seconds: float) -> GroupSa
         held=held,
         holders=_holders(client, name) if held else (),
         unassigned=unassigned,
+        owners={key: member.member_id for member in described.members for key in member.assigned},
     )
 
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from rpk.client.kafka.model import TopicPartition
 from rpk.group import stalls
+from rpk.group.lag_trends import SKEW_FIX, Progress, Trend, classify, slow_fix
 
 FATAL, WARNING = "fatal", "warning"
 STABLE = "Stable"
@@ -98,6 +99,8 @@ class GroupSamples(NamedTuple):
     """The ids of the transactions that may hold them."""
     unassigned: Mapping[TopicPartition, int] = MappingProxyType({})
     """The number of unread records in each subscribed partition that had no member before and after."""
+    owners: Mapping[TopicPartition, str] = MappingProxyType({})
+    """The member id of each assigned partition."""
 
     @property
     def lag(self) -> int:
@@ -125,17 +128,30 @@ class GroupSamples(NamedTuple):
 
     def rate(self, field: str) -> float:
         """Return how fast the `committed` or `end` offsets advanced, in records per second."""
-        moved = 0
-        for key, after in self.after.items():
-            new = getattr(after, field)
-            before = self.before.get(key, after)
-            old = (
-                before.start
-                if getattr(before, field) is None and field == "committed"
-                else getattr(before, field)
-            )
-            moved += max(0, new - old) if new is not None and old is not None else 0
-        return moved / self.seconds if self.seconds else 0.0
+        return sum(self._moved(key, field) for key in self.after) / self.seconds if self.seconds else 0.0
+
+    def _moved(self, key: TopicPartition, field: str) -> int:
+        before = self.before.get(key, self.after[key])
+        old, new = getattr(before, field), getattr(self.after[key], field)
+        if old is None and field == "committed":
+            old = before.start
+        return max(0, new - old) if new is not None and old is not None else 0
+
+    @property
+    def trends(self) -> dict[Trend, set[TopicPartition]]:
+        """The partitions with records that stayed pending for the whole period, by trend."""
+        return classify(
+            {
+                key: Progress(
+                    member=self.owners.get(key, ""),
+                    is_behind=bool(offsets.lag) and offsets.position < (self.before[key].end or 0),
+                    written=self._moved(key, "end"),
+                    read=self._moved(key, "committed"),
+                )
+                for key, offsets in self.after.items()
+                if key in self.before and key not in self.transactions
+            }
+        )
 
 
 def causes(samples: GroupSamples) -> list[Cause]:
@@ -225,20 +241,13 @@ def _fatal(samples: GroupSamples) -> Iterator[Cause]:
             f"no offset advanced in {samples.seconds:.0f} s; {_records(samples.lag)} pending in {_named(lagging)}",
             "check whether the consumers are stuck, failing on a record, or committing infrequently",
         )
-    elif written > read:
-        members, partitions = samples.members[-1], len(samples.after)
-        if samples.self_assigned:
-            more = "speed up the consumers or raise their parallelism: they assign their own partitions"
-        elif members < partitions:
-            more = f"start more consumers: the group has {_count(members, 'consumer')} for {_count(partitions, 'partition')}"
-        else:
-            more = "speed up the consumers or add partitions: each partition already has its own consumer"
+    elif (trends := samples.trends)[Trend.SLOW] or trends[Trend.SKEWED]:
         yield Cause(
             "too_slow",
             FATAL,
             "Records are produced faster than the group consumes them",
             f"{written:.0f} records written and {read:.0f} committed per second; {_records(samples.lag)} pending",
-            more,
+            SKEW_FIX if trends[Trend.SKEWED] else slow_fix(samples.members[-1], len(samples.after)),
         )
 
 
@@ -258,9 +267,8 @@ def _open_transactions(samples: GroupSamples) -> Iterator[Cause]:
 def _warnings(samples: GroupSamples) -> Iterator[Cause]:
     unread: dict[TopicPartition, PartitionOffsets] = {}
     if samples.advanced and (samples.self_assigned or samples.members[-1]):
-        explained = samples.advanced | samples.transactions.keys()
-        waited = {key for key, offsets in samples.before.items() if offsets.lag} - explained
-        unread = {key: offsets for key, offsets in samples.after.items() if offsets.lag and key in waited}
+        trends = samples.trends
+        unread = {key: samples.after[key] for key in trends[Trend.STUCK] | trends[Trend.STOPPED]}
     if unread:
         if samples.self_assigned:
             finding = "Consumers assign their own partitions, and commit offsets for only some of them"
@@ -277,13 +285,14 @@ def _warnings(samples: GroupSamples) -> Iterator[Cause]:
         )
     key, offsets = max(samples.after.items(), key=lambda item: item[1].lag)
     is_read = (samples.members[-1] or samples.self_assigned) and key not in unread
-    if len(samples.after) > 1 and offsets.lag >= HOT_LAG_FRACTION * samples.lag and is_read:
+    is_behind = offsets.position < (samples.before.get(key, offsets).end or 0)
+    if len(samples.after) > 1 and offsets.lag >= HOT_LAG_FRACTION * samples.lag and is_read and is_behind:
         yield Cause(
             "hot_partition",
             WARNING,
             f"One partition has most of the lag: {key[0]}/{key[1]}",
             f"{_records(offsets.lag)} of {samples.lag}, in one of {len(samples.after)} partitions",
-            "spread the record keys more evenly; adding consumers does not help",
+            SKEW_FIX,
         )
     if samples.throttling is not None and samples.rate("end") < samples.rate("committed"):
         yield _throttled(samples, WARNING)
