@@ -143,7 +143,7 @@ class GroupSamples(NamedTuple):
         return classify(
             {
                 key: Progress(
-                    member=self.owners.get(key, ""),
+                    member=self.owners.get(key, str(key)),
                     is_behind=bool(offsets.lag) and offsets.position < (self.before[key].end or 0),
                     written=self._moved(key, "end"),
                     read=self._moved(key, "committed"),

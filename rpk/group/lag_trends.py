@@ -28,7 +28,7 @@ class Progress(NamedTuple):
     """One partition during a sampling period."""
 
     member: str
-    """Its consumer. Consumers that assign their own partitions count as one."""
+    """Its consumer. Unique to the partition if the consumer is unknown."""
     is_behind: bool
     """Whether old records were still pending at the end."""
     written: int

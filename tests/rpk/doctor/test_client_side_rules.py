@@ -79,15 +79,22 @@ def history(*samples, start=0, late=0, overdue=0):
     [
         history(sample()),
         history(sample(state="Empty", members=()), late=100, overdue=100),
-        history(sample(), sample(11), late=100, overdue=100),
+        history(sample(), sample(100), late=100, overdue=100),
         history(sample(99), late=100, overdue=100),
         history(sample(state="PreparingRebalance"), *[sample(members=("a", "b"))] * 6),
         history(sample(), sample(60), start=50),
     ],
-    ids=["recent lag", "empty", "backlog", "off by one", "one rebalance", "committed since"],
+    ids=["recent lag", "empty", "caught up", "off by one", "one rebalance", "committed since"],
 )
 def test_healthy_group_has_no_finding_and_is_not_sampled_further(group):
     assert (list(group_findings([group])), group.is_suspicious) == ([], False)
+
+
+@pytest.mark.parametrize(("end", "count"), [(105, 0), (500, 1)])
+def test_an_old_backlog_is_a_finding_only_while_it_grows(end, count):
+    group = history(sample(), sample(30), late=100, overdue=100)
+    findings = list(group_findings([group._replace(ends=dict.fromkeys(group.offsets, end))]))
+    assert ["falling behind" in each.finding for each in findings] == [True] * count
 
 
 def test_group_that_may_commit_infrequently_is_undecided():
