@@ -55,6 +55,10 @@ class Checks:
 
     def leadership_changed(self, partition: Partition) -> None:
         if partition.leads and (history := self._history(partition.log.log_id)):
+            if partition.group is None and partition.leader_epoch not in history.model.logs:
+                history.model.elected(
+                    partition.leader_epoch, max(partition.log.epochs.latest, 0), partition.end_offset
+                )
             try:
                 self.check_leader(history, partition)
             except Violation as violation:
