@@ -13,7 +13,9 @@ from typing import NamedTuple
 LOGIN, LIFECYCLE, REQUEST = 3002, 6002, 6003
 CREATE, READ, UPDATE, DELETE, OTHER = 1, 2, 3, 4, 99
 LOGON, START, STOP = 1, 3, 4
-SUCCESS, FAILURE = 1, 2
+UNKNOWN, SUCCESS, FAILURE = 0, 1, 2
+UNKNOWN_OUTCOME = "OUTCOME_UNKNOWN"
+"""The error of a change that timed out, and may still take effect."""
 SCHEMA = "1.0.0"
 EVENT_OVERHEAD_BYTES = 700
 """Approximate size of an event, excluding its variable-length strings."""
@@ -45,6 +47,9 @@ class Event(NamedTuple):
     """(resource type, name) pairs."""
     error: str = ""
     """The error name or message; empty on success."""
+    change: str = ""
+    """What happened to the event's only resource, as a JSON object."""
+    is_dry_run: bool = False
 
     @property
     def size(self) -> int:
@@ -57,6 +62,7 @@ class Event(NamedTuple):
             + len(client.client_id)
             + len(self.operation)
             + len(self.error)
+            + len(self.change)
             + names
         )
 
@@ -83,7 +89,7 @@ def encode(event: Event, occurrences: Occurrences, node_id: int, version: str) -
             "version": SCHEMA,
             "product": {"name": "rpk", "vendor_name": "rpk", "version": version, "uid": str(node_id)},
         },
-        "status_id": FAILURE if event.error else SUCCESS,
+        "status_id": {"": SUCCESS, UNKNOWN_OUTCOME: UNKNOWN}.get(event.error, FAILURE),
     }
     if event.error:
         body["status_detail"] = event.error
@@ -113,6 +119,8 @@ def encode(event: Event, occurrences: Occurrences, node_id: int, version: str) -
         "actor": {"user": user},
         "resources": [{"type": kind, "name": name} for kind, name in event.resources],
     }
+    if event.change or event.is_dry_run:
+        body["unmapped"] = {"change": json.loads(event.change or "null"), "dry_run": event.is_dry_run}
     if event.service != "kafka":
         method, _, path = event.operation.partition(" ")
         body["http_request"] = {"http_method": method, "url": {"path": path}}

@@ -1,13 +1,20 @@
 """Audits HTTP requests. Bodies and query strings are omitted, because they may contain secrets."""
 
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+
+from engine.audit.effects import effect_events
 from engine.audit.events import CREATE, DELETE, LOGIN, LOGON, OTHER, READ, REQUEST, UPDATE, Client, Event
 from engine.audit.log import QUEUE_FULL_MESSAGE, AuditLog
+from engine.controller.submissions import Submission, collect_submissions
 from engine.http.audited import AuditedRequest
 
 ADMIN, SCHEMA_REGISTRY, HTTP_PROXY = "admin", "schema_registry", "http_proxy"
 """Service names of the HTTP APIs."""
 AUTHENTICATE = "authenticate"
 """The audit event type of login attempts."""
+MANAGEMENT = "management"
+"""The audit event type of changes, through whichever API."""
 PATH_CHARS_MAX = 500
 ALWAYS_SERVED_PATH = "/v1/cluster_config"
 """Always served, so that auditing can be disabled when the log cannot be written."""
@@ -27,7 +34,7 @@ class HttpAudit:
 
     def is_enabled(self) -> bool:
         rules = self._log.rules
-        return rules.enabled and not rules.event_types.isdisjoint({self._service, AUTHENTICATE})
+        return rules.enabled and not rules.event_types.isdisjoint({self._service, AUTHENTICATE, MANAGEMENT})
 
     async def refusal(self, path: str) -> str | None:
         """Return the error with which to reject a request for `path` if the audit queue stays full, else None."""
@@ -35,10 +42,14 @@ class HttpAudit:
             return None
         return QUEUE_FULL_MESSAGE
 
-    def note(self, call: AuditedRequest) -> None:
-        """Queue the enabled audit events for a completed request: its login attempt, if any, and the request
-        itself.
-        """
+    @contextmanager
+    def recording(self) -> Iterator[Callable[[AuditedRequest], None]]:
+        """Enclose a request; yields the function that audits it."""
+        with collect_submissions() as submissions:
+            yield lambda call: self.note(call, submissions)
+
+    def note(self, call: AuditedRequest, submissions: Sequence[Submission] = ()) -> None:
+        """Queue the enabled audit events for a completed request: its login attempt, itself and its effects."""
         log = self._log
         types, excluded = log.rules.event_types, log.rules.excluded_principals
         principal = f"User:{(call.user or call.claimed_user or 'ANONYMOUS')[:300]}"
@@ -50,7 +61,12 @@ class HttpAudit:
         if AUTHENTICATE in types and call.claimed_user is not None:
             login = client._replace(port=0)
             log.note(Event(LOGIN, LOGON, self._service, login, "BASIC", (), error * is_unauthenticated))
-        if self._service in types:
-            operation = f"{call.method} {call.path[:PATH_CHARS_MAX]}"
-            activity = _ACTIVITIES.get(call.method, OTHER)
-            log.note(Event(REQUEST, activity, self._service, client, operation, (), error))
+        operation = f"{call.method} {call.path[:PATH_CHARS_MAX]}"
+        request = Event(
+            REQUEST, _ACTIVITIES.get(call.method, OTHER), self._service, client, operation, (), error
+        )
+        effects = list(effect_events(request, submissions))
+        if self._service in types and not effects:
+            log.note(request)
+        if self._service in types or MANAGEMENT in types:
+            log.note_effects(effects)

@@ -5,13 +5,17 @@ enabled, so that disabled auditing costs nothing.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
+from functools import partial
 from typing import Any, TypeAlias
 
 import msgspec
 
+from engine.audit.effects import effect_events
 from engine.audit.events import CREATE, DELETE, LOGIN, LOGON, OTHER, READ, REQUEST, UPDATE, Client, Event
 from engine.audit.log import QUEUE_FULL_MESSAGE, AuditLog
+from engine.controller.submissions import Submission, collect_submissions
 from engine.kafka import authorization
 from engine.kafka.call import Call
 from engine.kafka.connection import KafkaConnection
@@ -21,6 +25,7 @@ from engine.kafka.permissions import AUTHORIZATION_ERRORS, AuthorizationRules, A
 from engine.model.ids import TopicId
 from engine.model.topic_name import AUDIT_LOG
 from engine.security.acls import Operation, Resource
+from engine.security.session import Session
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -125,6 +130,7 @@ _CONFIG_RESOURCE_TYPES = {2: "topic", 4: "broker", 8: "broker_logger", 16: "clie
 """The names of Kafka's config resource types, by code."""
 _ACL_TYPES = {int(each): each.name.lower() for each in Resource}
 _ERROR_FIELDS = ("error_code", "partition_error_code")
+_RESULT_NAME_FIELDS = ("name", "topic", "topic_name", "group_id", "resource_name", "user")
 RESOURCES_MAX = 100
 """The maximum number of resources per event. A request with more produces several events."""
 ERRORS_MAX = 5
@@ -134,6 +140,7 @@ def attach(log: AuditLog, services: Services, unwrapped: DispatchTable) -> None:
     """Install or remove the audit wrappers according to the log's rules. `unwrapped` has the unwrapped handlers."""
     rules = log.rules
     services.serve_cold = _audited_cold_handler(log) if rules.enabled else None
+    services.audit_auto_creation = partial(_audit_auto_creation, log)
     audited_keys = {
         key for key, (kind, _) in EVENT_TYPES.items() if rules.enabled and kind in rules.event_types
     }
@@ -176,15 +183,66 @@ def _audited_cold_handler(log: AuditLog) -> Callable[[ColdApi, Any, RequestConte
         if log.full and not await log.wait_for_space():
             return await _queue_full_response(api, request, context)
         client = _client(context.client_id, session)
-        try:
-            body = await authorization.serve(api, request, context)
-        except CloseConnection as error:
-            _record_events(log, api, activity, client, resources, str(error)[:300])
-            raise
-        _record_events(log, api, activity, client, resources, ", ".join(_errors(body)))
+        with collect_submissions() as submissions:
+            try:
+                body = await authorization.serve(api, request, context)
+            except CloseConnection as error:
+                _record_events(log, api, activity, client, resources, str(error)[:300])
+                raise
+            finally:
+                recorded = _record_effects(
+                    log, Event(REQUEST, activity, "kafka", client, ApiKey(api.key).name.lower()), submissions
+                )
+        remaining = tuple(each for each in resources if each not in recorded)
+        if remaining or not recorded:
+            for outcome, names in _by_outcome(remaining, body).items():
+                _record_events(log, api, activity, client, tuple(names), outcome)
         return body
 
     return serve
+
+
+@contextmanager
+def _audit_auto_creation(log: AuditLog, session: Session) -> Iterator[None]:
+    with collect_submissions() as submissions:
+        try:
+            yield
+        finally:
+            if log.rules.records(MANAGEMENT, str(session.principal)):
+                _record_effects(
+                    log,
+                    Event(REQUEST, CREATE, "kafka", _client("", session), "auto_create_topics"),
+                    submissions,
+                )
+
+
+def _record_effects(log: AuditLog, request: Event, submissions: list[Submission]) -> set[tuple[str, str]]:
+    """Audit the changes that a request made through the controller, and return their resources."""
+    events = list(effect_events(request, submissions))
+    log.note_effects(events)
+    return {event.resources[0] for event in events}
+
+
+def _by_outcome(resources: Names, body: Body) -> dict[str, list[tuple[str, str]]]:
+    """Group resources by the errors in their part of a response, or in all of it if no part names them."""
+    overall = ", ".join(_errors(body))
+    if not overall or not resources or body.get("error_code"):
+        return {overall: list(resources)}
+    parts = {
+        part[field]: part
+        for value in body.values()
+        if isinstance(value, list | tuple)
+        for part in value
+        if isinstance(part, Mapping)
+        for field in _RESULT_NAME_FIELDS
+        if field in part
+    }
+    grouped: dict[str, list[tuple[str, str]]] = {}
+    for kind, name in resources:
+        grouped.setdefault(", ".join(_errors(parts[name])) if name in parts else overall, []).append(
+            (kind, name)
+        )
+    return grouped
 
 
 async def record_topic(
@@ -213,7 +271,7 @@ async def record_topic(
     return True
 
 
-def _client(client_id: str | None, session: Any) -> Client:  # noqa: ANN401 - a Session
+def _client(client_id: str | None, session: Session) -> Client:
     return Client(
         str(session.principal), session.host, session.port, client_id or "", session.listener, session.tls
     )

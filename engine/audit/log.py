@@ -9,7 +9,7 @@ counted (`permit`). Loop thread only.
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -139,6 +139,13 @@ class AuditLog:
             return False
         REJECTING.clear()
         return True
+
+    def note_effects(self, events: Iterable[Event]) -> None:
+        """Queue the events of single resources, except those of excluded topics."""
+        for event in events:
+            kind, name = event.resources[0]
+            if kind != "topic" or name not in self.rules.excluded_topics:
+                self.note(event)
 
     def note(self, event: Event) -> None:
         """Queue an event.

@@ -73,6 +73,7 @@ from engine.controller.errors import (
 from engine.controller.leader_route import TIMEOUT_MS_DEFAULT, LeaderRoute
 from engine.controller.queries import ControllerQueries
 from engine.controller.record_log import RecordLog
+from engine.controller.submissions import Submission, record_submission
 from engine.controller.tables.mounts import MountChanged, MountedTopic
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
@@ -464,11 +465,15 @@ class ControllerClient(ControllerQueries):
         return decision
 
     async def _submit(self, command: Command, timeout_ms: int) -> Decision:
-        if not is_dry_run():
-            return await self._send(command, timeout_ms)
-        # Decide locally: a leader of an earlier release would execute the command.
-        await self.catch_up(timeout_ms=timeout_ms)
-        return replace(decide(self.state, command, self.limits), records=[])
+        submission = Submission(command, is_dry_run())
+        record_submission(submission)
+        if submission.is_dry_run:
+            # Decide locally: a leader of an earlier release would execute the command.
+            await self.catch_up(timeout_ms=timeout_ms)
+            submission.decision = replace(decide(self.state, command, self.limits), records=[])
+        else:
+            submission.decision = await self._send(command, timeout_ms)
+        return submission.decision
 
     async def _send(self, command: Command, timeout_ms: int) -> Decision:
         reason = self._unavailable or self.writer.broken

@@ -1,6 +1,7 @@
 """ASGI middleware that reports requests to the audit log, except those for public paths."""
 
 from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from engine.http.credentials import CLAIMED_USER
@@ -38,7 +39,10 @@ class RequestAudit(Protocol):
         """Return an error message if the request must be rejected because it cannot be audited."""
 
     def note(self, call: AuditedRequest) -> None:
-        """Audit a completed request."""
+        """Audit a completed request that has no effects."""
+
+    def recording(self) -> AbstractContextManager[Callable[[AuditedRequest], None]]:
+        """Enclose a request; yields the function that audits it, and its effects, once it has completed."""
 
 
 class AuditMiddleware:
@@ -75,12 +79,13 @@ class AuditMiddleware:
                 status = message["status"]
             await send(message)
 
-        try:
-            await self._app(scope, receive, capture_status)
-        finally:
-            # Checked both before and after, so that requests that enable or disable auditing are audited.
-            if enabled or self._audit.is_enabled():
-                self._audit.note(describe_for_audit(scope, status))
+        with self._audit.recording() as note:
+            try:
+                await self._app(scope, receive, capture_status)
+            finally:
+                # Checked both before and after, so that requests that enable or disable auditing are audited.
+                if enabled or self._audit.is_enabled():
+                    note(describe_for_audit(scope, status))
 
 
 def describe_for_audit(scope: "Scope", status: int) -> AuditedRequest:

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Collection, Mapping
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from engine.controller.decisions.commands import NewTopic
@@ -14,6 +15,7 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.kafka.context import Services
     from engine.kafka.permissions import Permissions
+    from engine.security.session import Session
 
 logger = logging.getLogger(__name__)
 
@@ -25,7 +27,7 @@ def is_enabled(services: "Services") -> bool:
 
 
 async def create_missing(
-    services: "Services", permissions: "Permissions", names: Collection[str]
+    services: "Services", permissions: "Permissions", names: Collection[str], session: "Session | None" = None
 ) -> Mapping[str, ErrorCode]:
     """Create the topics that the client may create, except internal ones; returns the errors by name."""
     allowed = [
@@ -37,7 +39,8 @@ async def create_missing(
     refused = dict.fromkeys(names, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     for name in allowed:
         del refused[name]
-    return {**refused, **await _create(services, allowed)} if allowed else refused
+    with services.audit_auto_creation(session) if session else nullcontext():
+        return {**refused, **await _create(services, allowed)} if allowed else refused
 
 
 async def _create(services: "Services", names: list[str]) -> "Mapping[str, ErrorCode]":

@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -103,6 +104,7 @@ class Services:
     """The SASL state of the shard, or None if no listener requires authentication."""
     authorizer: Authorizer = field(default_factory=Authorizer)
     """The authorizer used by the `Permissions` of every connection."""
+    audit_auto_creation: "Callable[[Session], AbstractContextManager[object]]" = nullcontext
     serve_cold: "Callable[[ColdApi, Any, RequestContext], Awaitable[Mapping[str, Any]]] | None" = None
     """Replaces `authorization.serve` while the audit log records requests."""
     connection_lost: "Callable[[KafkaConnection], None]" = _ignore_connection

@@ -300,7 +300,9 @@ def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:
 async def _create_then_respond(
     call: "Call", request: "Message", requested: "list[str | UUID]", missing: list[str]
 ) -> None:
-    refused = await auto_create.create_missing(call.services, call.connection.permissions, missing)
+    refused = await auto_create.create_missing(
+        call.services, call.connection.permissions, missing, call.session
+    )
     _build_and_respond(call, request, requested, refused, None)
 
 

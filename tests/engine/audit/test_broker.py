@@ -5,12 +5,15 @@ import time
 import urllib.error
 import urllib.request
 from base64 import b64encode
+from typing import get_args
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AclBinding, AdminClient, NewTopic
 
+from engine.audit.effects import DESCRIBERS
 from engine.audit.kafka import EVENT_TYPES
+from engine.controller.decisions.commands import Command
 from engine.kafka.authorization import RULES
 from engine.kafka.dispatch import load_handlers
 from engine.wire.api_keys import ApiKey
@@ -197,3 +200,58 @@ def test_clients_can_only_read_the_audit_topic(audited):
         (future,) = admin.delete_records([TopicPartition(TOPIC, 0, 1)]).values()
         future.result(30)
     assert "forged" not in json.dumps(audited.events())
+
+
+def test_every_command_that_a_client_can_cause_has_audit_effects():
+    undescribed = {each.__name__ for each in get_args(Command) if each not in DESCRIBERS}
+    assert undescribed == {
+        "AllocateProducerIds",
+        "RegisterBroker",
+        "FinishMove",
+        "ArchivePartitions",
+        "FinishPurge",
+        "EndRestoreItems",
+    }
+
+
+def test_each_effect_is_recorded_with_its_own_outcome_and_without_secrets(audited):
+    audited.set(audit_enabled=True, auto_create_topics_enabled=True)
+    audited.set(cloud_storage_secret_key="hidden-key", log_retention_ms=86_400_000)
+    audited.call(
+        "POST",
+        "/v1/security/users",
+        {"username": "app", "password": "hidden-word", "algorithm": "SCRAM-SHA-256"},
+    )
+    admin = audited.admin
+    acl = AclBinding("TOPIC", "payroll", "LITERAL", "User:app", "*", "READ", "ALLOW")
+    admin.create_acls([acl])[acl].result(30)
+    admin.create_topics([NewTopic("tried", 1, 1)], validate_only=True)["tried"].result(30)
+    producer = Producer(audited.login("admin"))
+    producer.produce("implicit", b"x")
+    assert producer.flush(30) == 0
+    admin.delete_topics(["implicit", "absent"])["implicit"].result(30)
+    audited.wait_for(operation="delete_topics", status_id=2)
+
+    events = audited.events()
+    assert "hidden-" not in json.dumps(events)
+    effects = {
+        (each["resources"][0]["name"], each["unmapped"]["change"]["action"]): (
+            each["status_id"],
+            each["unmapped"],
+        )
+        for each in events
+        if "unmapped" in each
+    }
+    assert [key for key, (status, _) in effects.items() if status != 1] == [("absent", "delete")]
+    assert [key for key, (_, each) in effects.items() if each["dry_run"]] == [("tried", "create")]
+    assert {
+        ("app", "create"),
+        ("implicit", "create"),
+        ("implicit", "delete"),
+        ("cloud_storage_secret_key", "set"),
+    } <= effects.keys()
+    assert effects["log_retention_ms", "set"][1]["change"]["value"] == 86_400_000
+    assert (
+        effects["payroll", "create_acl"][1]["change"].items()
+        >= {"principal": "User:app", "operation": "read"}.items()
+    )
