@@ -5,6 +5,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.admin.services.clients import KafkaClients
+from engine.admin.services.condition_history import ConditionHistory
 from engine.admin.services.conditions import ClusterConditions
 from engine.admin.services.faults import FaultInjector
 from engine.admin.services.group_lag import GroupLag
@@ -23,6 +24,7 @@ from engine.admin.services.users import UserService
 from engine.audit.http import HttpAudit
 from engine.base.conditions import TABLE as CONDITIONS
 from engine.base.line_writer import STDERR
+from engine.base.tasks import BackgroundTask
 from engine.base.version import VERSION
 from engine.controller.tables.versions import VersionRange
 from engine.http.server import HttpServer
@@ -74,7 +76,11 @@ def serve_admin(
     stops.push("loop delay", loop_delay.stop)
     slow_disks = SlowDisks(local.storage, controller, network)
     slow_disks.serve()
-    conditions = ClusterConditions(controller, network, kafka.services.authorizer)
+    history = ConditionHistory(disk, config.data_directory, local.clock)
+    sampling = BackgroundTask(history.run, "condition history")
+    sampling.start()
+    stops.push("condition history", sampling.stop)
+    conditions = ClusterConditions(controller, network, kafka.services.authorizer, history.ended)
     conditions.serve()
     sampler = Sampler(kafka.services, local.storage, cluster.groups, faults)
     lag = GroupLag(controller, partitions, cluster.peer_requests, cluster_config, kafka.services.coordinator)

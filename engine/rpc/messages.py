@@ -355,6 +355,14 @@ class ActiveCondition(Struct, frozen=True):
     explains: list[str]
 
 
+class ConditionPeriod(Struct, frozen=True):
+    """A condition as it was last seen, with the wall-clock times of its start and end."""
+
+    condition: ActiveCondition
+    since_ms: int
+    until_ms: int
+
+
 class ClosedLog(NamedTuple):
     """A log that no longer accepts records because its topic is being unmounted."""
 

@@ -22,6 +22,7 @@ from engine.rpc.messages import (
     CommandRequest,
     CommandResponse,
     CommittedRange,
+    ConditionPeriod,
     ContainsRequest,
     EntryResponse,
     Gossip,
@@ -181,6 +182,8 @@ class Method:
     """Measure the milliseconds of one disk sync; the response is empty if it fails. Earlier releases reject it."""
     LIST_CONDITIONS = Call(123, NOTHING, json(list[ActiveCondition]))
     """Get the broker's active conditions, on an operator's request. Earlier releases reject it."""
+    ENDED_CONDITIONS = Call(125, NOTHING, json(list[ConditionPeriod]))
+    """Get the broker's history of conditions. Cluster versions before 23 reject it."""
     STALE_TERMS = Call(124, json(list[tuple[int, int]]), NOTHING)
     """Make the leader of each (log id, term) continue after that term. Cluster versions before 23 reject it."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)

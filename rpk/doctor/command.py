@@ -9,9 +9,11 @@ from typing import Annotated
 from typer import Option
 
 from rpk.config.address_sources import ADMIN
+from rpk.config.durations import parse_duration
 from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.finding import FATAL, Finding, finding_of, ranked, split_not_checked
+from rpk.doctor.history import history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
@@ -30,6 +32,7 @@ OUTPUT = {
     "findings": "list of {area, severity, finding, evidence, fix, effects}; severity is fatal or warning, and effects lists "
     "the problems that the finding causes",
     "not_checked": "list of {area, check, reason, fix}; checks that could not run. Does not affect ok",
+    "history": "list of {kind, area, severity, summary, cause, fix, since_ms, until_ms, node_ids}; with --since. Does not affect ok",
 }
 DRY_RUN = True
 COLUMNS = (Column("SEVERITY", "severity"), Column("AREA", "area"), Column("FINDING", "finding"))
@@ -43,6 +46,12 @@ def command(
     strict: Annotated[bool, Option("--strict", help="Exit 10 for warnings too.")] = False,
     root: Annotated[str, Option("--root", metavar="DIR", help="Use DIR as the host's root directory.")] = "",
     shards: Annotated[bool, Option("--shards", help="Show each shard instead of each host.")] = False,
+    since: Annotated[
+        str,
+        Option(
+            "--since", metavar="DURATION", help="Also list problems that ended within this time, such as 12h."
+        ),
+    ] = "",
 ) -> None:
     """Diagnose problems and suggest fixes.
 
@@ -53,18 +62,21 @@ def command(
     Exits 10 on a fatal finding. Changes nothing unless --fix is given and confirmed.
     """
     run = current()
+    history, gaps = read_history(run, parse_duration(since, option_name="--since")) if since else ([], [])
     findings = _collect(run, root, topic or (), shards=shards)
     if fix and _apply_fixes(run, findings) and not run.options.dry_run:
         findings = _collect(run, root, topic or (), shards=shards)
-    findings, not_checked = split_not_checked(findings)
+    findings, not_checked = split_not_checked([*findings, *gaps])
     bad = [each for each in findings if strict or each.severity == FATAL]
     run.out.document(
         {
             "ok": not bad,
             "findings": [each.as_data() for each in findings],
             "not_checked": [each.as_data() for each in not_checked],
+            "history": history,
         },
         *_views(findings),
+        *([history_view(history)] if since else []),
         *_not_checked_views(not_checked),
     )
     if bad:

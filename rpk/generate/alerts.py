@@ -52,6 +52,19 @@ ALERTS = (
         "critical",
         "Shard {{ $labels.shard }} of {{ $labels.instance }} is not responding.",
     ),
+    *(
+        Alert(
+            name,
+            f'sum by (job, redpanda_kind) (redpanda_active_conditions{{{JOB},redpanda_severity="{severity}"}}) > 0',
+            duration,
+            severity,
+            "The brokers report {{ $labels.redpanda_kind }}; rpk doctor shows the cause and the fix.",
+        )
+        for name, severity, duration in (
+            ("CriticalCondition", "critical", "1m"),
+            ("LastingCondition", "warning", "10m"),
+        )
+    ),
     Alert(
         "BrokerRestarts",
         f"max without (shard) (resets(redpanda_application_uptime_seconds_total{{{JOB}}}[30m])) > 2",

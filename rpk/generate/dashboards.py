@@ -75,6 +75,11 @@ DASHBOARDS = {
                 ),
             ),
             Panel(
+                "Active conditions",
+                "short",
+                ((f"sum by (redpanda_kind) (redpanda_active_conditions{{{JOB}}})", "{{redpanda_kind}}"),),
+            ),
+            Panel(
                 "Leaderless partitions",
                 "short",
                 ((f"max(redpanda_cluster_unavailable_partitions{{{JOB}}})", "partitions"),),

@@ -2,15 +2,17 @@
 
 import logging
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from engine.admin.services.fan_out import fan_out
 from engine.base import conditions
 from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 from engine.kafka.permissions import Authorizer, Permissions
 from engine.rpc.errors import RpcError
-from engine.rpc.messages import ActiveCondition
-from engine.rpc.methods import Method
+from engine.rpc.messages import ActiveCondition, ConditionPeriod
+from engine.rpc.methods import Call, Method
 from engine.security.acls import Operation, Resource
 from engine.security.session import session_of
 
@@ -25,6 +27,7 @@ POLLED_EXPIRY_S = 30.0
 """A kind that expires sooner than this is a state that a periodic check reports again and again."""
 _SETS_PROPERTY = re.compile(r"rpk cluster config set (\w+)")
 _RESOURCES = {"topic": Resource.TOPIC, "group": Resource.GROUP, "transactional_id": Resource.TRANSACTIONAL_ID}
+_T = TypeVar("_T")
 
 logger = logging.getLogger(__name__)
 
@@ -40,7 +43,14 @@ class Collected(NamedTuple):
 class ClusterConditions:
     """Serves this broker's conditions to its peers, and queries theirs."""
 
-    def __init__(self, controller: "Controller", network: "RpcNetwork", authorizer: Authorizer) -> None:
+    def __init__(
+        self,
+        controller: "Controller",
+        network: "RpcNetwork",
+        authorizer: Authorizer,
+        ended: Callable[[], list[ConditionPeriod]] = list,
+    ) -> None:
+        self._ended = ended
         self._controller = controller
         self._network = network
         self._authorizer = authorizer
@@ -48,11 +58,19 @@ class ClusterConditions:
     def serve(self) -> None:
         """Start serving requests from other brokers."""
         Method.LIST_CONDITIONS.serve(self._network, lambda _sender, _nothing: self._local())
+        Method.ENDED_CONDITIONS.serve(self._network, lambda _sender, _nothing: self._local_history())
+
+    async def collect_history(self) -> dict[int, list[ConditionPeriod] | None]:
+        """Return the ended conditions of each broker; None for one that did not list them."""
+        nodes = sorted({*self._controller.brokers, self._controller.node_id})
+        query = partial(self._query, Method.ENDED_CONDITIONS, self._local_history)
+        return dict(zip(nodes, await fan_out(nodes, query), strict=True))
 
     async def collect(self) -> Collected:
         """Query all live brokers concurrently."""
         nodes = sorted({*self._controller.brokers, self._controller.node_id})
-        responses = dict(zip(nodes, await fan_out(nodes, self._query), strict=True))
+        query = partial(self._query, Method.LIST_CONDITIONS, self._local)
+        responses = dict(zip(nodes, await fan_out(nodes, query), strict=True))
         return Collected(
             {node: listed for node, listed in responses.items() if listed is not None},
             [node for node, listed in responses.items() if listed is None],
@@ -66,15 +84,18 @@ class ClusterConditions:
         overrides = self._controller.cluster_config.get(BROKER_OVERRIDES)
         return [describe(each, overrides) for each in conditions.TABLE.active()[:LISTED_MAX]]
 
-    async def _query(self, node: int) -> list[ActiveCondition] | None:
+    async def _local_history(self) -> list[ConditionPeriod]:
+        return self._ended()
+
+    async def _query(
+        self, method: Call[None, _T], local: Callable[[], Awaitable[_T]], node: int
+    ) -> _T | None:
         if node == self._controller.node_id:
-            return await self._local()
+            return await local()
         if not self._controller.alive(node):
             return None
         try:
-            return await Method.LIST_CONDITIONS.call(
-                self._network, node, None, timeout_ms=RESPONSE_TIMEOUT_MS
-            )
+            return await method.call(self._network, node, None, timeout_ms=RESPONSE_TIMEOUT_MS)
         except RpcError as error:
             logger.debug("broker %d did not list its conditions: %s", node, error)
             return None

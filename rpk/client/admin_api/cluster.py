@@ -105,6 +105,10 @@ class Cluster(Area):
         """Return the brokers' active conditions. Raises NotFound on Redpanda and on earlier releases."""
         return self._get("cluster/conditions", address=address)
 
+    def condition_history(self) -> Json:
+        """Return the brokers' ended conditions. Raises NotFound on Redpanda and on earlier releases."""
+        return self._get("cluster/conditions/history")
+
     def enterprise_features(self) -> Json:
         """Return the license status and the enterprise features in use."""
         return self._get("features/enterprise")

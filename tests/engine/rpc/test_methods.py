@@ -25,6 +25,7 @@ from engine.rpc.messages import (
     CommandRequest,
     CommandResponse,
     CommittedRange,
+    ConditionPeriod,
     ContainsRequest,
     EntryResponse,
     Gossip,
@@ -85,6 +86,7 @@ PROGRESS = st.builds(
 )
 
 # Hypothesis strategies per method: one for a one-way message, or two for a request and its response.
+CONDITION = st.builds(ActiveCondition, *[st.text()] * 8, I64, I64, I64, st.lists(st.text()))
 MESSAGES = {
     Method.RAFT: (st.lists(BYTES, min_size=1, max_size=1).map(tuple),),
     Method.READ_BATCHES: (
@@ -148,12 +150,8 @@ MESSAGES = {
     Method.ACCEPT_DATA_LOSS: (st.lists(I64, max_size=4).map(tuple), NONE),
     Method.STALE_TERMS: (st.lists(st.tuples(I64, I64), max_size=4), NONE),
     Method.PROBE_DISK: (NONE, st.lists(I64, max_size=1).map(tuple)),
-    Method.LIST_CONDITIONS: (
-        NONE,
-        st.lists(
-            st.builds(ActiveCondition, *[st.text()] * 8, I64, I64, I64, st.lists(st.text())), max_size=2
-        ),
-    ),
+    Method.LIST_CONDITIONS: (NONE, st.lists(CONDITION, max_size=2)),
+    Method.ENDED_CONDITIONS: (NONE, st.lists(st.builds(ConditionPeriod, CONDITION, I64, I64), max_size=2)),
     Method.KEEP_LEADER: (st.builds(KeepLeader, I64),),
     Method.PULSE: (st.lists(BYTES, min_size=1, max_size=1).map(tuple),),
     Method.PROBE: (NONE,),

@@ -62,6 +62,23 @@ def test_a_user_sees_only_the_conditions_of_topics_that_it_may_describe(invoke, 
         assert "secret" not in filtered.text
 
 
+def test_doctor_lists_a_problem_from_before_a_crash(invoke, home, monkeypatch, tmp_path):
+    with BrokerProcess(tmp_path / "broker") as broker:
+        produce_too_large(broker.bootstrap, "orders")
+        wait_until(
+            lambda: any(b"orders" in each.read_bytes() for each in tmp_path.rglob("condition_history")),
+            "the history is saved",
+        )
+        broker.kill()
+        broker.start()
+        monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
+        monkeypatch.setenv("RPK_ADMIN_HOSTS", broker.admin_url.removeprefix("http://"))
+        current, earlier = invoke("doctor", "--since", "1h").stdout.split("EARLIER PROBLEMS")
+        assert "orders" not in current
+        assert "max.message.bytes" in earlier
+        assert "orders" not in invoke("doctor", "--since", "1ms").stdout
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(600)
 def test_load_and_a_rolling_restart_cause_no_fatal_finding(invoke, home, tmp_path):

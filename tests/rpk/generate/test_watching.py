@@ -50,6 +50,15 @@ CASES = [
         instance="a",
         shard="1",
     ),
+    *(
+        case(
+            name,
+            {f'redpanda_active_conditions{{{A},redpanda_kind="k",redpanda_severity="{severity}"}}': "1x200"},
+            "The brokers report k; rpk doctor shows the cause and the fix.",
+            redpanda_kind="k",
+        )
+        for name, severity in (("CriticalCondition", "critical"), ("LastingCondition", "warning"))
+    ),
     case(
         "BrokerRestarts",
         {f"redpanda_application_uptime_seconds_total{{{A}}}": "1 2 3 1 2 3 1 2 3 1 2 3 4 5"},
