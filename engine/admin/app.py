@@ -90,7 +90,10 @@ class _ErrorMiddleware:
         try:
             await self._app(scope, receive, send)
         except (ChangeRefused, ControllerError) as error:
-            await error_response(status_of(error), str(error))(scope, receive, send)
+            response = error_response(status_of(error), str(error))
+            if isinstance(error, ChangeRefused) and error.reason:
+                response.headers["X-Error-Reason"] = error.reason  # the body is Redpanda's
+            await response(scope, receive, send)
         except BodyRefused as error:
             await error_response(error.status, error.message)(scope, receive, send)
         except HTTPException as error:

@@ -20,8 +20,10 @@ class OperatingError(EngineError):
 class ChangeRefused(EngineError):
     """An operator's request was rejected. `status` is the HTTP status for the response."""
 
-    def __init__(self, status: int, message: str) -> None:
+    def __init__(self, status: int, message: str, reason: str = "") -> None:
+        """`reason` is a stable name for clients that react to this error."""
         super().__init__(message)
+        self.reason = reason
         self.status = status
         self.message = message
 

@@ -27,6 +27,8 @@ from engine.kafka.dispatch import Api, CloseConnection, ColdApi, DispatchTable, 
 from engine.kafka.login import FRAME_BYTES_MAX, SERVED_BEFORE_LOGIN, UNAUTHENTICATED_BYTES_MAX, Login
 from engine.kafka.permissions import Permissions
 from engine.kafka.throttle import NO_METERS, LoopTime, Throttle
+from engine.net.conditions import CloseReason
+from engine.security.errors import CredentialsRejected
 from engine.security.session import Session
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
@@ -324,7 +326,10 @@ class KafkaConnection(net_connection.FrameConnection):
         except (DecodeError, CloseConnection) as error:
             if isinstance(error, CloseConnection) and error.response is not None:
                 call.respond_body(cold.encode_response(call.api_key, call.api_version, error.response))
-            self._reject(f"{_name(api.key)} version {call.api_version}: {error}")
+            reason = f"{_name(api.key)} version {call.api_version}: {error}"
+            self._reject(
+                CloseReason(reason, None) if isinstance(error.__cause__, CredentialsRejected) else reason
+            )
         except asyncio.CancelledError:
             self.abort()
             raise

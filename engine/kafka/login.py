@@ -20,8 +20,9 @@ from engine.base.repeats import Repeats
 from engine.config.name_rules import CERTIFICATES, KERBEROS
 from engine.kafka.conditions import access
 from engine.kafka.conditions.rejection import NAME_CHARS_MAX, describe_client
+from engine.net.conditions import CloseReason
 from engine.net.exchange import Exchange
-from engine.security.errors import LoginFailed, LoginPostponed
+from engine.security.errors import CredentialsRejected, LoginFailed, LoginPostponed
 from engine.security.kerberos import KerberosLogin, KerberosSettings
 from engine.security.mapped_names import MappedNames
 from engine.security.passwords import PasswordCache
@@ -269,7 +270,9 @@ class Login:
             name = f"user {exchange.user[:300]!r}" if exchange.user else "a user"
             name += self._logins.mechanism_mismatch_hint(exchange.user, exchange.mechanism)
             await asyncio.sleep(self._logins.failure_delay_s(self._connection.services.loop.time()))
-            raise LoginFailed(f"{name} failed to authenticate with {exchange.mechanism}: {error}") from None
+            raise CredentialsRejected(
+                f"{name} failed to authenticate with {exchange.mechanism}: {error}"
+            ) from None
         if not exchange.done:
             return response, 0
         self._exchange = None
@@ -356,6 +359,8 @@ class Login:
         try:
             response, _ = await self.step(message)
         except (LoginFailed, LoginPostponed) as error:
-            self._connection.close_for(str(error))
+            self._connection.close_for(
+                CloseReason(str(error), None) if isinstance(error, CredentialsRejected) else str(error)
+            )
         else:
             exchange.respond((len(response).to_bytes(4, "big") + response,))

@@ -19,7 +19,7 @@ from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
-from engine.wire.errors import DecodeError, RecordError
+from engine.wire.errors import DecodeError, RecordCause, RecordError
 from engine.wire.records import iter_records
 from engine.wire.varint import read_varint
 
@@ -167,7 +167,11 @@ class SchemaIdValidator:
             return await self._batch_error(requirements, parsed)
         except OperatingError as error:
             # Producers retry this error.
-            return RecordError(ErrorCode.NOT_ENOUGH_REPLICAS, f"schema ids cannot be checked now: {error}")
+            return RecordError(
+                ErrorCode.NOT_ENOUGH_REPLICAS,
+                f"schema ids cannot be checked now: {error}",
+                cause=RecordCause.SCHEMAS_UNAVAILABLE,
+            )
 
     def _needs_refresh(self, requirements: _Requirements, parsed: _ParsedRefs) -> bool:
         """Return whether record names are needed and a referenced schema is not loaded yet."""
@@ -193,7 +197,12 @@ class SchemaIdValidator:
             return None
         first = min(errors)
         message = f"record {first} of the batch: {errors[first]}"
-        return RecordError(ErrorCode.INVALID_RECORD, message, sorted(errors.items())[:ERRORS_MAX])
+        return RecordError(
+            ErrorCode.INVALID_RECORD,
+            message,
+            sorted(errors.items())[:ERRORS_MAX],
+            cause=RecordCause.SCHEMA_MISMATCH,
+        )
 
     async def _payload_errors(self, parsed: _ParsedRefs) -> dict[int, str]:
         """Return an error message, by record index, for each payload that does not match its schema."""

@@ -17,6 +17,8 @@ from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
+from engine.net.conditions import TLS_REQUIRED, CloseReason, failed_handshake
+
 if TYPE_CHECKING:
     import ssl
 
@@ -171,7 +173,9 @@ class Acceptor:
                 # Read first: closing with unread data would reset the connection and discard the response.
                 sock.recv(65_536)
                 sock.send(self._tls_required_response)
-        self._refuse(sock, "the listener requires TLS, and the client did not use it")
+        self._refuse(
+            sock, CloseReason("the listener requires TLS, and the client did not use it", TLS_REQUIRED)
+        )
 
     def _refuse(self, sock: socket.socket, reason: str) -> None:
         self._refused(_peer(sock), reason)
@@ -197,7 +201,7 @@ class Acceptor:
         except OSError as error:
             # An early disconnect of a plaintext connection is not worth logging.
             if context is not None:
-                self._refused(peer, f"TLS handshake failed: {tls_reason(error)}")
+                self._refused(peer, failed_handshake(f"TLS handshake failed: {tls_reason(error)}", error))
 
 
 class _DetachingProtocol(asyncio.Protocol):

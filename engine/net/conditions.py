@@ -1,15 +1,15 @@
 """The conditions of client listeners: connections that are refused or closed, and why."""
 
 import logging
-import re
+from typing import Self
 
 from engine.base.conditions import RECENT_S, Kind
+from engine.net.frames import FrameError
 
 logger = logging.getLogger("engine.net")
 
 _TEXT_AS_LENGTH_MIN = 0x2020_2020
 """Four printable ASCII characters, read as a frame length, are at least this much."""
-_FRAME_SIZE = re.compile(r"a frame of (-?\d+) bytes is outside \d+…(\d+)")
 
 
 def _closed(
@@ -109,27 +109,50 @@ REQUEST_MEMORY_FULL = Kind(
     log_level=logging.INFO,
 )
 
-_KINDS = (
-    ("it looks like TLS", TLS_NOT_ENABLED),
-    ("it looks like ", NOT_KAFKA),
-    ("the listener requires TLS", TLS_REQUIRED),
-    ("no progress for ", STALLED_CLIENT),
-    ("too slow: ", STALLED_CLIENT),
-)
-"""The kinds by the start of the reason for closing a connection."""
 _CLIENT_CERTIFICATE_FIX = (
     "give those clients a valid certificate from a CA in the listener's truststore_file "
     "(ssl.keystore.location, or -X tls.cert and -X tls.key for rpk)"
 )
 _VERSION_FIX = "upgrade those clients' TLS library, or lower the cluster property tls_min_version and restart the brokers"
-_HANDSHAKE_FIXES = (
-    ("the certificate cannot be verified", _CLIENT_CERTIFICATE_FIX),
-    ("did not return a certificate", _CLIENT_CERTIFICATE_FIX),
-    ("certificate expired", "renew the broker's certificate; rpk security status shows its expiry date"),
-    ("unsupported protocol", _VERSION_FIX),
-    ("version too low", _VERSION_FIX),
-    ("no shared cipher", "enable ciphers in those clients that match the key of the broker's certificate"),
-)
+_HANDSHAKE_FIXES = {
+    "CERTIFICATE_VERIFY_FAILED": _CLIENT_CERTIFICATE_FIX,
+    "PEER_DID_NOT_RETURN_A_CERTIFICATE": _CLIENT_CERTIFICATE_FIX,
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "renew the broker's certificate; rpk security status shows its expiry date",
+    "UNSUPPORTED_PROTOCOL": _VERSION_FIX,
+    "VERSION_TOO_LOW": _VERSION_FIX,
+    "NO_SHARED_CIPHER": "enable ciphers in those clients that match the key of the broker's certificate",
+}
+"""By OpenSSL's reason code."""
+
+
+class CloseReason(str):
+    """The log text for a closed connection that reveals a condition. `kind` is None if it was already reported."""
+
+    __slots__ = ("cause", "fix", "kind")
+    kind: Kind | None
+    cause: str
+    fix: str | None
+
+    def __new__(cls, text: str, kind: Kind | None, cause: str = "", fix: str | None = None) -> Self:
+        reason = super().__new__(cls, text)
+        reason.kind, reason.cause, reason.fix = kind, cause or text, fix
+        return reason
+
+
+def failed_handshake(text: str, error: BaseException) -> CloseReason:
+    """Classify a failed TLS handshake."""
+    return CloseReason(text, TLS_HANDSHAKE_FAILED, fix=_HANDSHAKE_FIXES.get(getattr(error, "reason", "")))
+
+
+def invalid_frame(error: FrameError) -> CloseReason:
+    """Classify an invalid frame length."""
+    if error.protocol is None and error.limit_bytes < error.size < _TEXT_AS_LENGTH_MIN:
+        cause = (
+            f"a request has {error.size} bytes, and the limit is {error.limit_bytes} (kafka_request_max_bytes; "
+            "lower before authentication, and at most a quarter of the broker's memory)"
+        )
+        return CloseReason(str(error), REQUEST_TOO_LARGE, cause)
+    return CloseReason(str(error), TLS_NOT_ENABLED if error.protocol == "TLS" else NOT_KAFKA)
 
 
 def report_closed(listener: str, peer: str, reason: str) -> bool:
@@ -137,27 +160,8 @@ def report_closed(listener: str, peer: str, reason: str) -> bool:
 
     `listener` describes the listener, and `peer` is host:port.
     """
-    host, cause = peer.rpartition(":")[0] or peer, f"{listener}: {reason}"
-    if reason.startswith("connection limit "):
-        return True  # `Server.admit` has reported it, with the connection counts
-    if " failed to authenticate with " in reason:
-        return True  # `Logins.report` reports it by user
-    if reason.startswith("TLS handshake failed"):
-        fix = next((fix for phrase, fix in _HANDSHAKE_FIXES if phrase in reason), None)
-        TLS_HANDSHAKE_FAILED.report(host, cause, fix=fix)
-        return True
-    if frame := _FRAME_SIZE.match(reason):
-        size, limit = map(int, frame.groups())
-        if limit < size < _TEXT_AS_LENGTH_MIN:
-            REQUEST_TOO_LARGE.report(
-                host,
-                f"{listener}: a request has {size} bytes, and the limit is {limit} (kafka_request_max_bytes; "
-                "lower before authentication, and at most a quarter of the broker's memory)",
-            )
-        else:
-            NOT_KAFKA.report(host, cause)
-        return True
-    kind = next((kind for start, kind in _KINDS if reason.startswith(start)), None)
-    if kind is not None:
-        kind.report(host, cause)
-    return kind is not None
+    if not isinstance(reason, CloseReason):
+        return False
+    if reason.kind is not None:
+        reason.kind.report(peer.rpartition(":")[0] or peer, f"{listener}: {reason.cause}", fix=reason.fix)
+    return True

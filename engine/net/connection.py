@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 import engine.net.exchange as net_exchange
 import engine.net.frames as net_frames
 import engine.net.output as net_output
+from engine.net.conditions import STALLED_CLIENT, CloseReason, invalid_frame
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -257,7 +258,7 @@ class FrameConnection:
             self.peer_host, self.peer_port = str(address[0]), int(address[1])
         refusal = self._owner.admit(self)
         if refusal is not None:
-            self._shared.close_log.closed(self.listener, self.peer, refusal)
+            self._shared.close_log.closed(self.listener, self.peer, CloseReason(refusal, None))
             self.abort()
             return
         sock = transport.get_extra_info("socket")
@@ -372,7 +373,7 @@ class FrameConnection:
             self._serve(frames)
             if self._backlog:
                 self.flush()  # requests that wait only for their batch
-            self.close_for(str(error))
+            self.close_for(invalid_frame(error))
             return
         if used == end:
             self._unparsed = b""
@@ -563,14 +564,17 @@ class FrameConnection:
             if progress and waited_ms >= limits.stall_ms:
                 self._reset_stall_timer()
             elif waited_ms >= limits.stall_ms:
-                self._log_and_abort(f"no progress for {waited_ms // 1000} s")
+                self._log_and_abort(CloseReason(f"no progress for {waited_ms // 1000} s", STALLED_CLIENT))
             elif (
                 self._shared.budget.under_pressure
                 and waited_ms >= limits.pressure_stall_ms
                 and progress * 1000 < self._min_receive_rate(limits) * waited_ms
             ):
                 self._log_and_abort(
-                    f"too slow: {progress} bytes in {waited_ms // 1000} s while other connections wait for memory"
+                    CloseReason(
+                        f"too slow: {progress} bytes in {waited_ms // 1000} s while other connections wait for memory",
+                        STALLED_CLIENT,
+                    )
                 )
         elif not self._responses.waiting and (tick - self.last_tick) * 1000 >= limits.idle_ms:
             self.abort()

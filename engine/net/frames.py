@@ -24,7 +24,8 @@ class FrameError(OperatingError):
 
     def __init__(self, size: int, first_bytes: bytes, limit_bytes: int) -> None:
         self.size = size
-        guess = _guess_protocol(first_bytes)
+        self.limit_bytes = limit_bytes
+        guess = self.protocol = _guess_protocol(first_bytes)
         super().__init__(
             f"it looks like {guess}, not the Kafka protocol"
             if guess

@@ -16,16 +16,17 @@ SETTINGS, FOLDER, KEYS, REGION, BUCKET, CLOCK, UNREACHABLE = (
     "unreachable",
 )
 FAULTS = frozenset({SETTINGS, FOLDER, KEYS, REGION, BUCKET, CLOCK, UNREACHABLE})
-_ERROR_PATTERNS = (
-    (CLOCK, ("RequestTimeTooSkewed", "RequestExpired")),
-    (REGION, ("AuthorizationHeaderMalformed", "IllegalLocationConstraint", "PermanentRedirect", "redirect")),
-    (BUCKET, ("NoSuchBucket", "InvalidBucketName", "ContainerNotFound", "ContainerBeingDeleted")),
-    (
-        KEYS,
-        ("401 Unauthorized", "403 Forbidden", "privileges", "AccessDenied", "credential", "Authentication"),
+_BY_CODE = {
+    **dict.fromkeys(("RequestTimeTooSkewed", "RequestExpired"), CLOCK),
+    **dict.fromkeys(
+        ("AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "PermanentRedirect"), REGION
     ),
-)
-"""Substrings that identify each kind of fault in an error message; the first match wins."""
+    **dict.fromkeys(
+        ("NoSuchBucket", "InvalidBucketName", "ContainerNotFound", "ContainerBeingDeleted"), BUCKET
+    ),
+    **dict.fromkeys(("AccessDenied", "ExpiredToken", "InvalidToken", "InvalidAuthenticationInfo"), KEYS),
+}
+_BY_STATUS = {301: REGION, 307: REGION, 401: KEYS, 403: KEYS}
 
 
 class BucketFault(NamedTuple):
@@ -53,12 +54,9 @@ async def check_bucket(settings: StoreSettings, key: str, data: bytes) -> Bucket
             BUCKET if settings.folder is None else FOLDER, f"{where} has no bucket {settings.bucket}"
         )
     except StoreError as error:
-        return BucketFault(FOLDER if settings.folder is not None else _classify(str(error)), str(error))
+        return BucketFault(FOLDER if settings.folder is not None else _classify(error), str(error))
     return None
 
 
-def _classify(reason: str) -> str:
-    return next(
-        (kind for kind, patterns in _ERROR_PATTERNS if any(pattern in reason for pattern in patterns)),
-        UNREACHABLE,
-    )
+def _classify(error: StoreError) -> str:
+    return _BY_CODE.get(error.code) or _BY_STATUS.get(error.status, UNREACHABLE)

@@ -19,6 +19,16 @@ class TieredError(OperatingError):
 class StoreError(TieredError):
     """The request to the object store failed, after the library's own retries."""
 
+    def __init__(self, message: str = "", *, status: int = 0, code: str = "") -> None:
+        """`status` and `code` are those of the store's response, if it sent one."""
+        super().__init__(message)
+        self.status = status
+        self.code = code
+
+
+class ConditionalWriteUnsupported(StoreError):
+    """The store cannot write an object only if it is absent."""
+
 
 class ObjectMissing(StoreError):
     """The requested object does not exist."""

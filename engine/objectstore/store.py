@@ -9,6 +9,7 @@ file systems. Objects written there are synced before the write returns.
 """
 
 import asyncio
+import errno
 import os
 import re
 import time
@@ -18,13 +19,14 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import cached_property
+from http import HTTPStatus
 from typing import Any, NamedTuple, TypeVar
 
 from engine.base import platform
 from engine.base.rates import TokenBucket
 from engine.config.cluster_config import bucket_directory
 from engine.config.extras import how_to_install
-from engine.objectstore.errors import BucketUnusable, ObjectMissing, StoreError
+from engine.objectstore.errors import BucketUnusable, ConditionalWriteUnsupported, ObjectMissing, StoreError
 
 T = TypeVar("T")
 
@@ -33,8 +35,9 @@ PART_BYTES = 8 << 20
 _CONCURRENT_PARTS = 2
 _KEYS_PER_BULK_DELETE = 1000
 _CONCURRENT_SINGLE_DELETES = 50
-_NO_BULK_DELETE = re.compile(r"status code: (?:400|405|501)\b")
-"""Matches the response of a store that does not support DeleteObjects. Google's returns 400."""
+_NO_BULK_DELETE = (400, 405, 501)
+"""The statuses of a store that does not support DeleteObjects. Google's returns 400."""
+_STATUS = re.compile(r"status code: (\d{3})\b")
 _RETRIES = 5
 _THREADS_MAX = 2
 """Library threads per process. The default, one per core, adds up on a host with many brokers."""
@@ -178,6 +181,10 @@ class ObjectStore:
                 await self._library.put_async(self._store, key, data, mode="create", use_multipart=False)
             except (self._library.exceptions.AlreadyExistsError, FileExistsError):
                 return False
+            except (self._library.exceptions.BaseError, NotImplementedError) as error:
+                if self._status(error) == HTTPStatus.NOT_IMPLEMENTED or _code(error) == "NotImplemented":
+                    raise ConditionalWriteUnsupported(f"cannot create {key}: {_reason(error)}") from error
+                raise
             await self._sync(key)
         return True
 
@@ -254,7 +261,7 @@ class ObjectStore:
             except self._missing:
                 return False  # the error names no key, and others may remain
             except self._library.exceptions.BaseError as error:
-                if not (self._is_s3 and _NO_BULK_DELETE.search(str(error))):
+                if not (self._is_s3 and self._status(error) in _NO_BULK_DELETE):
                     raise
                 self._has_bulk_delete = False
                 return False
@@ -298,6 +305,20 @@ class ObjectStore:
                 for entry in page
             ]
 
+    def _status(self, error: Exception) -> int:
+        """Return the HTTP status that a library error stands for, or 0."""
+        errors, text = self._library.exceptions, str(error)
+        if match := _STATUS.search(text):
+            return int(match[1])
+        if isinstance(error, errors.PermissionDeniedError | errors.UnauthenticatedError):
+            return HTTPStatus.FORBIDDEN
+        if (
+            isinstance(error, errors.NotSupportedError | NotImplementedError)
+            or f"(os error {errno.EOPNOTSUPP})" in text
+        ):
+            return HTTPStatus.NOT_IMPLEMENTED
+        return HTTPStatus.MOVED_PERMANENTLY if "Received redirect without LOCATION" in text else 0
+
     @asynccontextmanager
     async def _request(
         self, operation: str, key: str, timeout_s: float, slots: asyncio.Semaphore | None = None
@@ -311,7 +332,11 @@ class ObjectStore:
             except self._missing as error:
                 raise ObjectMissing(f"cannot {operation} {key}: no such object") from error
             except (self._library.exceptions.BaseError, OSError) as error:
-                raise StoreError(f"cannot {operation} {key}: {_reason(error)}") from error
+                raise StoreError(
+                    f"cannot {operation} {key}: {_reason(error)}",
+                    status=self._status(error),
+                    code=_code(error),
+                ) from error
             except Exception as error:
                 if type(error).__name__ != _PANIC:
                     raise
@@ -430,6 +455,10 @@ def _sync_file(folder: str, key: str) -> None:
         if len(path) <= len(folder):
             return
         path = os.path.dirname(path)
+
+
+def _code(error: Exception) -> str:
+    return match[1] if (match := _SERVER_ERROR.search(str(error))) else ""
 
 
 def _reason(error: BaseException) -> str:

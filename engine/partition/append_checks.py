@@ -16,7 +16,7 @@ from engine.model.config_value import LONG_MAX
 from engine.model.topic_config import TopicConfig
 from engine.wire.compression import decompress
 from engine.wire.error_codes import ErrorCode
-from engine.wire.errors import RecordError
+from engine.wire.errors import RecordCause, RecordError
 from engine.wire.varint import read_varint
 
 CODECS = {"none": 0, "gzip": 1, "snappy": 2, "lz4": 3, "zstd": 4}
@@ -175,6 +175,7 @@ def _check_record_sizes(body: batch_header.Buffer, rules: BatchRules) -> None:
             raise RecordError(
                 ErrorCode.INVALID_RECORD,
                 f"record of {size} bytes once decompressed, max.decompressed.message.bytes is {rules.max_record_bytes}",
+                cause=RecordCause.RECORD_LIMIT,
             )
         at += size
 

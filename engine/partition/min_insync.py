@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from engine.partition.commit_queue import CommitCallback, CommitQueue
 from engine.raft.quorum import majority
 from engine.wire.error_codes import ErrorCode
-from engine.wire.errors import RecordError
+from engine.wire.errors import RecordCause, RecordError
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
@@ -54,7 +54,7 @@ class MinInsyncWaiters:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, reason)
         reason = self.shortage()
         if reason is not None:
-            raise RecordError(ErrorCode.NOT_ENOUGH_REPLICAS, reason)
+            raise RecordError(ErrorCode.NOT_ENOUGH_REPLICAS, reason, cause=RecordCause.TOO_FEW_REPLICAS)
 
     def shortage(self) -> str | None:
         """Describe the shortage of in-sync replicas, or return None if there are enough."""

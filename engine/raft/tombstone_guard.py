@@ -16,7 +16,7 @@ from engine.model.ids import NodeId
 from engine.raft.entries import Position, Run
 from engine.raft.integrity import Integrity, Replacement
 from engine.raft.replacement import Replacements
-from engine.rpc.errors import RemoteError, RpcError
+from engine.rpc.errors import RpcError, UnknownMethod
 from engine.rpc.messages import ContainsRequest, EntryResponse, PurgedOffset, PurgedOffsetRequest
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
@@ -121,9 +121,7 @@ class PurgeGuard:
                 (offset,) = await Method.PURGED_OFFSET.call(
                     self._network, leader, request, timeout_ms=TIMEOUT_MS
                 )
-            except RemoteError as error:
-                if "unknown method" not in str(error):
-                    raise
+            except UnknownMethod:
                 # An earlier release records no offset. Only a replica that lost its log can have missed a tombstone there.
                 group.leader_purged_offset = term, _UNLIMITED if group.core.lost_log else 0
                 return

@@ -70,6 +70,13 @@ class RemoteError(RpcError):
     """The peer responded with an error."""
 
 
+class UnknownMethod(RemoteError):
+    """The peer does not serve the method, because it runs an earlier release."""
+
+    PAYLOAD_PREFIX = b"unknown method "
+    """Part of the wire format."""
+
+
 class PeerTooOld(RpcError):
     """The peer's release does not know the method."""
 

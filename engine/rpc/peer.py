@@ -25,6 +25,7 @@ from engine.rpc.errors import (
     Refusal,
     RemoteError,
     RpcError,
+    UnknownMethod,
 )
 from engine.rpc.frame import FRAME_BYTES_MAX, Kind, Payload
 from engine.rpc.handshake import CallerHandshake
@@ -418,7 +419,11 @@ class Peer:
                 call.future.set_result(payload)
         elif kind is Kind.ERROR:
             if call is not None and not call.future.done():
-                call.future.set_exception(RemoteError(bytes(payload).decode(errors="replace")))
+                refusal = bytes(payload)
+                error_type = (
+                    UnknownMethod if refusal.startswith(UnknownMethod.PAYLOAD_PREFIX) else RemoteError
+                )
+                call.future.set_exception(error_type(refusal.decode(errors="replace")))
         else:
             raise ProtocolError(f"{self} sent an unexpected {kind.name} frame")
 

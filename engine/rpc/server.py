@@ -15,7 +15,7 @@ from engine.base.tasks import TaskSet
 from engine.metrics.rpc import RpcMetrics
 from engine.net.acceptor import Acceptor, system_reason
 from engine.rpc.conditions import CALLER_REFUSED, FIXES, REPORTED
-from engine.rpc.errors import HelloRefused, ProtocolError, Refusal
+from engine.rpc.errors import HelloRefused, ProtocolError, Refusal, UnknownMethod
 from engine.rpc.frame import FRAME_BYTES_MAX, GUEST_BYTES_MAX, Kind, Payload
 from engine.rpc.handshake import Access, HandshakeResult, ListenerHandshake
 from engine.rpc.hello import NO_NODE, Field, Hello, Identity, encode_refusal
@@ -342,7 +342,7 @@ class Caller:
         handler = handlers.requests.get(method)
         requests_max = config.requests_max if access is Access.MEMBER else config.guest_requests_max
         if handler is None:
-            refusal = b"unknown method %d" % method
+            refusal = UnknownMethod.PAYLOAD_PREFIX + b"%d" % method
         elif access is not Access.MEMBER and method not in handlers.for_guests:
             refusal = b"only members of the cluster may call this method"
         elif len(self._tasks) >= requests_max or not link.has_capacity:

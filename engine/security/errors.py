@@ -7,6 +7,10 @@ class LoginFailed(OperatingError):
     """Authentication failed. The reason is only logged; clients get the same error for every reason."""
 
 
+class CredentialsRejected(LoginFailed):
+    """A failed authentication that has been reported as a condition."""
+
+
 class LoginPostponed(OperatingError):
     """The credentials cannot be checked now, and the client should retry.
 

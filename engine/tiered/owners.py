@@ -20,14 +20,18 @@ from dataclasses import dataclass
 from typing import NamedTuple
 from uuid import UUID
 
-from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError, TakenOver
+from engine.objectstore.errors import (
+    ConditionalWriteUnsupported,
+    ManifestError,
+    ObjectMissing,
+    StoreError,
+    TakenOver,
+)
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER, RemoteTopic
 from engine.objectstore.store import ObjectStore
 
 VERSION = 1
 TIMEOUT_S = 20.0
-NOT_CONDITIONAL = ("501 Not Implemented", "NotImplemented", "not supported")
-"""Errors from stores without conditional writes. On those, the later of two simultaneous takeovers wins."""
 ATTEMPTS_MAX = 10
 """Attempts to change the ownership while other clusters race for it."""
 EPOCHS_PER_OWNER = 1000
@@ -179,9 +183,7 @@ async def _change(
     key, data = _key(topic, history.changes + 1), _encode(owner, is_takeover=is_takeover)
     try:
         await store.create(key, data, timeout_s=TIMEOUT_S)
-    except StoreError as error:
-        if not any(text in str(error) for text in NOT_CONDITIONAL):
-            raise  # it may have been created; the next try sees that
+    except ConditionalWriteUnsupported:  # the later of two simultaneous takeovers wins
         await store.put(key, data, timeout_s=TIMEOUT_S)
     return await read_ownership(store, topic, history)
 

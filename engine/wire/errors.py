@@ -7,6 +7,7 @@ OperatingError
 """
 
 from collections.abc import Sequence
+from enum import Enum, auto
 
 from engine.base.errors import OperatingError
 from engine.wire.error_codes import ErrorCode
@@ -24,15 +25,32 @@ class EncodeError(OperatingError):
     """
 
 
+class RecordCause(Enum):
+    """Distinguishes the causes that share an error code."""
+
+    KEYLESS = auto()
+    SCHEMA_MISMATCH = auto()
+    SCHEMAS_UNAVAILABLE = auto()
+    TOO_FEW_REPLICAS = auto()
+    RECORD_LIMIT = auto()
+    DECOMPRESSION_LIMIT = auto()
+
+
 class RecordError(OperatingError):
     """Records were rejected with `code`. `record_errors` lists individual records by index, for Produce
     version 8 and later.
     """
 
     def __init__(
-        self, code: ErrorCode, message: str, record_errors: Sequence[tuple[int, str | None]] = ()
+        self,
+        code: ErrorCode,
+        message: str,
+        record_errors: Sequence[tuple[int, str | None]] = (),
+        *,
+        cause: RecordCause | None = None,
     ) -> None:
         super().__init__(f"{code.name}: {message}")
         self.code = code
         self.message = message
+        self.cause = cause
         self.record_errors: list[tuple[int, str | None]] = list(record_errors)

@@ -33,7 +33,7 @@ from engine.wire.batch_header import (
 )
 from engine.wire.compression import TooLarge, compress, decompress
 from engine.wire.error_codes import ErrorCode
-from engine.wire.errors import DecodeError, RecordError
+from engine.wire.errors import DecodeError, RecordCause, RecordError
 
 _HEADER = struct.Struct(">qiibIhiqqqhii")
 _CRC = struct.Struct(">I")
@@ -175,7 +175,9 @@ def check_records(
         packed = _records_section(batch, 0, header)
         body = decompressor(header.codec, packed) if header.codec else packed
     except TooLarge as error:
-        raise RecordError(ErrorCode.MESSAGE_TOO_LARGE, str(error)) from None
+        raise RecordError(
+            ErrorCode.MESSAGE_TOO_LARGE, str(error), cause=RecordCause.DECOMPRESSION_LIMIT
+        ) from None
     except DecodeError as error:
         raise RecordError(ErrorCode.INVALID_RECORD, str(error)) from None
     check_body(body, 0, header.record_count, key_required)
@@ -203,7 +205,7 @@ def check_body(body: Buffer, at: int, count: int, key_required: str | None) -> N
         message = f"record {index} of {count} {problem}"
         raise RecordError(ErrorCode.INVALID_RECORD, message, [(index, message)])
     if errors:
-        raise RecordError(ErrorCode.INVALID_RECORD, key_required or "", errors)
+        raise RecordError(ErrorCode.INVALID_RECORD, key_required or "", errors, cause=RecordCause.KEYLESS)
     if at != len(body):
         message = f"{len(body) - at} bytes follow the last of {count} records"
         raise RecordError(ErrorCode.INVALID_RECORD, message)

@@ -102,6 +102,23 @@ def _connect_error(address: str, dial_timeout_s: float, error: Exception) -> Rpk
 
 def status_error(action: str, address: str, response: Response, user: str) -> RpkError:
     """Return the error for a response with a status of 300 or more. `user` is the user who sent the request."""
+    error = _status_error(action, address, response, user)
+    error.reason = response.headers.get("x-error-reason") or _legacy_reason(_message(response.body))
+    return error
+
+
+def _legacy_reason(message: str) -> str:
+    """Name an error of Redpanda or of an earlier release, which send only its text."""
+    phrases = {
+        "already exists": "ALREADY_EXISTS",
+        "data_transforms_enabled": "TRANSFORMS_DISABLED",
+        "still being planned": "STILL_PLANNING",
+        "Nothing here needs a license": "NO_LICENSE_NEEDED",
+    }
+    return next((reason for phrase, reason in phrases.items() if phrase in message), "")
+
+
+def _status_error(action: str, address: str, response: Response, user: str) -> RpkError:
     status = response.status
     if (unavailable := gateway_error(response, address, action)) is not None:
         return unavailable

@@ -65,10 +65,8 @@ class Users:
             try:
                 client.security.create_user(name, password, mechanism)
             except OperationFailed as error:
-                if "exists" in error.message:
-                    error.hint = hint
-                if "User already exists" in error.message:
-                    error.message = exists
+                if error.reason == "ALREADY_EXISTS":
+                    error.message, error.hint = exists, hint
                 raise
             try:
                 return client.config.values()

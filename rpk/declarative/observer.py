@@ -320,7 +320,7 @@ class Observer:
         try:
             deployed = self._admin(list_transforms)
         except OperationFailed as error:
-            if "data_transforms_enabled" not in f"{error.message} {error.cause}":
+            if error.reason != "TRANSFORMS_DISABLED":
                 raise
             deployed = []
         for each in deployed:

@@ -345,7 +345,7 @@ def _is_conflict(step: Step, error: RpkError | None) -> bool:
     if step.prunes:
         return isinstance(error, NotFound)
     if step.action == CREATE:
-        return "already exists" in str(error.as_json()["message"]) or error.name in _EXISTS_ERRORS
+        return error.reason == "ALREADY_EXISTS" or error.name in _EXISTS_ERRORS
     return error.name == "INVALID_PARTITIONS"
 
 

@@ -23,6 +23,8 @@ class RpkError(Exception):
     exit_code = 1
     default_name = "OPERATION_FAILED"
     default_retryable = False
+    reason = ""
+    """The Admin API's name for the error, whose `name` is only the HTTP status."""
 
     def __init__(
         self,

@@ -68,4 +68,6 @@ async def get_license() -> object:
 async def set_license() -> None:
     """Reject a license, because no feature needs one."""
     # rpk cluster license set, including released versions, matches the text before the colon.
-    raise ApiError(400, "Nothing here needs a license: every feature is available without one")
+    raise ApiError(
+        400, "Nothing here needs a license: every feature is available without one", "NO_LICENSE_NEEDED"
+    )

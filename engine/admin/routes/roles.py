@@ -25,7 +25,9 @@ routes = Routes()
 
 
 def _error(status: int, code: int, message: str) -> ApiError:
-    return ApiError(status, json.dumps({"message": message, "code": code}))
+    return ApiError(
+        status, json.dumps({"message": message, "code": code}), "ALREADY_EXISTS" if status == 409 else ""
+    )
 
 
 async def _apply(roles: RoleService, command: CreateRole | DeleteRole | ChangeRole) -> RoleOutcome:

@@ -107,7 +107,7 @@ class TransformService:
     async def deploy(self, new: NewTransform, source: bytes) -> Sequence[str]:
         """Check that the code loads, deploy it, and return any warnings."""
         if not self._manager.settings().enabled:
-            raise ChangeRefused(400, DISABLED)
+            raise ChangeRefused(400, DISABLED, "TRANSFORMS_DISABLED")
         if refusal := platform.linux_only("the sandbox of data transforms"):
             raise ChangeRefused(400, refusal)
         transform = await self._transform(new, source)

@@ -161,8 +161,10 @@ class UserService:
         (outcome,) = await self._controller.alter_users([change], timeout_ms=TIMEOUT_MS)
         if outcome.error is ErrorCode.DUPLICATE_RESOURCE and change.exists is False:
             # Redpanda's text: its Helm chart looks for it, and then updates the user instead.
-            # rpk matches "User already exists".
-            raise ChangeRefused(400, f"Creating user: User already exists ({outcome.message})")
+            # Earlier releases of rpk match "User already exists".
+            raise ChangeRefused(
+                400, f"Creating user: User already exists ({outcome.message})", "ALREADY_EXISTS"
+            )
         if outcome.error is not ErrorCode.NONE:
             status = 404 if outcome.error is ErrorCode.RESOURCE_NOT_FOUND else 400
             raise ChangeRefused(status, outcome.message or outcome.error.name)

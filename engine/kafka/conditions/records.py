@@ -2,12 +2,11 @@
 
 from typing import TYPE_CHECKING
 
-from engine.base.conditions import Kind
 from engine.kafka.conditions import topics
 from engine.kafka.conditions.rejection import describe_client, rejection
-from engine.partition.append_checks import NO_KEY
 from engine.security.acls import Operation, Resource
 from engine.wire.error_codes import ErrorCode
+from engine.wire.errors import RecordCause
 
 if TYPE_CHECKING:
     from engine.kafka.call import Call
@@ -135,22 +134,14 @@ _BY_CODE = {
     ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER: OUT_OF_ORDER,
     ErrorCode.POLICY_VIOLATION: READ_ONLY,
 }
-_BY_MESSAGE = {
-    ErrorCode.INVALID_RECORD: ((" of the batch: ", SCHEMA_MISMATCH), (NO_KEY, KEYLESS)),
-    ErrorCode.NOT_ENOUGH_REPLICAS: (
-        ("min.insync.replicas", TOO_FEW_REPLICAS),
-        ("schema ids cannot be checked", SCHEMAS_UNAVAILABLE),
-    ),
+_BY_CAUSE = {
+    RecordCause.KEYLESS: KEYLESS,
+    RecordCause.SCHEMA_MISMATCH: SCHEMA_MISMATCH,
+    RecordCause.SCHEMAS_UNAVAILABLE: SCHEMAS_UNAVAILABLE,
+    RecordCause.TOO_FEW_REPLICAS: TOO_FEW_REPLICAS,
+    RecordCause.RECORD_LIMIT: TOO_LARGE,
+    RecordCause.DECOMPRESSION_LIMIT: TOO_LARGE,
 }
-"""For error codes with several causes, the phrase in the error message that identifies each."""
-_RECORD_LIMIT = "max.decompressed.message.bytes"
-
-
-def _kind_of(error: "RecordError") -> Kind | None:
-    for phrase, kind in _BY_MESSAGE.get(error.code, ()):
-        if phrase in error.message:
-            return kind
-    return _BY_CODE.get(error.code)
 
 
 def batch_rejected(
@@ -160,7 +151,7 @@ def batch_rejected(
     if error.code is ErrorCode.INVALID_PRODUCER_EPOCH and transactional_id:
         STALE_EPOCH.report(transactional_id, f"{_client(call)}: {error.message}")
         return
-    kind = _kind_of(error)
+    kind = _BY_CODE.get(error.code) if error.cause is None else _BY_CAUSE.get(error.cause)
     if kind is None:
         return
     topic, index = partition.topic_partition
@@ -169,10 +160,9 @@ def batch_rejected(
         message = (
             "a record has no valid schema id or does not match its schema; the producer's error has details"
         )
-    elif _RECORD_LIMIT in message:
-        kind = TOO_LARGE
-        fix = f"send smaller records, or raise the limit: rpk topic alter-config {topic} --set {_RECORD_LIMIT}=BYTES"
-    elif kind is TOO_LARGE and "max.message.bytes" not in message:
+    elif error.cause is RecordCause.RECORD_LIMIT:
+        fix = f"send smaller records, or raise the limit: rpk topic alter-config {topic} --set max.decompressed.message.bytes=BYTES"
+    elif error.cause is RecordCause.DECOMPRESSION_LIMIT:
         fix = "send smaller batches: the limit on a batch's decompressed size is fixed"
     kind.report(topic, f"partition {index}, {_client(call)}: {message}", fix=fix)
 

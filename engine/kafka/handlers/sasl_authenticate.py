@@ -29,7 +29,7 @@ async def handle(request: "Message", context: "RequestContext") -> Mapping[str, 
         response, lifetime_ms = await login.step(bytes(request.auth_bytes))
     except LoginFailed as error:
         refusal = _refused(ErrorCode.SASL_AUTHENTICATION_FAILED, REFUSED)
-        raise CloseConnection(str(error), refusal) from None
+        raise CloseConnection(str(error), refusal) from error
     except LoginPostponed as error:  # most clients treat an error response as fatal
         raise CloseConnection(str(error)) from None
     return {

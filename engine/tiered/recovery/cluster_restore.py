@@ -36,7 +36,7 @@ STATUS_TIMEOUT_MS = 5_000
 SOURCE_WAIT_S = 15.0
 """How long a request waits for the bucket to be read: half of the Admin API's timeout."""
 SOURCE_TTL_S = 60.0
-# rpk matches "still being planned" and retries.
+# Earlier releases of rpk match "still being planned".
 STILL_PLANNING = "the restore is still being planned: send the request again"
 LISTED_MAX = 10
 """Maximum number of clusters or conflicts listed in one message."""
@@ -89,7 +89,7 @@ class ClusterRestore:
         """
         store = self._open_store()
         if self._planning.locked():
-            raise ChangeRefused(409, STILL_PLANNING)
+            raise ChangeRefused(409, STILL_PLANNING, "STILL_PLANNING")
         try:
             async with self._planning:
                 return await self._start(store, cluster, operator)
@@ -145,7 +145,7 @@ class ClusterRestore:
         self._source_read = _SourceRead((store, cluster), now_s(), task)
         await asyncio.wait([task], timeout=SOURCE_WAIT_S)
         if not task.done():
-            raise ChangeRefused(409, STILL_PLANNING)
+            raise ChangeRefused(409, STILL_PLANNING, "STILL_PLANNING")
         self._source_read = None
         return task.result()
 

@@ -22,7 +22,7 @@ EXAMPLES = (
 OUTPUT = DONE_FIELDS
 DRY_RUN = True
 DEFAULT_PATH = "/etc/redpanda/redpanda.license"
-NO_LICENSE_NEEDED = "Nothing here needs a license"
+NO_LICENSE_NEEDED = "NO_LICENSE_NEEDED"
 """The start of the bundled engine's error message for a license upload."""
 
 
@@ -49,7 +49,7 @@ def command(
         try:
             client.cluster.set_license(text.strip())
         except OperationFailed as error:
-            if error.code != 400 or NO_LICENSE_NEEDED not in f"{error.message} {error.cause}":
+            if error.reason != NO_LICENSE_NEEDED:
                 raise
             run.out.done("The license was not stored: this cluster does not require one.")
             return

@@ -23,7 +23,7 @@ EXAMPLES = (
 )
 OUTPUT = {**DONE_FIELDS, **restore_plan.FIELDS}
 DRY_RUN = True
-STILL_PLANNING = "still being planned"
+STILL_PLANNING = "STILL_PLANNING"
 TIMEOUT_S = 300.0
 """The default timeout for planning, which reads every topic's manifests, and for an unresponsive cluster."""
 
@@ -75,7 +75,7 @@ def _request_restore(run: Run, body: Response) -> Response:
             try:
                 return client.storage.start_restore(body)
             except OperationFailed as error:
-                if error.code != 409 or STILL_PLANNING not in error.message:
+                if error.reason != STILL_PLANNING:
                     raise
             client.deadline.check("the restore is still being planned")
             time.sleep(0.5)
