@@ -18,7 +18,7 @@ from engine.controller.errors import ControllerError
 from engine.controller.tables.topics import Archive
 from engine.objectstore.cache import CacheLimits, ObjectCache
 from engine.objectstore.errors import BucketUnusable, ObjectMissing, StoreError, TieredError
-from engine.objectstore.names import ManifestName
+from engine.objectstore.names import ManifestName, RemoteTopic
 from engine.objectstore.store import ObjectStore
 from engine.partition.read_replica_log import ReadReplicaLog
 from engine.storage.disk import Buffer
@@ -26,7 +26,7 @@ from engine.storage.reserve import without_reserve
 from engine.tiered.cloud_topics.objects import shared_folder
 from engine.tiered.cloud_topics.reader import SharedReader
 from engine.tiered.conditions import READ_REPLICA_STALE
-from engine.tiered.find_topic import newest_manifest
+from engine.tiered.find_topic import find_topic, newest_manifest
 from engine.tiered.read.manifest_cache import Manifests
 from engine.tiered.read.reader import ArchiveReader
 from engine.tiered.read.remote_reads import ArchivedReads, ArchiveLocation, BucketReader
@@ -107,6 +107,11 @@ class ReadService:
             raise StoreError("object storage is disabled")
         if not bucket or bucket == own.settings.bucket:
             return own
+        if "?" in bucket and own.settings.folder is None:
+            raise BucketUnusable(
+                "parameters after the bucket's name, such as ?region=, are not supported: "
+                "name only the bucket, which is read with this cluster's cloud_storage_region and endpoint"
+            )
         settings = replace(own.settings, bucket=bucket)
         folder = settings.folder
         if folder is None and own.settings.folder is not None:
@@ -172,7 +177,12 @@ class ReadService:
                     await self._sync_partition(partition, log)
                 except TieredError as error:
                     topic, index = partition.topic_partition
-                    READ_REPLICA_STALE.report(topic, f"partition {index}: {error}")
+                    fix = f"rpk topic delete {topic}; then create it again to follow a new source topic"
+                    READ_REPLICA_STALE.report(
+                        topic,
+                        f"partition {index}: {error}",
+                        fix=fix if isinstance(error, _SourceGone) else None,
+                    )
                     self._sync_errors[partition] = str(error)
                 except ControllerError as error:
                     if self._sync_errors.get(partition) != str(error):
@@ -239,6 +249,25 @@ class ReadService:
             partition.leads = True
             if partition.on_leadership is not None:
                 partition.on_leadership(partition)
+        if newer is None and index == 0:
+            await _check_source(self.bucket(log.bucket), topic.remote(cluster))
+
+
+class _SourceGone(StoreError):
+    """A read replica's source topic was deleted or recreated."""
+
+
+async def _check_source(store: ObjectStore, source: RemoteTopic) -> None:
+    """Raise `_SourceGone` unless the bucket still has the source topic, and no successor from the same cluster."""
+    try:
+        latest = (await find_topic(store, source.name, source.label)).topic
+    except ObjectMissing:
+        latest = None
+    if latest != source:
+        change = "deleted and recreated" if latest and latest.label == source.label else "deleted"
+        raise _SourceGone(
+            f"its source topic was {change}; it receives no new records, and may serve deleted ones"
+        )
 
 
 async def _download(store: ObjectStore, key: str, start: int, length: int) -> AsyncIterator[Buffer]:
