@@ -4,6 +4,8 @@ from dataclasses import dataclass, field
 
 from engine.objectstore.store import StoreSettings
 
+DEAD_LETTER_SUFFIX = "~dlq"
+HOURLY, UNPARTITIONED = "(hour(redpanda.timestamp))", "()"
 NAMESPACE = "redpanda"
 """The catalog namespace of all tables."""
 
@@ -52,3 +54,10 @@ class TableSettings:
     """Key prefix of the tables in the bucket."""
     rest: RestCatalog | None = None
     """The REST catalog, or None for the file catalog in the bucket."""
+    default_spec: str = HOURLY
+    dead_letter_suffix: str = DEAD_LETTER_SUFFIX
+    dot_replacement: str = "."
+
+    def table_name(self, name: str) -> str:
+        """Return the name for a new table. `name` is a topic's, with `DEAD_LETTER_SUFFIX` for its dead letters."""
+        return name.replace(".", self.dot_replacement).replace(DEAD_LETTER_SUFFIX, self.dead_letter_suffix)

@@ -2,6 +2,8 @@
 
 from typing import TYPE_CHECKING
 
+from engine.lakehouse.settings import HOURLY, UNPARTITIONED
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -134,7 +136,15 @@ def tables_config(config: "ClusterConfig") -> "TablesConfig | None":
             timeout_s=config.integer("iceberg_rest_catalog_request_timeout_ms") / 1000,
             base_location=text("iceberg_rest_catalog_base_location"),
         )
+    spec = str(config.get("iceberg_default_partition_spec"))
+    if spec == HOURLY and rest is not None and rest.sigv4 is not None and rest.sigv4.service == "glue":
+        spec = UNPARTITIONED  # Glue rejects partitions on nested fields
     settings = TableSettings(
-        store=store, base_location=str(config.get("iceberg_catalog_base_location")), rest=rest
+        store=store,
+        base_location=str(config.get("iceberg_catalog_base_location")),
+        rest=rest,
+        default_spec=spec,
+        dead_letter_suffix=str(config.get("iceberg_dlq_table_suffix")),
+        dot_replacement=text("iceberg_topic_name_dot_replacement") or ".",
     )
     return TablesConfig(settings, config.integer("iceberg_catalog_commit_interval_ms") / 1000)

@@ -20,8 +20,8 @@ from engine.controller.runtime import Controller
 from engine.controller.tables.topics import TopicMetadata
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import has_table
-from engine.lakehouse.settings import TableSettings
-from engine.lakehouse.topic_turn import DEAD_LETTER_SUFFIX, TableState, WriteCycle, dead_letter_table
+from engine.lakehouse.settings import DEAD_LETTER_SUFFIX, TableSettings
+from engine.lakehouse.topic_turn import TableState, WriteCycle, dead_letter_table
 from engine.lakehouse.worker_process import WorkerProcess
 from engine.metrics.sources import TableSample
 from engine.model.topic_config import effective_value
@@ -155,6 +155,8 @@ class TopicTables:
             state = self._topics.get(topic.topic_id)
             if state is not None and state.invalid_count and now_s < state.invalid_at_s + INVALID_REPORT_S:
                 table = dead_letter_table(topic) or ""
+                if self._worker is not None:
+                    table = self._worker.settings.table_name(table)
                 yield TableInvalidRecords(topic.name, state.invalid_count, table, state.invalid_reason)
 
     async def _run(self) -> None:

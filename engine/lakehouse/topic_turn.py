@@ -13,6 +13,7 @@ from engine.client.next_record import CommittedRange
 from engine.controller.tables.topics import TopicMetadata
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import LATEST, MODE, Mode
+from engine.lakehouse.settings import DEAD_LETTER_SUFFIX
 from engine.lakehouse.worker_process import Session, WorkerProcess
 from engine.registry.errors import RegistryError
 from engine.registry.model import DEFAULT_CONTEXT, Schema
@@ -33,7 +34,6 @@ TABLE_GAP = Kind(
 )
 
 INVALID_ACTION = "redpanda.iceberg.invalid.record.action"
-DEAD_LETTER_SUFFIX = "~dlq"
 """Name suffix of the dead-letter table, which holds invalid records."""
 SPEC = "redpanda.iceberg.partition.spec"
 READ_BYTES = 4 << 20
@@ -178,7 +178,7 @@ class WriteCycle:
             },
             "mode": topic.configs[MODE],
             "schema": schema,
-            "spec": topic.configs.get(SPEC, "(hour(redpanda.timestamp))"),
+            "spec": topic.configs.get(SPEC),
             "misfits": dead_letter_table(topic),
         }
 

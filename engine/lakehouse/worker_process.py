@@ -17,6 +17,18 @@ from engine.lakehouse.settings import TableSettings
 
 REQUEST_TIMEOUT_S = 600.0
 """Timeout of one request. The worker's own store and catalog requests have shorter timeouts."""
+BUCKET_OPTIONS = (
+    "AWS_SERVER_SIDE_ENCRYPTION",
+    "AWS_SSE_",
+    "AWS_CHECKSUM_ALGORITHM",
+    "AWS_REQUEST_PAYER",
+    "AWS_UNSIGNED_PAYLOAD",
+    "AWS_S3_EXPRESS",
+    "AWS_CONDITIONAL_PUT",
+    "AWS_PROXY_",
+    "AZURE_PROXY_",
+)
+"""Prefixes of the environment variables for bucket settings that have no cluster property."""
 CREDENTIALS = ("AWS_", "AZURE_")
 """Prefixes of the environment variables that may hold bucket credentials."""
 ENDPOINTS = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3")
@@ -96,7 +108,11 @@ def environment(settings: TableSettings) -> dict[str, str]:
     """
     store, rest = settings.store, settings.rest
     variables = {"HOME": "/", "PYICEBERG_HOME": "/"}
-    variables |= {name: each for name, each in os.environ.items() if name.upper().startswith(PROXIES)}
+    variables |= {
+        name: each
+        for name, each in os.environ.items()
+        if name.upper().startswith((*PROXIES, *BUCKET_OPTIONS))
+    }
     variables |= {name: os.environ[name] for name in CA_VARIABLES if name in os.environ}
     sources = {store.credentials_source}
     if rest is not None and rest.sigv4 is not None:

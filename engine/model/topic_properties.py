@@ -113,8 +113,9 @@ _LEADERS_PREFERENCE = matching(
 _PARTITION_FIELD = (
     r"((identity|year|month|day|hour)\([\w.]+\)|(bucket|truncate)\([1-9]\d{0,8}\s*,\s*[\w.]+\)|[\w.]+)"
 )
+PARTITION_SPEC_PATTERN = rf"\(\s*({_PARTITION_FIELD}(\s*,\s*{_PARTITION_FIELD})*)?\s*\)"
 _PARTITION_SPEC = matching(
-    rf"\(\s*({_PARTITION_FIELD}(\s*,\s*{_PARTITION_FIELD})*)?\s*\)",
+    PARTITION_SPEC_PATTERN,
     "a list such as (hour(redpanda.timestamp), bucket(16, COLUMN), COLUMN)",
 )
 _THROTTLED_REPLICAS = matching(
@@ -399,7 +400,7 @@ _TABLE: list[TopicProperty] = [
         "redpanda.iceberg.partition.spec",
         "string",
         _PARTITION_SPEC,
-        "The partition spec of the Iceberg table. If unset, (hour(redpanda.timestamp)) is used.",
+        "The partition spec of the Iceberg table. If unset, iceberg_default_partition_spec is used.",
         since=14,
     ),
     _property(

@@ -1,5 +1,6 @@
 """Properties of Iceberg tables and of data transforms."""
 
+import re
 from dataclasses import replace
 from importlib.util import find_spec
 
@@ -16,6 +17,7 @@ from engine.config.properties.make import (
 )
 from engine.config.property import PropertyValue
 from engine.config.url_credentials import mask_url
+from engine.model.topic_properties import PARTITION_SPEC_PATTERN
 
 
 def missing_package() -> str | None:
@@ -39,6 +41,11 @@ def _reject_bare_host(value: PropertyValue) -> str | None:
 
 def _reject_bare_path(value: PropertyValue) -> str | None:
     return None if "://" in str(value) else "must be a full URI, such as s3://BUCKET/PATH"
+
+
+def _table_name_part(value: object) -> str | None:
+    is_valid = value is None or re.fullmatch(r"[\w~-]{1,32}", str(value), re.ASCII)
+    return None if is_valid else "expected 1 to 32 letters, digits, _, - or ~"
 
 
 ICEBERG = (
@@ -67,6 +74,28 @@ ICEBERG = (
     ),
     string_property(
         "iceberg_rest_catalog_prefix", None, "The prefix in the request paths of the REST catalog."
+    ),
+    string_property(
+        "iceberg_default_partition_spec",
+        "(hour(redpanda.timestamp))",
+        "The partition spec for topics without redpanda.iceberg.partition.spec. With AWS Glue, the default means ().",
+        refuse=lambda value: (
+            None
+            if re.fullmatch(PARTITION_SPEC_PATTERN, str(value))
+            else "expected a list such as (day(redpanda.timestamp)), or ()"
+        ),
+    ),
+    string_property(
+        "iceberg_dlq_table_suffix",
+        "~dlq",
+        "The suffix in the names of new dead-letter tables.",
+        refuse=_table_name_part,
+    ),
+    string_property(
+        "iceberg_topic_name_dot_replacement",
+        None,
+        "The text that replaces a topic's dots in the name of a new table.",
+        refuse=_table_name_part,
     ),
     string_property("iceberg_rest_catalog_warehouse", None, "The warehouse to use in the REST catalog."),
     string_property(

@@ -1,6 +1,7 @@
-"""Access to a REST catalog's table files on Azure, through the brokers' object store client.
+"""Access to a REST catalog's table files through the brokers' object store client.
 
-pyiceberg's own client needs Azure's SDK, and supports neither the brokers' endpoint nor their CA.
+pyiceberg's own client needs Azure's SDK, and supports neither the brokers' endpoint nor their CA. Its S3 client
+cannot request encryption.
 """
 
 import re
@@ -11,6 +12,7 @@ from pyiceberg.io import FileIO, InputFile, OutputFile
 from pyiceberg.io.pyarrow import PyArrowFileIO
 
 from engine.lakehouse.worker.bucket import Bucket
+from engine.lakehouse.worker.locations import is_below
 from engine.objectstore.store import StoreSettings
 
 STORE = "redpanda.store"
@@ -19,13 +21,27 @@ _LOCATION = re.compile(r"(?:abfs|wasb)s?://([^@/]+)@(([^./]+)\.[^/]+)/", re.IGNO
 _bucket = lru_cache(maxsize=32)(Bucket)
 
 
-class AzureFiles(FileIO):  # type: ignore[misc]  # the library's types are not looked at
+class _FilesByLocation(FileIO):  # type: ignore[misc]  # the library is untyped
+    def _files(self, location: str) -> FileIO:
+        return PyArrowFileIO(self.properties)
+
+    def new_input(self, location: str) -> InputFile:
+        return self._files(location).new_input(location)
+
+    def new_output(self, location: str) -> OutputFile:
+        return self._files(location).new_output(location)
+
+    def delete(self, location: str | InputFile | OutputFile) -> None:
+        self._files(location if isinstance(location, str) else location.location).delete(location)
+
+
+class AzureFiles(_FilesByLocation):
     """A `FileIO` for Azure. The catalog may place a table in any container and issue a SAS token for it."""
 
     def _files(self, location: str) -> FileIO:
         match = _LOCATION.match(location)
         if match is None:
-            return PyArrowFileIO(self.properties)
+            return super()._files(location)
         container, host, account = match.groups()
         store: StoreSettings = self.properties[STORE]
         if account != store.azure_storage_account:
@@ -39,11 +55,10 @@ class AzureFiles(FileIO):  # type: ignore[misc]  # the library's types are not l
         token = next(filter(None, map(self.properties.get, names)), None)
         return _bucket(replace(store, bucket=container, azure_sas_token=token))
 
-    def new_input(self, location: str) -> InputFile:
-        return self._files(location).new_input(location)
 
-    def new_output(self, location: str) -> OutputFile:
-        return self._files(location).new_output(location)
+class EncryptedS3Files(_FilesByLocation):
+    """A `FileIO` that applies the bucket's encryption settings to the tables in it."""
 
-    def delete(self, location: str | InputFile | OutputFile) -> None:
-        self._files(location if isinstance(location, str) else location.location).delete(location)
+    def _files(self, location: str) -> FileIO:
+        store: StoreSettings = self.properties[STORE]
+        return _bucket(store) if is_below(location, store.root) else super()._files(location)

@@ -1,15 +1,16 @@
 """Access to the configured Iceberg catalog: files in the bucket, or an external REST catalog."""
 
 import logging
+from contextlib import suppress
 from functools import partial
 
 import pyarrow as pa
 from pyiceberg.catalog import Catalog
-from pyiceberg.exceptions import BadRequestError, ForbiddenError
+from pyiceberg.exceptions import BadRequestError, ForbiddenError, NoSuchTableError
 from pyiceberg.table import Table
 
 from engine.lakehouse.errors import TableError
-from engine.lakehouse.settings import NAMESPACE, TableSettings
+from engine.lakehouse.settings import DEAD_LETTER_SUFFIX, HOURLY, NAMESPACE, UNPARTITIONED, TableSettings
 from engine.lakehouse.worker.bucket import Bucket
 from engine.lakehouse.worker.commits import Appender
 from engine.lakehouse.worker.expiry import Expiry
@@ -18,7 +19,14 @@ from engine.lakehouse.worker.format_versions import unknown_format_version
 from engine.lakehouse.worker.library_faults import patch_library
 from engine.lakehouse.worker.rest_catalog import connect
 
+OWNER = "redpanda.topic"
+"""The table property that names its topic, if the table has another name."""
+
 logger = logging.getLogger(__name__)
+
+
+class TableNameTaken(TableError):
+    """Two topics map to one table name."""
 
 
 class TableCatalog:
@@ -27,6 +35,7 @@ class TableCatalog:
     def __init__(self, settings: TableSettings) -> None:
         """Connect to the catalog. Raises `StoreError` or `TableError`."""
         patch_library()
+        self._settings = settings
         self._appenders: dict[str, Appender] = {}
         self._expiries: dict[str, Expiry] = {}
         self._location: str | None = None
@@ -40,9 +49,29 @@ class TableCatalog:
                 self._location = f"{settings.store.root}{settings.base_location.strip('/')}/{NAMESPACE}/"
 
     def load(self, topic: str) -> Table:
-        """Load a topic's table. Raises `NoSuchTableError`."""
+        """Load a topic's table, which may predate the naming settings. Raises `NoSuchTableError`."""
+        name = self._settings.table_name(topic)
+        if name != topic:
+            with suppress(
+                NoSuchTableError, BadRequestError, ForbiddenError
+            ):  # a catalog may reject this name
+                return self._load(topic)
+        table = self._load(name)
+        if (owner := table.properties.get(OWNER, name)) != topic:
+            raise TableNameTaken(
+                f"the table {name} belongs to {owner}: use another topic name, "
+                "iceberg_topic_name_dot_replacement or iceberg_dlq_table_suffix"
+            )
+        return table
+
+    def default_spec(self, topic: str) -> str:
+        """Return a table's default partition spec. A dead-letter table lacks the columns that a custom one may name."""
+        spec = self._settings.default_spec
+        return UNPARTITIONED if spec != HOURLY and topic.endswith(DEAD_LETTER_SUFFIX) else spec
+
+    def _load(self, name: str) -> Table:
         try:
-            return self._catalog.load_table((NAMESPACE, topic))
+            return self._catalog.load_table((NAMESPACE, name))
         except ValueError as error:
             if reason := unknown_format_version(error):
                 raise TableError(reason) from error
@@ -58,17 +87,20 @@ class TableCatalog:
 
     def create(self, topic: str, schema: pa.Schema, properties: dict[str, str]) -> Table:
         """Create an unpartitioned table."""
-        location = None if self._location is None else self._location + topic
-        return self._catalog.create_table((NAMESPACE, topic), schema, location, properties=properties)
+        if (name := self._settings.table_name(topic)) != topic:
+            properties = {**properties, OWNER: topic}
+        location = None if self._location is None else self._location + name
+        return self._catalog.create_table((NAMESPACE, name), schema, location, properties=properties)
 
     def drop(self, topic: str) -> None:
         """Delete the table and, if the catalog allows it, its files."""
+        name = self.load(topic).name()[-1]
         try:
-            self._catalog.purge_table((NAMESPACE, topic))
+            self._catalog.purge_table((NAMESPACE, name))
         except (BadRequestError, ForbiddenError) as error:
             if "purge" not in str(error).lower():
                 raise
-            self._catalog.drop_table((NAMESPACE, topic))
+            self._catalog.drop_table((NAMESPACE, name))
             logger.warning("the table %s was dropped, but its files remain: %s", topic, error)
         self._appenders.pop(topic, None)
         self._expiries.pop(topic, None)

@@ -1,5 +1,6 @@
 """Connects to a REST catalog: authentication, the namespace, and access to the files of its tables."""
 
+import os
 from contextlib import suppress
 from typing import Any
 
@@ -11,7 +12,7 @@ from pyiceberg.io import PY_IO_IMPL
 from engine.config.url_credentials import mask_text
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.settings import NAMESPACE, RestCatalog
-from engine.lakehouse.worker.azure_files import STORE, AzureFiles
+from engine.lakehouse.worker.azure_files import STORE, AzureFiles, EncryptedS3Files
 from engine.lakehouse.worker.rest_session import session_factory
 from engine.objectstore.store import StoreSettings
 
@@ -93,7 +94,9 @@ def _s3_files(store: StoreSettings) -> dict[str, Any]:
     # pyarrow ignores the proxy variables.
     url = store.endpoint_url or f"https://s3.{region}.amazonaws.com"
     proxy = requests.utils.select_proxy(url, requests.utils.get_environ_proxies(url))
+    encrypted = {PY_IO_IMPL: f"{EncryptedS3Files.__module__}.{EncryptedS3Files.__name__}", STORE: store}
     return {
+        **(encrypted if os.environ.get("AWS_SERVER_SIDE_ENCRYPTION") else {}),
         "s3.endpoint": store.endpoint_url,
         "s3.region": region,
         "s3.access-key-id": store.access_key if has_keys else None,

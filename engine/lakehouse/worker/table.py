@@ -24,7 +24,7 @@ from pyiceberg.transforms import parse_transform
 
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.rows import SCHEMA, SYSTEM, SYSTEM_FIELD
-from engine.lakehouse.worker.catalogs import TableCatalog
+from engine.lakehouse.worker.catalogs import TableCatalog, TableNameTaken
 from engine.lakehouse.worker.format_versions import check_writable
 from engine.lakehouse.worker.json_columns import json_labels, with_json_columns
 from engine.lakehouse.worker.reasons import storage_error_reason
@@ -54,7 +54,6 @@ PROPERTIES = {
 NAME_MAX = 200
 """Maximum length of a partition value in a path, since directory names are limited to 255 characters."""
 
-SPEC = "(hour(redpanda.timestamp))"
 _FIELD = re.compile(r"(?:(\w+)\((?:(\d+)\s*,\s*)?)?([\w.]+)\)?")
 
 
@@ -154,7 +153,7 @@ class TopicTable:
         topic: str,
         topic_id: str,
         schema: pa.Schema = SCHEMA,
-        spec: str = SPEC,
+        spec: str | None = None,
         restored: tuple[str, Mapping[int, int]] | None = None,
     ) -> None:
         """`schema` is used for a new table, and `spec` is its partition spec (see `partition_fields`).
@@ -163,7 +162,7 @@ class TopicTable:
         partitions resumed.
         """
         self._origin, self._first_offsets = restored or (topic_id, {})
-        self._partitions = partition_fields(spec)
+        self._partitions = partition_fields(spec or catalog.default_spec(topic))
         self._schema = schema
         self._catalog = catalog
         self._topic = topic
@@ -340,7 +339,7 @@ def drop_table(catalog: TableCatalog, topic: str, topic_id: str) -> None:
     """Drop the table if all its records came from `topic_id`."""
     try:
         metadata = catalog.load(topic).metadata
-    except NoSuchTableError:
+    except (NoSuchTableError, TableNameTaken):
         return
     written = {name.removeprefix(f"{PROGRESS}.") for name in metadata.properties if name.startswith(PROGRESS)}
     if written - {PROGRESS} == {topic_id}:
