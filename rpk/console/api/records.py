@@ -77,6 +77,7 @@ class SearchEvent(TypedDict):
     read: int
     offsets: str
     offsets_left: str
+    absent_fields: list[str]
     undecoded: int
     timed_out: bool
     unavailable: list[str]
@@ -133,6 +134,7 @@ def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, No
                 "offsets": str(sum(map(len, ranges.values()))),
                 "offsets_left": str(sum(map(len, cursor.values()))),
                 "undecoded": matcher.undecoded,
+                "absent_fields": sorted({clause.field for clause in matcher.unseen}),
                 "timed_out": running.timed_out,
                 "unavailable": problems,
             }

@@ -15,7 +15,7 @@ from rpk.client.record_display import Field
 from rpk.console.records.fields import Decoder, readable_headers
 from rpk.console.records.filters import FilterParams, Scope
 from rpk.console.records.reader import Record
-from rpk.console.records.where import Document, parse_where
+from rpk.console.records.where import Document, parse_where, satisfies
 from rpk.out.errors import UsageError
 
 PATTERN_BYTES_MAX = 2 << 20
@@ -41,6 +41,8 @@ class Matcher:
     ) -> None:
         """Raises UsageError for an invalid pattern or field filter. An empty text matches every record."""
         self._clauses = parse_where(where)
+        self.unseen = self._clauses
+        """The clauses whose field no record has had."""
         self._tombstones = tombstones
         self._decoder = decoder
         self._keys, self._values, self._headers = (
@@ -93,7 +95,8 @@ class Matcher:
             if side in sources
         }
         documents = {side: Document(field) for side, field in fields.items()}
-        if not all(clause.holds(documents, headers) for clause in self._clauses):
+        self.unseen = [clause for clause in self.unseen if not clause.nodes(documents, headers)]
+        if not satisfies(self._clauses, documents, headers):
             return False
         return self._matches_all or any(map(self._search, self._texts(record, fields)))
 

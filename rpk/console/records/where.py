@@ -19,7 +19,8 @@ _STEP = re.compile(rf'\.(?P<name>[^\s.\[\]"=!<>~]+)|\[(?P<index>[0-9]{{1,9}})\]|
 _SOURCE = re.compile(r"\s*(key|value|header)\b")
 _OPERATOR = re.compile(r"\s*(==|!=|!~|<=|>=|[=<>~])")
 _OPERAND = re.compile(rf"""\s*({_STRING}|'[^']*'|[^\s"'=!<>~]\S*)""")
-_AND = re.compile(r"\s+and\b", re.IGNORECASE)
+_JOIN = re.compile(r"\s+(and|or)\b", re.IGNORECASE)
+_SNAKE = re.compile(r"_+(.)")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]{1,9})?")
 _COMPARISONS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 # Numbers stay text, so that they are exact and compare like Protobuf's quoted 64-bit integers.
@@ -33,19 +34,14 @@ class Document:
         text = field and as_text(field.shown)
         self._text = field.shown.hex(" ") if field and text is None else text
 
-    def at(self, path: Sequence[str | int]) -> object:
-        """Return the part at `path`, or None if it is null or missing."""
-        node = self._parsed
+    def at(self, path: Sequence[str | int]) -> list[object]:
+        """Return the parts at `path`. An array without an index stands for each of its items."""
         if not path:
-            return node if isinstance(node, str) else self._text
+            return [self._parsed if isinstance(self._parsed, str) else self._text]
+        nodes = [self._parsed]
         for step in path:
-            if isinstance(node, dict):
-                node = node.get(str(step))
-            elif isinstance(node, list) and isinstance(step, int) and step < len(node):
-                node = node[step]
-            else:
-                return None
-        return node
+            nodes = [child for node in nodes for child in _children(node, step)]
+        return nodes
 
     @cached_property
     def _parsed(self) -> object:
@@ -53,6 +49,19 @@ class Document:
             return self._text and _JSON.decode(self._text)
         except (ValueError, RecursionError):
             return None
+
+
+def _children(node: object, step: str | int) -> list[object]:
+    if isinstance(node, list) and isinstance(step, int):
+        return node[step : step + 1]
+    children = []
+    for each in node if isinstance(node, list) else (node,):
+        if isinstance(each, dict):
+            # Protobuf's JSON form spells the schema's order_id as orderId.
+            name = str(step) if str(step) in each else _SNAKE.sub(lambda match: match[1].upper(), str(step))
+            if name in each:
+                children.append(each[name])
+    return children
 
 
 class Clause(NamedTuple):
@@ -64,28 +73,54 @@ class Clause(NamedTuple):
     is_negated: bool
     operand: str | None
     number: Decimal | None
+    follows_or: bool = False
+
+    @property
+    def field(self) -> str:
+        """The source and path, for messages."""
+        return self.source + "".join(
+            f"[{step}]" if isinstance(step, int) else f".{step}" for step in self.path
+        )
+
+    def nodes(
+        self, sides: Mapping[str, Document], headers: Sequence[tuple[str, bytes | None]]
+    ) -> list[object]:
+        """Return the parts of a record that the clause compares; none if the record lacks the field."""
+        if self.source != "header":
+            return sides[self.source].at(self.path)
+        values = [data for name, data in headers if name == self.path[0]]
+        return [Document(None if data is None else plain_field(data)).at(())[0] for data in values]
 
     def holds(self, sides: Mapping[str, Document], headers: Sequence[tuple[str, bytes | None]]) -> bool:
-        """Return whether a record satisfies the clause. Of several headers with one name, any may match."""
-        if self.source == "header":
-            values = [data for name, data in headers if name == self.path[0]] or [None]
-            nodes = [Document(None if data is None else plain_field(data)).at(()) for data in values]
-        else:
-            nodes = [sides[self.source].at(self.path)]
-        return any(map(self._matches, nodes)) != self.is_negated
+        """Return whether a record satisfies the clause. Of several headers or array items, any may match."""
+        return any(map(self._matches, self.nodes(sides, headers) or [None])) != self.is_negated
 
     def _matches(self, node: object) -> bool:
         if node is None or self.operand is None:
             return node is None and self.operand is None
         if self.operator == "~":
             return any(self.operand.casefold() in text.casefold() for text in _scalars(node))
-        if isinstance(node, dict | list):
+        if isinstance(node, list):
+            return any(self._matches(item) for item in node if not isinstance(item, list))
+        if isinstance(node, dict):
             return False
         (text,) = _scalars(node)
         compare = _COMPARISONS[self.operator]
         if self.number is None:
             return bool(compare(text, self.operand))
         return bool(_NUMBER.fullmatch(text) and compare(Decimal(text), self.number))
+
+
+def satisfies(
+    clauses: Sequence[Clause], sides: Mapping[str, Document], headers: Sequence[tuple[str, bytes | None]]
+) -> bool:
+    """Evaluate a filter, in which `and` binds more tightly than `or`."""
+    holds = True
+    for clause in clauses:
+        if clause.follows_or and holds:
+            break
+        holds = (holds or clause.follows_or) and clause.holds(sides, headers)
+    return holds
 
 
 def _scalars(node: object) -> Iterator[str]:
@@ -104,15 +139,14 @@ def _scalars(node: object) -> Iterator[str]:
 
 
 def parse_where(text: str) -> list[Clause]:
-    """Parse clauses joined by `and`; blank text has none. Raises UsageError."""
+    """Parse clauses joined by `and` and `or`; blank text has none. Raises UsageError."""
     parser = _Parser(text.rstrip())
     clauses: list[Clause] = []
     while parser.at < len(parser.text):
-        if clauses:
-            parser.take(_AND, "'and' (quote text that contains spaces)")
+        join = parser.take(_JOIN, "'and' or 'or' (quote text that contains spaces)")[1] if clauses else ""
         if len(clauses) == CLAUSES_MAX:
             raise UsageError(f"the field filter has more than {CLAUSES_MAX} clauses", hint="remove some")
-        clauses.append(parser.clause())
+        clauses.append(parser.clause()._replace(follows_or=join.lower() == "or"))
     return clauses
 
 

@@ -154,7 +154,7 @@ def test_filters_combine():
         ("value.a =", "the filter ends"),
         ('key = "a', "a quoted text"),
         (r'key = "\q"', "JSON escapes"),
-        ("key = a or key = b", "expected 'and'"),
+        ("key = a xor key = b", "expected 'and'"),
         ("key = a and", "the filter ends"),
         ("header = a", "a header name"),
         ("key > null", "with null"),

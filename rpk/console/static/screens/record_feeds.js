@@ -14,6 +14,7 @@ const SILENT_MS = 2000;
  * @property {Row[]} rows
  * @property {number} matched Matching records, including those that no longer fit in `rows`.
  * @property {number} undecoded
+ * @property {string[]} [absent] The filter's fields that no record had.
  * @property {string[]} unavailable Errors from all pages, because a partition that the first page missed is never read.
  * @property {number} read Records that were examined.
  * @property {bigint} offsets The number of offsets in the range of the whole search.
@@ -50,6 +51,7 @@ export function useSearch(params) {
           last,
           matched: state.matched + last.records.length,
           undecoded: state.undecoded + last.undecoded,
+          absent: last.absent_fields.filter((field) => state.absent?.includes(field) ?? true),
           unavailable: [...new Set([...state.unavailable, ...last.unavailable])],
           read: state.read + last.read,
           offsets: state.offsets || BigInt(last.offsets),

@@ -89,6 +89,7 @@ interface Streams {
     }>;
     timed_out: boolean;
     unavailable: Array<string>;
+    absent_fields: string[];
     undecoded: number;
   };
   "records.tail": {
