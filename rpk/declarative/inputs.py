@@ -12,7 +12,9 @@ from rpk.out.errors import UsageError
 from rpk.system import files
 from rpk.wasm.code_file import read_file
 
-_PLACEHOLDER = re.compile(r"\$\{([A-Za-z_]\w*)(:?[-?][^{}]*)?}|\$\{\{[^{}]*}}")
+_PLACEHOLDER = re.compile(
+    r"\$\{([A-Za-z_]\w*)(:?[-?][^{}]*)?}|\$\{\{[^{}]*}}|^\$[A-Z][A-Z_]+$|^\{\{ *[\w.]+ *}}$"
+)
 
 
 def refuse_placeholder(value: object) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import os
+import stat
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -37,11 +39,27 @@ def _yaml_files(directory: str, visited: set[str]) -> Iterator[str]:
     except OSError as error:
         raise files.refused("read", directory, error) from error
     for path in (os.path.join(directory, name) for name in names):
-        if os.path.isdir(path):
+        try:
+            is_directory = stat.S_ISDIR(os.stat(path).st_mode)
+        except OSError as error:  # such as a link to a checkout that is missing
+            raise files.refused("read", path, error) from error
+        if is_directory:
             if os.path.realpath(path) not in visited:
                 yield from _yaml_files(path, visited)
-        elif path.lower().endswith(EXTENSIONS):
+        elif path.lower().endswith(EXTENSIONS) or _is_json_cluster_file(path):
             yield path
+
+
+def _is_json_cluster_file(path: str) -> bool:
+    """Tell a cluster file from the other JSON files that may stand beside it, such as schemas."""
+    if not path.lower().endswith(".json"):
+        return False
+    try:
+        document = json.loads((files.read_text(path) or "").removeprefix("\ufeff"))
+    except (ValueError, RecursionError):
+        return False
+    names = document.keys() if isinstance(document, dict) else set()
+    return bool(names - {"properties"}) and names <= {*KINDS, "prune", "cluster", "deployment", "version"}
 
 
 def read_source(paths: Sequence[str], environment: Mapping[str, str]) -> Source:

@@ -91,7 +91,12 @@ class Observer:
             "acls": self._acls, "quotas": self._quotas, "schemas": self._schemas, "transforms": self._transforms,
             "registry": self._registry_settings, "groups": self._groups,
         }  # fmt: skip
-        readers[kind]()
+        try:
+            readers[kind]()
+        except RpkError as error:
+            if error.name != "UNSUPPORTED_VERSION":
+                raise
+            raise Unsupported(error.message, cause=error.cause, hint=error.hint) from error
 
     def _is_relevant(self, kind: str, key: object) -> bool:
         return key in self._desired.of(kind) or self._desired.deletes(kind, key)
