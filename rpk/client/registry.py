@@ -423,6 +423,13 @@ def _no_response_error(failure: NoResponse, address: str) -> RpkError:
             hint="check the spelling of registry.hosts (rpk profile current --explain shows where it is set)",
             name="DNS_FAILED",
         )
+    if isinstance(error, TimeoutError) and not failure.dialed:
+        return TransientError(
+            f"cannot connect to the Schema Registry at {address}",
+            cause="the connection timed out",
+            hint="check that the host is up, and that no firewall or security group blocks this port",
+            name="TIMED_OUT",
+        )
     if isinstance(error, TimeoutError):
         return TransientError(
             f"the Schema Registry at {address} is not responding",

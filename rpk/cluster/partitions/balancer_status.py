@@ -33,8 +33,8 @@ def command() -> None:
         partitions = client.partitions.all() if run.out.compatible else []
     pairs: list[tuple[str, object]] = [
         ("Status:", status["status"]),
-        ("Seconds Since Last Tick:", status["seconds_since_last_tick"]),
-        ("Current Reassignment Count:", status["current_reassignments_count"]),
+        ("Seconds Since Last Tick:", status.get("seconds_since_last_tick", 0)),
+        ("Current Reassignment Count:", status.get("current_reassignments_count", 0)),
     ]
     violations = status.get("violations") or {}
     for key, label in (
