@@ -207,7 +207,9 @@ class ProxyCluster:
             and auto_create.is_enabled(services)
             and self.may(client, Operation.DESCRIBE, Resource.TOPIC, topic)
         ):
-            await auto_create.create_missing(services, self._permissions(client), [topic], _session(client))
+            await auto_create.create_missing(
+                services, self._permissions(client), [topic], session_of(client.user, client.host)
+            )
 
     def batch_bytes_max(self, topic: str) -> int:
         """Return the topic's `max.message.bytes`."""

@@ -12,7 +12,8 @@ from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 from engine.kafka.permissions import Authorizer, Permissions
 from engine.rpc.errors import RpcError
 from engine.rpc.messages import ActiveCondition, ConditionPeriod
-from engine.rpc.methods import Call, Method
+from engine.rpc.methods import Method
+from engine.rpc.stubs import Call
 from engine.security.acls import Operation, Resource
 from engine.security.session import session_of
 

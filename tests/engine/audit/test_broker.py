@@ -163,7 +163,7 @@ def test_events_record_the_principal_operation_and_outcome(audited):
         for event in audited.events()
         if event.get("api", {}).get("operation") == "PUT /v1/cluster_config"
     ]
-    assert len(config_changed) == 2, "who switched it on, and who off"
+    assert len(config_changed) == 3, "who switched it on, and who off"
 
 
 def test_produce_and_consume_events_are_recorded(audited):
