@@ -59,8 +59,10 @@ class RegistryAuthRules(LoginRules, Protocol):
 class Caller:
     """The sender of a request, and its permissions. The `check` methods raise `RegistryError` 403."""
 
-    def __init__(self, auth: RegistryAuthRules, user: str | None, host: str) -> None:
-        self._acls = auth.acls_of(user, host)
+    def __init__(
+        self, auth: RegistryAuthRules, user: str | None, host: str, acls: ClientAcls | None = None
+    ) -> None:
+        self._acls = acls or auth.acls_of(user, host)
         self._user = user
         self._host = host
 

@@ -198,13 +198,18 @@ async def parse_mode_body(request: Request) -> Mode:
     return Mode(value.upper())
 
 
-def subject_of(request: Request) -> str:
-    """Return the subject in the path, qualified with its context. Raises `RegistryError`."""
-    name = str(request.path_params["subject"]).replace(SLASH, "/")
+def check_subject(name: str) -> None:
+    """Raise `RegistryError` if `name` is not a valid subject."""
     if not name or len(name) > SUBJECT_CHARS_MAX or not name.isprintable():
         raise RegistryError(
             errors.INVALID_SUBJECT, f"Invalid subject: 1 to {SUBJECT_CHARS_MAX} printable characters"
         )
+
+
+def subject_of(request: Request) -> str:
+    """Return the subject in the path, qualified with its context. Raises `RegistryError`."""
+    name = str(request.path_params["subject"]).replace(SLASH, "/")
+    check_subject(name)
     return plain(qualified(request.scope.get(CONTEXT, "."), name))
 
 

@@ -130,6 +130,10 @@ class Checker:
         """Return a Protobuf schema as a base64-encoded FileDescriptorProto."""
         return str(await self._cached_call("descriptor", SchemaType.PROTOBUF, source))
 
+    async def descriptors(self, source: Source) -> list[str]:
+        """Return a Protobuf schema's imports and itself as base64-encoded FileDescriptorProtos."""
+        return list(await self._cached_call("descriptors", SchemaType.PROTOBUF, source))
+
     async def without_extensions(self, source: Source) -> str:
         return str(await self._cached_call("without_extensions", SchemaType.PROTOBUF, source))
 

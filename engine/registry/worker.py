@@ -7,7 +7,7 @@ or ``{"fault": error}`` if the schema is not the cause. A schema type's librarie
 
 import json
 import resource
-from base64 import b64decode
+from base64 import b64decode, b64encode
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 from importlib import import_module
@@ -55,6 +55,12 @@ def inline_references(_kind: str, source: Sequence[object]) -> object:
 def descriptor(_kind: str, source: Sequence[object]) -> object:
     """Return a Protobuf schema as a base64-encoded FileDescriptorProto."""
     return import_module("engine.schemas.protobuf_schemas").descriptor(source_of(source))
+
+
+def descriptors(_kind: str, source: Sequence[object]) -> object:
+    """Return a Protobuf schema's imports and itself as base64-encoded FileDescriptorProtos."""
+    files = import_module("engine.schemas.protobuf_schemas").compiled(source_of(source))
+    return [b64encode(each.SerializeToString()).decode() for each in files]
 
 
 def without_extensions(_kind: str, source: Sequence[object]) -> object:
@@ -114,6 +120,7 @@ FUNCTIONS: dict[str, Callable[..., object]] = {
     "spelling": lenient_canonical_text,
     "whole": inline_references,
     "descriptor": descriptor,
+    "descriptors": descriptors,
     "without_extensions": without_extensions,
     "message_name": message_name,
     "misfits": invalid_payloads,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
 
@@ -20,9 +21,15 @@ from engine.schemas.source import Source
 class ProtobufRecords:
     """The record codec of one Protobuf schema."""
 
-    def __init__(self, source: Source, name: str | None = None) -> None:
+    def __init__(
+        self,
+        source: Source,
+        name: str | None = None,
+        *,
+        files: Sequence[descriptor_pb2.FileDescriptorProto] = (),
+    ) -> None:
         """`name` is the message to encode, by default the first. Raises `InvalidSchema`, ValueError."""
-        files = compiled(source)
+        files = files or compiled(source)
         self._pool = descriptor_pool.DescriptorPool()
         for file in files:
             self._pool.Add(descriptor_pb2.FileDescriptorProto.FromString(file.SerializeToString()))

@@ -15,7 +15,7 @@ from engine.transforms.code import Code, Language, Limits, Problem, TransformErr
 from engine.transforms.compiled import cache_compiled, compiled
 from engine.transforms.fork_client import ForkClient
 from engine.transforms.results import Failure, LogLine, Output, Result
-from engine.transforms.worker_process import GRACE_S, WorkerDied, WorkerProcess
+from engine.transforms.worker_process import GRACE_S, RegistryCall, WorkerDied, WorkerProcess, no_registry
 
 __all__ = [
     "Code",
@@ -34,6 +34,8 @@ __all__ = [
 
 START_SECONDS_MAX = 30.0
 """Timeout for the process to start, in addition to the time limit of the user's code."""
+COMPILE_BYTES_PER_S = 50_000
+"""The slowest expected compilation of a WebAssembly module."""
 WORKER_DEATHS_MAX = 3
 """Worker deaths after which a request is abandoned without progress."""
 OFFSET_MAX = 2**63 - 1
@@ -69,7 +71,10 @@ class Runner:
     `stop`.
     """
 
-    def __init__(self, code: Code, limits: Limits, fork_client: ForkClient | None) -> None:
+    def __init__(
+        self, code: Code, limits: Limits, fork_client: ForkClient | None, registry: RegistryCall = no_registry
+    ) -> None:
+        self._registry = registry
         self._fork_client = fork_client or ForkClient()
         self._owns_fork_client = fork_client is None
         self._code = code
@@ -87,12 +92,18 @@ class Runner:
         """The input topics that a script for the 2021 API declares; empty for other scripts."""
 
     @classmethod
-    async def start(cls, code: Code, limits: Limits, fork_client: ForkClient | None = None) -> "Runner":
+    async def start(
+        cls,
+        code: Code,
+        limits: Limits,
+        fork_client: ForkClient | None = None,
+        registry: RegistryCall = no_registry,
+    ) -> "Runner":
         """Start a worker and load the code, using a private fork server if none is given.
 
         Raises `TransformError`, with the line number, if the code does not load.
         """
-        runner = cls(code, limits, fork_client)
+        runner = cls(code, limits, fork_client, registry)
         try:
             async with runner._lock:
                 await runner._start_worker()
@@ -108,7 +119,7 @@ class Runner:
 
     async def _start_worker(self) -> WorkerProcess:
         code, limits = self._code, self._limits
-        worker = WorkerProcess(limits, self._fork_client)
+        worker = WorkerProcess(limits, self._fork_client, self._registry)
         try:
             await worker.start(code.language)
         except OSError as error:
@@ -131,7 +142,7 @@ class Runner:
             response, machine_code = await worker.send_request(
                 head,
                 code.source if cached is None else cached,
-                START_SECONDS_MAX + self._timeout_s,
+                START_SECONDS_MAX + self._timeout_s + len(code.source) / COMPILE_BYTES_PER_S,
                 is_trial=not self._has_succeeded,
             )
             started = msgspec.json.decode(response, type=_Started)
@@ -178,7 +189,7 @@ class Runner:
 
         With `leave_out`, records that raise an error are skipped, but not those that end the process or
         exceed the time or memory limit. `measure` also reports memory usage, which is slow. Calls are
-        serialized. Raises `TransformError` only after `stop`.
+        serialized. Raises `TransformError` only after `stop`, and `OperatingError` during a registry outage.
         """
         async with self._lock:
             result = await self._run(batches, start_offset, end_offset, leave_out, measure=measure)

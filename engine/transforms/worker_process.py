@@ -7,6 +7,7 @@ Messages are `engine.base.frames` frames, each with a JSON head and a body:
     worker → broker   STARTED  {gaps, input_topics, logs, failure}; body: new machine code
                       RESULT   {next_offset, outputs, logs, failure, left_out, spent_us, memory_bytes};
                                body: the concatenated output records
+                      "registry"; body: a Schema Registry request, whose response precedes STARTED or RESULT
 
 User code may have compromised the worker, so the broker checks the types and lengths in every response.
 """
@@ -19,6 +20,7 @@ import socket
 import sys
 import tempfile
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from engine.base.frames import LENGTHS, pack
@@ -43,6 +45,15 @@ _OUT_OF_MEMORY = ("MemoryError", "memory allocation of ")
 """Out-of-memory messages of Python and Rust on stderr."""
 
 
+RegistryCall = Callable[[bytes], Awaitable[bytes]]
+"""Returns the response to a worker's Schema Registry request. Raises `OperatingError` during an outage."""
+
+
+async def no_registry(_request: bytes) -> bytes:
+    """Respond to a worker that runs without a cluster."""
+    return b'{"error": "the Schema Registry is available only to a deployed transform"}'
+
+
 class WorkerDied(Exception):
     """The worker process died or sent an invalid response."""
 
@@ -62,7 +73,11 @@ def _memory_file(name: str) -> int:
 class WorkerProcess:
     """A worker process, its socket, and the shared memory that holds its current offset and log lines."""
 
-    def __init__(self, limits: Limits, fork_client: ForkClient) -> None:
+    def __init__(self, limits: Limits, fork_client: ForkClient, registry: RegistryCall = no_registry) -> None:
+        self._registry = registry
+        self._registry_s = 0.0
+        """The time spent on completed registry requests, which the time limit excludes."""
+        self._is_in_registry = False
         self._limits = limits
         self._fork_client = fork_client
         self._process: Child
@@ -138,8 +153,13 @@ class WorkerProcess:
             now, ran = time.monotonic(), self._time.ran_s()
             pace = SlowRecordPolicy(timeout_s, self._slow_s, is_trial=is_trial, now=now, ran=ran)
             while not (await asyncio.wait({response}, timeout=POLL_S))[0]:
+                if self._is_in_registry:
+                    continue
                 in_time = pace.update(
-                    self.progress, clock=self._time.clock(), now=time.monotonic(), ran=self._time.ran_s()
+                    self.progress,
+                    clock=self._time.clock() - self._registry_s,
+                    now=time.monotonic(),
+                    ran=self._time.ran_s(),
                 )
                 if not in_time:
                     raise WorkerDied(
@@ -154,6 +174,16 @@ class WorkerProcess:
             response.cancel()
 
     async def _exchange(self, head: dict[str, Any], body: bytes) -> tuple[bytes, bytes]:
+        response, body = await self._round_trip(head, body)
+        while response == b'"registry"':
+            self._is_in_registry, began_s = True, self._time.clock()
+            body = await self._registry(body)
+            self._is_in_registry = False
+            self._registry_s += self._time.clock() - began_s
+            response, body = await self._round_trip({}, body)
+        return response, body
+
+    async def _round_trip(self, head: dict[str, Any], body: bytes) -> tuple[bytes, bytes]:
         self._writer.writelines(pack(head, body))
         await self._writer.drain()
         size, head_size = LENGTHS.unpack(await self._reader.readexactly(LENGTHS.size))

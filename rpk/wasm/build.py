@@ -55,6 +55,8 @@ def command(
     if run.options.dry_run:
         run.out.done(f"{tool} {' '.join(arguments)}", file=f"{project.name}.wasm", size=0)
         return
+    if tool != "cargo" and not os.path.exists("go.sum") and shutil.which("go"):
+        _compile("go", ["mod", "tidy"], dict(run.environment))
     _compile(tool, arguments, {**run.environment, **environment})
     if tool == "cargo":
         _fetch_cargo_module(project)

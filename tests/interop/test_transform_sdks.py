@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -10,7 +11,9 @@ import pytest
 
 from engine.transforms.runner import Limits, TransformError
 from rpk.wasm.templates import project_files
+from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.transforming import transform, written
+from tests.support.brokers.transforms import Transforms
 from tests.support.cache import locked
 
 pytestmark = [pytest.mark.interop, pytest.mark.timeout(600)]
@@ -91,15 +94,55 @@ def build_go(directory: Path) -> bytes:
     return (directory / "transform.wasm").read_bytes()
 
 
+GO_REGISTRY = f"""package main
+
+import "{GO_SDK}"
+import "{GO_SDK}/sr"
+
+func must[T any](value T, err error) T {{
+	if err != nil {{ panic(err) }}
+	return value
+}}
+
+func main() {{
+	created := must(sr.NewClient().CreateSchema("out-value", sr.Schema{{Type: sr.TypeJSON, Schema: `{{"type":"string"}}`}}))
+	transform.OnRecordWritten(func(event transform.WriteEvent, writer transform.RecordWriter) error {{
+		if _, err := sr.NewClient().LookupSchemaById(999); err == nil {{ panic("an unknown id was found") }}
+		byId, latest := must(sr.NewClient().LookupSchemaById(created.ID)), must(sr.NewClient().LookupSchemaByVersion("out-value", -1))
+		return writer.Write(transform.Record{{Value: []byte(byId.Schema + latest.Schema.Schema)}})
+	}})
+}}
+"""
+
+
+def build_project(directory, language, replaced=(), environment=None):
+    """Build a new project with the CLI, and return its module."""
+    for name, text in (project_files(language, "example") | dict(replaced)).items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(text)
+    subprocess.run(
+        [sys.executable, "-m", "rpk.cli.main", "transform", "build"],
+        cwd=directory,
+        env=environment,
+        check=True,
+    )
+    return (directory / "example.wasm").read_bytes()
+
+
 @needs_go
-def test_go_with_the_sdk(tmp_path):
-    (tmp_path / "go.mod").write_text("module transform\n\ngo 1.20\n")
-    fetched = run("go", "get", GO_SDK, cwd=tmp_path)
-    if fetched.returncode:
-        pytest.skip(f"the SDK cannot be fetched: {fetched.stderr.strip().splitlines()[-1].strip()}")
-    (tmp_path / "main.go").write_text(project_files("go", "transform")["transform.go"])
-    result = transform(build_go(tmp_path), [(b"k", b"v")])
-    assert (result.failure, written(result)) == (None, [(0, b"k", b"v")])
+@pytest.mark.parametrize(
+    ("replaced", "expected"),
+    [pytest.param({}, "v", marks=pytest.mark.soak), ({"transform.go": GO_REGISTRY}, '{"type":"string"}' * 2)],
+    ids=["template", "registry"],
+)
+def test_go_with_the_sdk(tmp_path, replaced, expected):
+    module = build_project(tmp_path, "go", replaced)
+    with BrokerProcess(tmp_path / "broker") as broker:
+        transforms = Transforms(broker)
+        transforms.create("in", "out")
+        assert transforms.deploy("go", module, "out", topic="in") == (200, None)
+        transforms.produce("in", "v")
+        assert transforms.values("out", 1) == [expected]
 
 
 @needs_go

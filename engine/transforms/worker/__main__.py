@@ -16,6 +16,7 @@ from engine.transforms.running_time import RunningTime
 from engine.transforms.worker.fork_server import ForkServer
 from engine.transforms.worker.logs import Logs
 from engine.transforms.worker.records import RecordLoop, failure
+from engine.transforms.worker.registry import Registry
 from engine.transforms.worker.sandbox.enter import enter
 from engine.wire.compression import load_codecs
 
@@ -76,7 +77,8 @@ def main() -> None:
     runtime = _runtime(code.language)
     # Fork the HTTP helper now: the sandbox forbids new processes.
     calls = _calls(code, position) if code.allowed_hosts else None
-    clock = RunningTime().clock
+    registry = Registry(channel, RunningTime().clock, code.source)
+    clock = registry.clock
     gaps = enter(code.language, limits)
     os.environ.update(code.environment)
     logs = Logs(limits, LastLines(last_lines))
@@ -89,9 +91,10 @@ def main() -> None:
 
     try:
         if code.language is Language.WEBASSEMBLY:
-            module = runtime(code, limits, logs, clock, is_compiled=head["is_compiled"])
+            module = runtime(code, limits, logs, clock, is_compiled=head["is_compiled"], registry=registry)
             module.serve(channel, position, lambda: started(compiled=module.machine_code()))
-        script = runtime(code, limits, logs, clock, calls)
+        extras = (registry,) if code.language is Language.JAVASCRIPT else ()
+        script = runtime(code, limits, logs, clock, calls, *extras)
     except TransformError as error:
         started(error)
         return

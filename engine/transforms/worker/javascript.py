@@ -9,6 +9,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,6 +19,7 @@ import quickjs
 from engine.transforms.code import Code, Limits, Problem, TransformError
 from engine.transforms.worker.logs import Logs
 from engine.transforms.worker.outputs import Headers, OutputRecord, payload
+from engine.transforms.worker.registry import Registry
 from engine.transforms.worker.script import NEVER, CallResult, PendingRecord
 from engine.wire.records import Record
 
@@ -32,18 +34,17 @@ STACK_BYTES = 1 << 20
 _PRELUDE = Path(__file__).with_name("prelude.js").read_text(encoding="utf-8")
 _INTERNAL_LINE_OFFSET = 100_000
 """QuickJS gives all evaluated text the same file name, so our own code is shifted to start at this line."""
-_SCRIPT_2021, _SCRIPT_SDK = (
+_SCRIPT_2021, _SCRIPT_SDK, _SCRIPT_SCHEMAS = (
     "\n" * _INTERNAL_LINE_OFFSET + Path(__file__).with_name(name).read_text(encoding="utf-8")
-    for name in ("script_2021.js", "script_sdk.js")
+    for name in ("script_2021.js", "script_sdk.js", "script_schemas.js")
 )
-_SDK = re.compile(
-    r"""\bimport\s*(?:\*\s*as\s+(?P<all>[\w$]+)|(?P<some>\{[^}]*\}))\s*from\s*(["'])@redpanda-data/transform-sdk\3"""
-)
+_IMPORT = r"""\bimport\s*(?:\*\s*as\s+(?P<all>[\w$]+)|(?P<some>\{[^}]*\}))\s*from\s*(["'])"""
+_SDK = re.compile(rf"{_IMPORT}@redpanda-data/transform-sdk\3")
 """Matches an import of Redpanda's SDK. There is no module to load, so it becomes a declaration on the same line."""
-_REGISTRY_SDK = "@redpanda-data/transform-sdk-sr"
+_SCHEMAS = re.compile(rf"{_IMPORT}(?:@redpanda-data/transform-sdk-sr|rpk-transform/schemas)\3")
 # The user's module has this name in QuickJS, so a second module can import what the first one exports.
 _EXPORTS = 'import * as exported from "<input>"; globalThis.$exported = exported'
-_DELETE_INTERNAL_GLOBALS = "for (const name of ['$own', '$exported', '$evaluated', '$module', '$require', '$sdk', '$transformOfSdk']) delete globalThis[name]"
+_DELETE_INTERNAL_GLOBALS = "for (const name of ['$own', '$exported', '$evaluated', '$module', '$require', '$sdk', '$schemas', '$registry', '$transformOfSdk']) delete globalThis[name]"
 _FRAME = re.compile(r"at (?!\$)[^\n(]*\(<input>:(\d+)")
 _PARSE_ERROR_LINE = re.compile(r"at <input>:(\d+)")
 """Matches a parse error's line: in the user's file if no function was running, else in the input of JSON.parse."""
@@ -90,12 +91,6 @@ def _error(error: Exception, limits: Limits) -> TransformError:
             "stack overflow: the script recurses too deeply", problem=Problem.MEMORY, line=line
         )
     match = _MISSING_MODULE.search(message)
-    if match and match[1] == _REGISTRY_SDK:
-        return TransformError(
-            f"import of {match[1]!r}: transforms cannot call the Schema Registry",
-            problem=Problem.REFUSED,
-            line=line,
-        )
     if match:
         return TransformError(
             f"import of {match[1]!r}: a script is one file without imports; bundle it, "
@@ -109,9 +104,21 @@ def _error(error: Exception, limits: Limits) -> TransformError:
     return TransformError(message, line=line)
 
 
-def _sdk_declaration(match: re.Match[str]) -> str:
+def _declaration(module: str, match: re.Match[str]) -> str:
     names = match["all"] or re.sub(r"\bas\b", ":", match["some"])
-    return f"const {names} = $sdk"
+    return f"const {names} = {module}"
+
+
+def _call_registry(registry: Registry, function: str, data: str, subject: str = "", message: str = "") -> str:
+    """Serve `script_schemas.js`. An error is returned after an exclamation mark, since the binding hides exceptions."""
+    try:
+        if function == "decode":
+            return registry.codecs.decode(b64decode(data), subject).decode()
+        if function == "encode":
+            return b64encode(registry.codecs.encode(subject, data.encode(), message)).decode()
+        return json.dumps(registry.request(**json.loads(data)))
+    except ValueError as error:
+        return f"!{error}"
 
 
 def _decoded(value: Value) -> bytes | None:
@@ -135,12 +142,14 @@ class JavaScript:
         logs: Logs,
         clock: Callable[[], float],
         calls: "Calls | None" = None,
+        registry: Registry | None = None,
     ) -> None:
         """Evaluate the script. Raises `TransformError`.
 
         `clock` is `RunningTime.clock`. `calls` is None unless the transform has allowed hosts.
         """
         self._clock = clock
+        self._registry = registry
         self._calls = calls
         self._code = code
         self._limits = limits
@@ -212,7 +221,13 @@ class JavaScript:
         self._is_bytes = False
         if _COMMON_JS.search(self._source) and not _EXPORT.search(self._source):
             return self._evaluate_common_js()
-        source, uses_sdk = _SDK.subn(_sdk_declaration, self._source)
+        source, uses_sdk = _SDK.subn(partial(_declaration, "$sdk"), self._source)
+        source, uses_schemas = _SCHEMAS.subn(partial(_declaration, "$schemas"), source)
+        if uses_schemas and self._registry is not None:
+            # The binding cannot call Python under a time limit, so only the broker's limit remains.
+            context.set_time_limit(-1)
+            context.add_callable("$registry", partial(_call_registry, self._registry))
+            context.eval(_SCRIPT_SCHEMAS)
         if uses_sdk:
             context.eval(_SCRIPT_SDK)
         evaluated = context.module(source)

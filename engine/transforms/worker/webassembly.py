@@ -25,8 +25,10 @@ from engine.transforms.worker.module_memory import ModuleMemory
 from engine.transforms.worker.outputs import RESPONSE_BYTES, Outputs
 from engine.transforms.worker.record_buffer import INPUT_BYTES_MAX, SLICE_RECORDS, TOPICS_MAX, RecordBuffer
 from engine.transforms.worker.records import RESPONSE_S, SkippedRecords, failure
+from engine.transforms.worker.registry import Registry
 from engine.transforms.worker.wasi import Wasi
 from engine.transforms.worker.wasm_module import ABI, WASI, WasmModule, load_error
+from engine.transforms.worker.wasm_registry import WasmRegistry
 from engine.wire.batch_header import HEADER_BYTES, LOG_OVERHEAD_BYTES, BatchHeader, iter_headers
 from engine.wire.compression import decompress
 from engine.wire.errors import DecodeError
@@ -43,7 +45,14 @@ class WebAssembly:
     input_topics: tuple[str, ...] = ()
 
     def __init__(
-        self, code: Code, limits: Limits, logs: Logs, clock: Callable[[], float], *, is_compiled: bool
+        self,
+        code: Code,
+        limits: Limits,
+        logs: Logs,
+        clock: Callable[[], float],
+        *,
+        is_compiled: bool,
+        registry: Registry,
     ) -> None:
         """Compile and validate the module. Raises `TransformError`. `clock` is `RunningTime.clock`."""
         if len(code.output_topics) > TOPICS_MAX:
@@ -52,6 +61,7 @@ class WebAssembly:
         self._limits = limits
         self._logs = logs
         self._clock = clock
+        self._registry = registry
         self._module = WasmModule(code, limits, is_compiled=is_compiled)
         self._buffer: RecordBuffer
         self._outputs = Outputs(code, limits)
@@ -119,9 +129,8 @@ class WebAssembly:
             elif module == WASI:
                 linker.define(store, module, name, Func(store, kind, self._wasi.function(name)))
             else:
-                # Transforms cannot use the Schema Registry: its functions return the error -1.
-                result = -1 if kind.results else None
-                linker.define(store, module, name, Func(store, kind, lambda *_, result=result: result))
+                function = WasmRegistry(self._registry, self._memory, self._log).function(name)
+                linker.define(store, module, name, Func(store, kind, function))
         return linker
 
     # --- called by the module ---

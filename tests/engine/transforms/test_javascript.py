@@ -196,9 +196,9 @@ def test_errors_report_their_problem_and_line(body, problem, message, line):
         ("import fs from 'fs'\nexport default (r) => r", "esbuild --bundle", None),
         ("\nthrow new Error('at the top')", "at the top", 2),
         (
-            "import { newClient } from '@redpanda-data/transform-sdk-sr'",
-            "cannot call the Schema Registry",
-            None,
+            "import { newClient } from '@redpanda-data/transform-sdk-sr'\nnewClient().lookupSchemaById(1)",
+            "only to a deployed transform",
+            2,
         ),
         ("\nmodule.exports = require('fs')", "a script is one file", 2),
         ("while (true) ;", "still running", 1),
