@@ -39,6 +39,8 @@ from engine.tls.listeners import BrokerTls
 logger = logging.getLogger(__name__)
 
 REQUEST_SECONDS_MAX = 30.0
+DEPLOY_SECONDS_MAX = 600.0
+"""The limit for deploying a transform, which compiles its code."""
 SERVICES_REQUIRING_READY = frozenset(
     {BrokerJoins, ClusterOperations, BrokerTls, RoleService, SecurityReport, TransformService, UserService}
 )
@@ -114,6 +116,7 @@ class _DeadlineMiddleware:
         if len(path) > 1 and path.endswith("/"):
             scope = {**scope, "path": path.rstrip("/") or "/"}
         started = False
+        limit_s = DEPLOY_SECONDS_MAX if scope["path"].endswith("/transform/deploy") else REQUEST_SECONDS_MAX
 
         async def tracked_send(message: Message) -> None:
             nonlocal started
@@ -121,10 +124,10 @@ class _DeadlineMiddleware:
             await send(message)
 
         try:
-            async with asyncio.timeout(REQUEST_SECONDS_MAX):
+            async with asyncio.timeout(limit_s):
                 await self._app(scope, receive, tracked_send)
         except TimeoutError:
-            logger.warning("%s %s took longer than %g s", scope["method"], path[:200], REQUEST_SECONDS_MAX)
+            logger.warning("%s %s took longer than %g s", scope["method"], path[:200], limit_s)
             if started:
                 raise
             await error_response(504, "Request timed out")(scope, receive, send)

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import islice
 from uuid import UUID
 
@@ -25,6 +26,7 @@ from engine.controller.tables.topics import (
     TopicCreated,
     TopicMetadata,
 )
+from engine.controller.tables.transforms import TransformRemoved, TransformSet
 from engine.model.ids import TopicId
 from engine.model.state_topic_policy import with_safe_policy
 from engine.model.topic_config import TopicConfig
@@ -107,6 +109,8 @@ class Effects:
         """Return the topic's current effective config."""
         configs = with_safe_policy(topic.name, topic.configs)
         config = TopicConfig.resolve(configs, self._properties()).bounded_for(topic.name)
+        if (transform := self._state.transforms.on_write(topic.name)) is not None:
+            config = replace(config, admission=transform.admission)
         return config.closed() if self._state.mounts.is_leaving(topic.topic_id) else config
 
     def announce(self, record: Record) -> None:
@@ -141,7 +145,7 @@ class Effects:
                 for entry in record.topics:
                     if topic := self._state.topics.by_id.get(TopicId(entry.topic_id)):
                         self._backend.configure_topic(topic.name, self.topic_config(topic))
-            case ClusterConfigChanged():
+            case ClusterConfigChanged() | TransformSet() | TransformRemoved():
                 for topic in self._state.topics.by_name.values():
                     self._backend.configure_topic(topic.name, self.topic_config(topic))
         return None

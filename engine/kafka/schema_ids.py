@@ -11,11 +11,12 @@ ids are looked up in the registry, and the connection's next request waits for t
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
 from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.model.schema_tag import HEADERS, split_tag, tag_header
+from engine.partition.append_checks import CheckedBatch
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -26,7 +27,6 @@ from engine.wire.varint import read_varint
 if TYPE_CHECKING:
     from engine.kafka.call import Call
     from engine.model.topic_config import TopicConfig
-    from engine.partition.append_checks import CheckedBatch
     from engine.partition.batch_worker import BatchWorker, DecompressionBuffer
     from engine.partition.partition import Partition
     from engine.wire.produce import ProduceRequest
@@ -119,7 +119,9 @@ class SchemaIdValidator:
         for topic, partition, topic_batches, at in served(call, request):
             index, records = topic_batches[at]
             requirements = _requirements(topic, partition.config)
-            if records is not None and (requirements.strategies or partition.needs_worker(records)):
+            if isinstance(admitted := cast("object", records), CheckedBatch):
+                batches.append(_Batch(requirements, admitted, lambda _decompress: None))
+            elif records is not None and (requirements.strategies or partition.needs_worker(records)):
                 checked, check = partition.deferred_check(records, call.api_version)
                 topic_batches[at] = (index, checked)  # type: ignore[assignment]  # `append` takes both
                 batches.append(_Batch(requirements, checked, check))
@@ -133,7 +135,7 @@ class SchemaIdValidator:
         worker = call.services.partitions.worker
         try:
             for batch in batches:
-                await worker.run(call.connection, partial(_run, batch.check))
+                await worker.run(call.connection, partial(run_check, batch.check))
                 if batch.requirements.strategies and batch.checked.refusal is None:
                     read = partial(_read_batch, batch, self._schemas.is_protobuf)
                     batch.checked.refusal = await self._validate(
@@ -266,7 +268,7 @@ def served(
 # ---- on the worker's thread
 
 
-def _run(check: "Callable[[Decompressor], None]", buffer: "DecompressionBuffer") -> None:
+def run_check(check: "Callable[[Decompressor], None]", buffer: "DecompressionBuffer") -> None:
     check(buffer.decompress)
 
 

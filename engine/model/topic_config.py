@@ -162,6 +162,8 @@ class TopicConfig:
     """Whether the records are also written to an Iceberg table. Retention keeps them until they are."""
     takes_records: bool = True
     """False while the topic is being unmounted and rejects produce requests."""
+    admission: str = ""
+    """If set, a partition accepts only a `CheckedBatch` with this mark: that of its on-write transform."""
 
     def closed(self) -> "TopicConfig":
         """Return these configs for a topic that is being unmounted, whose partitions reject clients' records."""

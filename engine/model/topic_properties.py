@@ -508,7 +508,10 @@ _TABLE: list[TopicProperty] = [
     _property(
         "redpanda.remote.readreplica",
         "string",
-        matching(r"[A-Za-z0-9._-]{1,255}|(file://)?/[^\s?]{1,1000}", "a bucket name"),
+        matching(
+            r"[A-Za-z0-9._-]{1,255}|(file://)?/[^\s?]{1,1000}",
+            "a bucket name without ?parameters: it is read with this cluster's region and endpoint",
+        ),
         "Creates the topic as a read replica of the topic with the same name in this bucket.",
         since=14,
         effect="create_only",

@@ -1,13 +1,15 @@
 """Creates a shard's Schema Registry and connects it to the HTTP server and to schema id validation."""
 
 from collections.abc import Callable
-from functools import partial
+from functools import cached_property, partial
+from typing import TYPE_CHECKING
 
 from engine.client.client import Client
 from engine.controller.runtime import Controller
 from engine.controller.tables.versions import REGISTRY_CONFIGS
 from engine.http.audited import RequestAudit
 from engine.http.server import HttpServer
+from engine.kafka.admission import AdmissionHook
 from engine.kafka.context import Services
 from engine.kafka.schema_ids import SchemaIdValidator
 from engine.metrics.http import HttpMetrics
@@ -21,6 +23,11 @@ from engine.registry.known import RegisteredSchemas
 from engine.registry.large_bodies import LARGE_BODIES
 from engine.registry.store import Store
 from engine.registry.topic import ControllerSchemas
+from engine.transforms.code import Code
+from engine.transforms.manager import TransformManager
+
+if TYPE_CHECKING:
+    from engine.registry.registry import Registry
 
 NORMALIZE = "schema_registry_normalize_on_startup"
 VALIDATION = "enable_schema_id_validation"
@@ -38,13 +45,16 @@ class ShardRegistry:
         )
         self._checker, self._records_checker = Checker(), Checker()
 
-    def check_records(self, services: Services) -> None:
-        """Enable or disable schema id validation according to the cluster property, now and after each change."""
+    def check_records(self, services: Services, transforms: TransformManager) -> None:
+        """Install the Produce hooks that are needed, now and after each change of the metadata."""
         schema_ids = SchemaIdValidator(RegisteredSchemas(self.store, self._checker, self._records_checker))
+        admission = AdmissionHook(transforms.on_write.admit, services.partitions.worker)
+        services.partitions.admit = admission.admit_internal
 
-        def apply(_overrides: object = None, _version: object = None) -> None:
-            enabled = self._local.cluster_config.get(VALIDATION) != "none"
-            checks = schema_ids if enabled else None
+        def apply(*_change: object) -> None:
+            admission.validator = schema_ids if self._local.cluster_config.get(VALIDATION) != "none" else None
+            admission.topics = services.partitions.admitted_topics
+            checks = admission if admission.topics else admission.validator
             if services.cloud_produce is None:
                 services.schema_ids = checks
             else:
@@ -52,6 +62,33 @@ class ShardRegistry:
 
         apply()
         self._controller.on_cluster_config.append(apply)
+        services.partitions.on_admissions = apply
+
+    def serve_transforms(self, transforms: TransformManager, kafka: KafkaServer) -> None:
+        """Let transforms use the registry, also on a shard without its HTTP listener."""
+
+        async def handle(code: Code, request: bytes) -> bytes:
+            from engine.registry.for_transforms import TransformRegistry
+
+            auth = RegistryAuth(self._local, self._controller, kafka, (), ())
+            return await TransformRegistry(self._registry, self._checker, auth).handle(
+                code.name, code.input_topic, code.output_topics, request
+            )
+
+        transforms.registry = lambda code: partial(handle, code)
+
+    @cached_property
+    def _registry(self) -> "Registry":
+        from engine.registry.registry import Registry
+
+        config, cluster_config = self._local.config, self._local.cluster_config
+        return Registry(
+            self.store,
+            self._checker,
+            modes_change=config.schema_registry is None or config.schema_registry.mode_mutability,
+            always_normalize=lambda: cluster_config.boolean(NORMALIZE),
+            has_options=lambda: self._controller.state.features.has(REGISTRY_CONFIGS),
+        )
 
     async def close(self) -> None:
         """Stop the worker processes that parse schemas and records."""
@@ -63,23 +100,15 @@ class ShardRegistry:
     ) -> Callable[[], SchemasSample]:
         """Start serving the HTTP API, and return its metrics source."""
         from engine.registry.app import Service, registry_app
-        from engine.registry.registry import Registry
 
-        config, cluster_config, tls = self._local.config, self._local.cluster_config, self._local.tls
-        registry = Registry(
-            self.store,
-            self._checker,
-            modes_change=config.schema_registry is None or config.schema_registry.mode_mutability,
-            always_normalize=lambda: cluster_config.boolean(NORMALIZE),
-            has_options=lambda: self._controller.state.features.has(REGISTRY_CONFIGS),
-        )
+        config, tls = self._local.config, self._local.tls
         listeners = () if config.schema_registry is None else config.schema_registry.api
         auth = RegistryAuth(self._local, self._controller, kafka, listeners, server.addresses)
         end_plain = tls.end_plain["kafka"]
         tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
         metrics = HttpMetrics()
         service = Service(
-            registry, auth, audit, metrics, lambda: self._controller.cluster_id, self._controller
+            self._registry, auth, audit, metrics, lambda: self._controller.cluster_id, self._controller
         )
         server.serve_lazily(registry_app(service))
         return partial(self._sample, metrics)

@@ -16,6 +16,7 @@ cdef class BatchRules:
     cdef public long long before_max_ms
     cdef public bint compacted
     cdef public int codec
+    cdef public bint is_restricted
 
 
 cdef class CheckedBatch:
@@ -23,6 +24,7 @@ cdef class CheckedBatch:
     cdef public batch_header.BatchHeader header
     cdef public object batch
     cdef public object refusal
+    cdef public object admission
 
     cpdef tuple outcome(self)
 

@@ -41,6 +41,7 @@ class BatchRules:
         "codec",
         "compacted",
         "create_time",
+        "is_restricted",
         "max_message_bytes",
         "max_record_bytes",
     )
@@ -53,13 +54,15 @@ class BatchRules:
         self.after_max_ms = config.message_timestamp_after_max_ms
         self.before_max_ms = config.message_timestamp_before_max_ms
         self.compacted = config.compacted
+        self.is_restricted = bool(config.admission) or not config.takes_records
+        """Whether `check_admission` may reject a batch."""
         self.codec = CODECS.get(config.compression_type, KEEP_CODEC)
 
 
 class CheckedBatch:
     """One partition's records after `check_batch`, and the outcome: a batch to append, or an error."""
 
-    __slots__ = ("batch", "header", "records", "refusal")
+    __slots__ = ("admission", "batch", "header", "records", "refusal")
 
     def __init__(self, records: Batch | None) -> None:
         self.records = records
@@ -67,6 +70,7 @@ class CheckedBatch:
         self.header: batch_header.BatchHeader | None = None
         self.batch: Batch | None = None
         self.refusal: RecordError | None = None
+        self.admission = ""
 
     def check(
         self,
@@ -91,6 +95,20 @@ class CheckedBatch:
         assert self.header is not None
         assert self.batch is not None
         return self.header, self.batch
+
+
+def check_admission(records: Batch | CheckedBatch | None, config: TopicConfig) -> None:
+    """Raise `RecordError` if a restricted topic does not accept the batch."""
+    if not config.takes_records:
+        raise RecordError(
+            ErrorCode.INVALID_TOPIC_EXCEPTION, "the topic is being unmounted and does not accept records"
+        )
+    if not isinstance(records, CheckedBatch) or (
+        records.refusal is None and records.admission != config.admission
+    ):
+        raise RecordError(
+            ErrorCode.NOT_LEADER_OR_FOLLOWER, "the topic changed while the request was in the queue"
+        )
 
 
 def unchecked(records: Batch | CheckedBatch | None) -> CheckedBatch:

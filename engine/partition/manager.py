@@ -13,6 +13,7 @@ from engine.base.os_conditions import report_cause
 from engine.base.pace import paced
 from engine.model.ids import LeaderEpoch, NodeId, TopicPartition
 from engine.model.topic_config import TopicConfig
+from engine.partition.append_checks import Batch, CheckedBatch
 from engine.partition.batch_worker import BatchWorker
 from engine.partition.cloud_partition import CloudPartition
 from engine.partition.errors import PartitionError
@@ -56,6 +57,10 @@ def archived_upto(partition: Partition) -> int:
     return log.end_offset if log.config.in_cloud else log.local_start_offset
 
 
+Admit = Callable[[Partition, Batch, int, object], Awaitable[CheckedBatch]]
+"""Prepares a batch for a topic with an admission, given the Produce version and the owner of its worker jobs."""
+
+
 class PartitionManager:
     """The owner of a shard's partitions. Loop thread only; opening and deleting are idempotent."""
 
@@ -90,6 +95,10 @@ class PartitionManager:
         """Compacted partitions that are led here, but not served until restored from object storage (ADR 40)."""
         self.archived: RemoteReader | None = None
         """The reader for records that are only in the bucket, or None without object storage."""
+        self.admit: Admit | None = None
+        self.admitted_topics: frozenset[object] = frozenset()
+        """The names and ids of the local topics that have an admission. It may include deleted ones."""
+        self.on_admissions: Callable[[], None] = lambda: None
         self.uploads: BatchUploader | None = None
         """The uploader for cloud topics, or None without object storage."""
         self.cloud_opened: Callable[[], None] | None = None
@@ -206,6 +215,7 @@ class PartitionManager:
                 partition.leader_epoch = LeaderEpoch(leader_epoch)
                 self._changes += 1
             partition.configure(config)
+            self._track_admission(partition)
             partition.log.set_archive(*archived)
             if voters is not None and partition.group is None:
                 partition.become_replicated()
@@ -263,6 +273,7 @@ class PartitionManager:
         self._replicas.setdefault(topic, {})[index] = partition
         self._names[topic_id] = topic
         self._changes += 1
+        self._track_admission(partition)
         if config.in_cloud and self.cloud_opened is not None:
             self.cloud_opened()
         if voters is None:
@@ -570,9 +581,16 @@ class PartitionManager:
             log_id: log.partition for log_id, log in self._storage.logs.items() if log_id != CONTROLLER_LOG_ID
         }
 
+    def _track_admission(self, partition: Partition) -> None:
+        keys, before = {partition.topic_partition.topic, partition.topic_id}, self.admitted_topics
+        if not keys <= before if partition.config.admission else keys & before:
+            self.admitted_topics = before | keys if partition.config.admission else before - keys
+            self.on_admissions()
+
     def configure(self, topic: str, config: TopicConfig) -> None:
         for partition in self._replicas.get(topic, _NO_PARTITIONS).values():
             partition.configure(config)
+            self._track_admission(partition)
 
     # Partitions whose older records are in object storage.
 

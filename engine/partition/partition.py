@@ -347,10 +347,8 @@ class Partition:
             raise RecordError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker does not lead the partition")
         if self.failed:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, "the log is offline after a disk failure")
-        if not self.config.takes_records:
-            raise RecordError(
-                ErrorCode.INVALID_TOPIC_EXCEPTION, "the topic is being unmounted and does not accept records"
-            )
+        if self._rules.is_restricted:
+            append_checks.check_admission(records, self.config)
         if acks == ACKS_ALL and self.waiters.min_insync is not None:
             self.waiters.min_insync.check()
         rules = self._rules

@@ -184,6 +184,8 @@ class Method:
     """Get the broker's active conditions, on an operator's request. Earlier releases reject it."""
     ENDED_CONDITIONS = Call(125, NOTHING, json(list[ConditionPeriod]))
     """Get the broker's history of conditions. Cluster versions before 23 reject it."""
+    CATCH_UP = Call(126, NOTHING, NOTHING)
+    """Wait until the broker has applied all committed metadata. Cluster versions before 23 reject it."""
     STALE_TERMS = Call(124, json(list[tuple[int, int]]), NOTHING)
     """Make the leader of each (log id, term) continue after that term. Cluster versions before 23 reject it."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)

@@ -30,3 +30,15 @@ COMMIT_FAILED = _kind(
     fix="correct the error in the cause; rpk cluster health lists unavailable partitions, internal ones included",
     after_s=20.0,
 )
+ON_WRITE_REJECTED = _kind(
+    name="on_write_rejected",
+    summary="the on-write transform of {subject} rejects records",
+    fix="correct the producer or the code; rpk transform test shows the code's error for a sample record",
+    resource="topic",
+)
+ON_WRITE_UNAVAILABLE = _kind(
+    name="on_write_unavailable",
+    summary="writes to {subject} fail because its on-write transform is unavailable",
+    fix="correct the error in the cause, or deploy the transform again; producers retry meanwhile",
+    resource="topic",
+)

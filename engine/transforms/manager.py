@@ -9,7 +9,6 @@ import logging
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
-from functools import partial
 from typing import NamedTuple
 
 from engine.base.clock import Clock
@@ -31,11 +30,13 @@ from engine.transforms.code_store import CodeStore
 from engine.transforms.fork_client import ForkClient
 from engine.transforms.log_topic import TransformLogs
 from engine.transforms.offsets import CommittedOffsets, OffsetKey
+from engine.transforms.on_write import OnWrite
 from engine.transforms.processor import CODECS, Processor, ProcessorContext
 from engine.transforms.runner import Runner
 from engine.transforms.settings import TransformSettings
 from engine.transforms.shared_runner import Running, SharedRunner
 from engine.transforms.status import Counters, State
+from engine.transforms.worker_process import RegistryCall, no_registry
 from engine.wire.batch_header import HEADER_BYTES
 
 logger = logging.getLogger(__name__)
@@ -102,7 +103,9 @@ class TransformManager:
         self._partitions = partitions
         self.settings = settings
         self._fork_client = ForkClient()
-        self._start_runner = start_runner or partial(Runner.start, fork_client=self._fork_client)
+        self._start_runner = start_runner or self._start_worker
+        self.registry: Callable[[Code], RegistryCall] = lambda _code: no_registry
+        self.on_write = OnWrite(self._start, partitions.worker)
         self.code = CodeStore(client, self._ensure_topic, partitions.worker)
         self.offsets = CommittedOffsets(client, self._ensure_topic, lambda: settings().commit_interval_s)
         self.logs = TransformLogs(client, self._ensure_topic, clock, int(controller.node_id), settings)
@@ -123,6 +126,9 @@ class TransformManager:
         self._cleanup_timer: asyncio.TimerHandle | None = None
         self._cleanup_task: asyncio.Task[None] | None = None
         self._task: asyncio.Task[None] | None = None
+
+    async def _start_worker(self, code: Code, limits: Limits) -> Running:
+        return await Runner.start(code, limits, self._fork_client, self.registry(code))
 
     async def _ensure_topic(self, topic: str) -> int:
         return len(
@@ -163,11 +169,16 @@ class TransformManager:
                 await asyncio.wait([task])
         await asyncio.gather(*(each.close() for each in self._deployed.values()))
         self._deployed.clear()
+        await self.on_write.close()
         await self._fork_client.close()
         await asyncio.gather(self.offsets.close(), self.logs.close())
 
     def schedule_reconcile(self) -> None:
-        """Schedule a reconciliation."""
+        """Schedule a reconciliation. On-write transforms change at once, like their topics' admissions."""
+        transforms = self._controller.transforms.values()
+        self.on_write.attach(
+            (each for each in transforms if each.on_write and self.settings().enabled), self._counters
+        )
         self._changed.set()
 
     def _on_records(self, records: Sequence[Record]) -> None:
@@ -229,7 +240,7 @@ class TransformManager:
         desired = {
             each.name: each
             for each in self._controller.transforms.values()
-            if self.settings().enabled and not each.paused
+            if self.settings().enabled and not each.paused and not each.on_write
         }
         outdated = [
             each
@@ -367,7 +378,10 @@ class TransformManager:
                 done = self._committed(transform, index)
                 known = [offset for offset in done if offset is not None]
                 lag = max(partition.high_watermark - min(known), 0) if known else 0
-                yield TransformStatus(transform.name, index, State.INACTIVE, lag)
+                is_running = transform.on_write and self.settings().enabled
+                yield TransformStatus(
+                    transform.name, index, State.RUNNING if is_running else State.INACTIVE, lag
+                )
 
     def _committed(self, transform: Transform, index: int) -> list[int | None]:
         outputs = range(len(transform.output_topics))

@@ -29,6 +29,7 @@ class RecordCause(Enum):
     """Distinguishes the causes that share an error code."""
 
     KEYLESS = auto()
+    ON_WRITE = auto()
     SCHEMA_MISMATCH = auto()
     SCHEMAS_UNAVAILABLE = auto()
     TOO_FEW_REPLICAS = auto()

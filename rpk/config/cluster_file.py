@@ -163,6 +163,7 @@ class Transform(Struct, forbid_unknown_fields=True):
     allowed_hosts: list[Name] = field(default_factory=list)
     from_offset: str = ""
     paused: bool = False
+    on_write: bool = False
 
 
 class Names(Struct, forbid_unknown_fields=True):

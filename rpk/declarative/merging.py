@@ -8,6 +8,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from rpk.config.cluster_file import ClusterFile
 from rpk.config.typed_yaml import Document, Steps
 from rpk.declarative.inputs import Inputs
 from rpk.declarative.source import Source
@@ -59,7 +60,7 @@ def _is_json_cluster_file(path: str) -> bool:
     except (ValueError, RecursionError):
         return False
     names = document.keys() if isinstance(document, dict) else set()
-    return bool(names - {"properties"}) and names <= {*KINDS, "prune", "cluster", "deployment", "version"}
+    return bool(names - {"properties"}) and names <= set(ClusterFile.__struct_fields__)
 
 
 def read_source(paths: Sequence[str], environment: Mapping[str, str]) -> Source:

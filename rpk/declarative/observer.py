@@ -336,6 +336,7 @@ class Observer:
                 "on_error": each.get("on_error") or "stop",
                 "dead_letter_topic": each.get("dead_letter_topic") or "",
                 "allowed_hosts": each.get("allowed_hosts") or [],
+                "on_write": bool(each.get("on_write")),
             }
             env = {variable["key"]: variable["value"] for variable in each["environment"]}
             self.observed.transforms[each["name"]] = Transform(

@@ -33,6 +33,7 @@ _DEFAULTS = {
     "type": "AVRO",
     "compression": "none",
     "on_error": "stop",
+    "on_write": False,
 }
 
 

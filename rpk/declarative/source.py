@@ -235,6 +235,7 @@ class Source:
             "on_error",
             "dead_letter_topic",
             "allowed_hosts",
+            "on_write",
         )
         settings = {key: getattr(item, key) for key in keys}
         if not item.file:

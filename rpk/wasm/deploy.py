@@ -51,7 +51,7 @@ START = re.compile(r"(@|\+|-)(\d{1,18})", re.ASCII)
 MISSING_TOPIC = re.compile(r"topic '([^']+)' does not exist")
 SECONDS_DIGITS = 10
 STARTS = {"@": "timestamp", "+": "from_start", "-": "from_end"}
-TIMEOUT_S = 30.0
+TIMEOUT_S = 120.0
 """Timeout of a deploy request. The broker loads the code to validate it before responding."""
 
 
@@ -92,6 +92,10 @@ def command(
         ),
     ] = "stop",
     allow_host: AllowedHosts = None,
+    on_write: Annotated[
+        str | None,
+        Option("--on-write", metavar="TOPIC", help="Store only the results in TOPIC, never the originals."),
+    ] = None,
 ) -> None:
     """Deploy a transform: code that the brokers run on every record of a topic.
 
@@ -111,6 +115,10 @@ def command(
     """
     if file and file_option:
         raise UsageError("FILE cannot be combined with --file")
+    if on_write is not None:
+        if input_topic or output_topic or not on_write:
+            raise UsageError("--on-write takes one topic, and cannot be combined with -i or -o")
+        input_topic, output_topic = on_write, [on_write]
     run = current()
     project = read_project() or Project()
     location = (
@@ -144,6 +152,8 @@ def command(
         metadata["file_name"] = os.path.basename(location)
     if on_error != "stop":
         metadata |= {"on_error": on_error} | ({"dead_letter_topic": dead_letter} if dead_letter else {})
+    if on_write:
+        metadata["on_write"] = True
     if allow_host:
         metadata["allowed_hosts"] = allow_host
     import json

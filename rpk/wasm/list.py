@@ -24,6 +24,7 @@ OUTPUT = {
     "compression": "string",
     "language": "string: javascript, python or webassembly",
     "code_sha256": "string",
+    "on_write": "boolean",
     "on_error": "string: stop, skip or dead-letter",
     "dead_letter_topic": "string",
     "allowed_hosts[]": "string",
@@ -102,7 +103,7 @@ def _row(transform: dict[str, Any]) -> dict[str, object]:
     return {
         "name": transform["name"],
         "input": transform["input_topic"],
-        "output": ", ".join(transform["output_topics"]),
+        "output": "(on write)" if transform.get("on_write") else ", ".join(transform["output_topics"]),
         "running": f"{running} / {len(states)}",
         "lag": sum(status.get("lag", 0) for status in states),
     }

@@ -76,6 +76,7 @@ def _transform_json(
         "dead_letter_topic": transform.dead_letter,
         "allowed_hosts": transform.allowed_hosts,
         "is_paused": transform.paused,
+        "on_write": transform.on_write,
     }
 
 

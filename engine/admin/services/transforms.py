@@ -72,6 +72,8 @@ class NewTransform(Struct, forbid_unknown_fields=True):
     dead_letter_topic: str = ""
     allowed_hosts: tuple[str, ...] = ()
     """HOST:PORT of each service that the code may call."""
+    on_write: bool = False
+    """Whether only the result is stored. The input topic is then the only output topic."""
 
 
 def as_pairs(variables: Iterable[Variable]) -> tuple[tuple[str, str], ...]:
@@ -96,6 +98,7 @@ class TransformService:
         self._clock = clock
         self._worker = partitions.worker
         Method.TRANSFORM_STATUS.serve(network, lambda _sender, _request: manager.statuses())
+        Method.CATCH_UP.serve(network, lambda _sender, _request: controller.catch_up(timeout_ms=TIMEOUT_MS))
 
     @property
     def code_bytes_max(self) -> int:
@@ -113,6 +116,8 @@ class TransformService:
         transform = await self._transform(new, source)
         if not new.input_topic:
             transform = await self._with_declared_topics(transform, source)
+        if problem := _on_write_error(new, transform):
+            raise ChangeRefused(400, f"Invalid create transform configuration: {problem}")
         await self.apply(DeployTransform(transform=transform, validate_only=True))
         before = self._controller.transforms.get(new.name)
         warnings = [
@@ -123,7 +128,7 @@ class TransformService:
             return warnings
         if before is None and transform.start == FROM_END:
             await self._mark_start(transform, transform.start_value)
-        elif before is None and new.offset is None:
+        elif before is None and new.offset is None and not transform.on_write:
             await self._mark_start(transform, 0)
         try:
             location = await self._manager.code.write(uuid4(), source)
@@ -138,7 +143,32 @@ class TransformService:
             raise
         if before is not None:
             await self._remove_code(before.code)
+        if transform.on_write:
+            await self._confirm_in_force(transform)
         return warnings
+
+    async def _confirm_in_force(self, transform: Transform) -> None:
+        """Wait until every broker with a replica of the topic knows its on-write transform."""
+
+        async def is_confirmed(node_id: int) -> bool:
+            try:
+                await Method.CATCH_UP.call(self._network, node_id, None, timeout_ms=TIMEOUT_MS)
+            except RpcError:
+                return False
+            return True
+
+        await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
+        partitions = self._controller.topics[transform.input_topic].partitions
+        nodes = sorted({node for each in partitions for node in each.holders} - {self._controller.node_id})
+        confirmations = await fan_out(nodes, is_confirmed)
+        if missing := [
+            str(node) for node, confirmed in zip(nodes, confirmations, strict=True) if not confirmed
+        ]:
+            raise ChangeRefused(
+                409,
+                f"{transform.name} is deployed, but broker {', '.join(missing)} has not confirmed it, and may store originals "
+                "until it reconnects; deploy again when rpk cluster health shows no broker down",
+            )
 
     async def _mark_start(self, transform: Transform, records_back: int) -> None:
         try:
@@ -285,6 +315,15 @@ class TransformService:
         except RpcError as error:
             logger.info("cannot get the status of transforms from broker %d: %s", node_id, error)
             return ()
+
+
+def _on_write_error(new: NewTransform, transform: Transform) -> str | None:
+    topic = transform.input_topic
+    if transform.on_write and not new.on_write:
+        return f"records written to {topic} would come back to {topic} (a cycle); to store only the results, use --on-write {topic}"
+    if new.on_write and (not transform.on_write or new.offset is not None):
+        return "an on-write transform has one topic, and changes only new records: remove -i, -o and --from-offset"
+    return None
 
 
 def _dropped_settings(before: Transform | None, new: Transform) -> list[str]:

@@ -22,7 +22,9 @@ from engine.controller.tables.transforms import (
     TransformRemoved,
     TransformSet,
 )
+from engine.controller.tables.versions import ON_WRITE
 from engine.model.host_port import host_and_port
+from engine.model.topic_config import STORAGE_MODE
 from engine.model.topic_name import SYSTEM_TOPICS
 
 NAME_BYTES_MAX = 128
@@ -40,7 +42,7 @@ def decide_deploy(state: ClusterState, command: DeployTransform, limits: Limits)
     """Create a transform, or replace the code and environment of an existing one with the same topics."""
     new = command.transform
     before = state.transforms.by_name.get(new.name)
-    problem = _name_error(new) or _definition_error(new)
+    problem = _name_error(new) or _definition_error(new) or _on_write_error(state, new)
     if before is not None and (before.input_topic, before.output_topics) != (
         new.input_topic,
         new.output_topics,
@@ -87,6 +89,10 @@ def decide_change(state: ClusterState, command: ChangeTransform) -> Decision:
         environment=before.environment if command.environment is None else command.environment,
         compression=before.compression if command.compression is None else command.compression,
     )
+    if after.on_write and after != before:
+        return _refused(
+            "an on-write transform cannot be paused or changed in place: deploy it again, or delete it"
+        )
     return Decision(records=[] if after == before else [TransformSet(transform=after)])
 
 
@@ -148,6 +154,24 @@ def _definition_error(new: Transform) -> str | None:
     return _hosts_error(new)
 
 
+def _on_write_error(state: ClusterState, new: Transform) -> str | None:
+    topic = state.topics.by_name.get(new.input_topic)
+    if not new.on_write or topic is None:
+        return None
+    if not state.features.has(ON_WRITE):
+        return "a broker of an earlier release would store the originals: upgrade all brokers first"
+    if (other := state.transforms.on_write(topic.name)) is not None and other.name != new.name:
+        return f"{topic.name} already has the on-write transform {other.name}: replace it with --name {other.name}"
+    if topic.configs.get(STORAGE_MODE) == "cloud":
+        return f"a topic with {STORAGE_MODE}=cloud cannot have an on-write transform; use a tiered topic"
+    if new.on_error != STOP or new.allowed_hosts or new.compression != "none":
+        return (
+            "an on-write transform rejects a failed batch, calls no host and keeps the producer's compression: "
+            "remove --on-error, --allow-host and --compression"
+        )
+    return None
+
+
 def _hosts_error(new: Transform) -> str | None:
     if new.allowed_hosts and new.language == "webassembly":
         return (
@@ -192,7 +216,7 @@ def _cycle_error(others: Iterable[Transform], new: Transform) -> str | None:
     flows: dict[str, set[str]] = {}
     for transform in (*others, new):
         flows.setdefault(transform.input_topic, set()).update(transform.written_topics)
-    if _reaches(flows, new.written_topics, new.input_topic):
+    if not new.on_write and _reaches(flows, new.written_topics, new.input_topic):
         return f"records written to {', '.join(new.written_topics)} would come back to {new.input_topic} (a cycle)"
     return None
 

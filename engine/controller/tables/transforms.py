@@ -7,7 +7,7 @@ from uuid import UUID
 from msgspec import Struct, convert
 
 from engine.controller.tables.records import Json, Record, RecordKind, boolean, integer, items, string
-from engine.controller.tables.versions import FEATURES, TRANSFORMS
+from engine.controller.tables.versions import FEATURES, ON_WRITE, TRANSFORMS
 
 STOP, SKIP, DEAD_LETTER = "stop", "skip", "dead-letter"
 """The policies for a record that the transform fails to process."""
@@ -67,6 +67,16 @@ class Transform:
     allowed_hosts: tuple[str, ...] = ()
     """HOST:PORT of each service that the code may call."""
     paused: bool = False
+
+    @property
+    def on_write(self) -> bool:
+        """Whether the transform replaces its topic's records before they are stored."""
+        return self.output_topics == (self.input_topic,)
+
+    @property
+    def admission(self) -> str:
+        """Identifies this deployment of an on-write transform; see `TopicConfig.admission`."""
+        return self.code.code_id.hex
 
     @property
     def written_topics(self) -> tuple[str, ...]:
@@ -133,8 +143,10 @@ class TransformRemoved(Struct, frozen=True, kw_only=True):
     name: str
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[TRANSFORMS]
+def _needs(record: Record) -> int:
+    return FEATURES[
+        ON_WRITE if isinstance(record, TransformSet) and record.transform.on_write else TRANSFORMS
+    ]
 
 
 KINDS = (
@@ -155,6 +167,12 @@ class Transforms:
             if topic == transform.input_topic or topic in transform.written_topics:
                 return transform
         return None
+
+    def on_write(self, topic: str) -> Transform | None:
+        """Return the topic's on-write transform, or None."""
+        return next(
+            (each for each in self.by_name.values() if each.input_topic == topic and each.on_write), None
+        )
 
     def replay(self, record: Record) -> bool:
         """Apply a record, or return False if it belongs to another table."""

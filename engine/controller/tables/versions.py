@@ -85,6 +85,7 @@ REGISTRY_CONFIGS = "registry_configs"
 KAFKA_TOPIC_CONFIGS = "kafka_topic_configs"
 TRIM_MARKS = "trim_marks"
 HOST_HUBS = "host_hubs"
+ON_WRITE = "on_write_transforms"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -113,6 +114,7 @@ FEATURES = {
     KAFKA_TOPIC_CONFIGS: 22,
     TRIM_MARKS: 23,
     HOST_HUBS: 23,
+    ON_WRITE: 23,
 }
 """Feature → the version that introduced it."""
 

@@ -107,11 +107,6 @@ class ReadService:
             raise StoreError("object storage is disabled")
         if not bucket or bucket == own.settings.bucket:
             return own
-        if "?" in bucket and own.settings.folder is None:
-            raise BucketUnusable(
-                "parameters after the bucket's name, such as ?region=, are not supported: "
-                "name only the bucket, which is read with this cluster's cloud_storage_region and endpoint"
-            )
         settings = replace(own.settings, bucket=bucket)
         folder = settings.folder
         if folder is None and own.settings.folder is not None:

@@ -149,6 +149,7 @@ MESSAGES = {
     Method.FORWARD_COMMAND: (COMMANDS, COMMAND_RESPONSES),
     Method.ACCEPT_DATA_LOSS: (st.lists(I64, max_size=4).map(tuple), NONE),
     Method.STALE_TERMS: (st.lists(st.tuples(I64, I64), max_size=4), NONE),
+    Method.CATCH_UP: (NONE, NONE),
     Method.PROBE_DISK: (NONE, st.lists(I64, max_size=1).map(tuple)),
     Method.LIST_CONDITIONS: (NONE, st.lists(CONDITION, max_size=2)),
     Method.ENDED_CONDITIONS: (NONE, st.lists(st.builds(ConditionPeriod, CONDITION, I64, I64), max_size=2)),

@@ -104,6 +104,12 @@ class ClusterProcesses:
                 started.result()
         return self
 
+    def __enter__(self) -> "ClusterProcesses":
+        return self.start()
+
+    def __exit__(self, *_error: object) -> None:
+        self.stop()
+
     def make_joiner(self) -> BrokerProcess:
         """Configure a broker that will join the cluster, without starting it."""
         broker = self._create_broker(len(self.brokers), {"node_id": None})
