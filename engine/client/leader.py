@@ -142,7 +142,11 @@ class PartitionLeaders:
         """Append to a local partition. If `offset` is given, the batch must get exactly that offset."""
         records: memoryview | bytearray | CheckedBatch = batch
         uploads = self._partitions.uploads if partition.config.in_cloud else None
-        if partition.config.admission and self._partitions.admit is not None:
+        if (
+            partition.config.admission
+            and not partition.config.is_importing
+            and self._partitions.admit is not None
+        ):
             records = await self._partitions.admit(partition, batch, PRODUCE_VERSION, object())
         elif uploads is not None or partition.needs_worker(batch):
             records, check = partition.deferred_check(batch, PRODUCE_VERSION)

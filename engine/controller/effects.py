@@ -30,6 +30,7 @@ from engine.controller.tables.transforms import TransformRemoved, TransformSet
 from engine.model.ids import TopicId
 from engine.model.state_topic_policy import with_safe_policy
 from engine.model.topic_config import TopicConfig
+from engine.model.topic_properties import IMPORT_SOURCE
 
 logger = logging.getLogger(__name__)
 
@@ -109,7 +110,9 @@ class Effects:
         """Return the topic's current effective config."""
         configs = with_safe_policy(topic.name, topic.configs)
         config = TopicConfig.resolve(configs, self._properties()).bounded_for(topic.name)
-        if (transform := self._state.transforms.on_write(topic.name)) is not None:
+        if IMPORT_SOURCE in configs:
+            config = config.importing()
+        elif (transform := self._state.transforms.on_write(topic.name)) is not None:
             config = replace(config, admission=transform.admission)
         return config.closed() if self._state.mounts.is_leaving(topic.topic_id) else config
 

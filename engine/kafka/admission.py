@@ -7,7 +7,12 @@ from typing import TYPE_CHECKING
 from engine.kafka.hooks import ProduceHook
 from engine.kafka.schema_ids import run_check, served
 from engine.partition.append_checks import Batch, CheckedBatch
+from engine.partition.imports import ImportedRun
+from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
+from engine.wire.error_codes import ErrorCode
+from engine.wire.errors import DecodeError, RecordError
+from engine.wire.imported_runs import decode_run, is_run
 from engine.wire.records import NewRecord, iter_records
 
 if TYPE_CHECKING:
@@ -16,12 +21,11 @@ if TYPE_CHECKING:
     from engine.partition.batch_worker import BatchWorker
     from engine.partition.manager import Admit
     from engine.partition.partition import Partition
-    from engine.wire.errors import RecordError
     from engine.wire.produce import ProduceRequest
 
 
 class AdmissionHook:
-    """Passes batches through their topic's on-write transform. Event loop thread only."""
+    """Passes batches through their topic's on-write transform, or validates imported ones. Event loop thread only."""
 
     def __init__(self, transform: "Admit", worker: "BatchWorker") -> None:
         self._transform = transform
@@ -53,11 +57,32 @@ class AdmissionHook:
             raise
 
     async def _admit(self, call: "Call", partition: "Partition", records: Batch) -> CheckedBatch:
-        if partition.config.admission:
+        if partition.config.is_importing:
+            if is_run(records):
+                return await self._import(call, partition.topic_partition.topic, records)
+        elif partition.config.admission:
             return await self._transform(partition, records, call.api_version, call.connection)
         checked, check = partition.deferred_check(records, call.api_version)
         await self._worker.run(call.connection, partial(run_check, check))
         return checked
+
+    async def _import(self, call: "Call", topic: str, records: Batch) -> CheckedBatch:
+        rejected = CheckedBatch(records)
+        if not call.connection.permissions.require(Operation.ALTER, Resource.TOPIC, topic):
+            rejected.refusal = RecordError(
+                ErrorCode.TOPIC_AUTHORIZATION_FAILED, "an import needs the alter permission on the topic"
+            )
+            return rejected
+        try:
+            return ImportedRun(
+                records,
+                await self._worker.run(
+                    call.connection, lambda buffer: decode_run(records, buffer.decompress)
+                ),
+            )
+        except DecodeError as error:
+            rejected.refusal = RecordError(ErrorCode.INVALID_RECORD, str(error))
+            return rejected
 
     async def admit_internal(
         self, partition: "Partition", records: Batch, version: int, owner: object

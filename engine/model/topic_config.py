@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from engine.model.config_value import LONG_MAX, ConfigValue, InvalidConfig, shown
 from engine.model.topic_name import OWN_TOPICS, STATE_TOPICS
-from engine.model.topic_properties import RECORD_BYTES_MAX, TOPIC_PROPERTIES, TopicProperty
+from engine.model.topic_properties import IMPORT_SOURCE, RECORD_BYTES_MAX, TOPIC_PROPERTIES, TopicProperty
 
 __all__ = [
     "TOPIC_PROPERTIES",
@@ -163,7 +163,21 @@ class TopicConfig:
     takes_records: bool = True
     """False while the topic is being unmounted and rejects produce requests."""
     admission: str = ""
-    """If set, a partition accepts only a `CheckedBatch` with this mark: that of its on-write transform."""
+    """If set, a partition accepts only a `CheckedBatch` with this mark: that of its on-write transform, or `IMPORT_SOURCE`."""
+
+    def importing(self) -> "TopicConfig":
+        """Return these configs for a topic that is being imported, which keeps all records for the verification."""
+        return replace(
+            self,
+            admission=IMPORT_SOURCE,
+            cleanup_policy=TopicConfig().cleanup_policy,
+            retention_ms=None,
+            retention_bytes=None,
+        )
+
+    @property
+    def is_importing(self) -> bool:
+        return self.admission == IMPORT_SOURCE
 
     def closed(self) -> "TopicConfig":
         """Return these configs for a topic that is being unmounted, whose partitions reject clients' records."""

@@ -29,6 +29,7 @@ MEBIBYTE = 2**20
 DAY_MS = 86_400_000
 RECORD_BYTES_MAX = INT_MAX - 8
 """The default and the maximum of max.decompressed.message.bytes in Apache Kafka."""
+IMPORT_SOURCE = "import.source"
 WITHOUT_EFFECT = " Accepted, without effect: "
 """Precedes the reason in the documentation of an inert config. `rpk topic describe` looks for it."""
 
@@ -331,6 +332,13 @@ _TABLE: list[TopicProperty] = [
     ),
     *_schema_validation("redpanda"),
     *_schema_validation("confluent"),
+    _property(
+        IMPORT_SOURCE,
+        "string",
+        matching(r"[ -~]{1,300}", "the ids of the source cluster and topic"),
+        "Set at creation by rpk topic copy --keep-offsets. Until rpk topic cutover removes it, the topic accepts only that copy, and has no retention or compaction.",
+        since=23,
+    ),
     _property(
         "schema.validation.depth",
         "string",

@@ -25,6 +25,7 @@ from engine.model.ids import LeaderEpoch, NodeId, TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.partition.commit_queue import CommitCallback
 from engine.partition.errors import PartitionError
+from engine.partition.imports import append_run
 from engine.partition.min_insync import SMALLEST_MAJORITY, MinInsyncWaiters
 from engine.partition.recovery import decode_producer_state, record_batch, restore_producers
 from engine.partition.timestamps import ListedOffset, find_offset
@@ -348,6 +349,9 @@ class Partition:
         if self.failed:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, "the log is offline after a disk failure")
         if self._rules.is_restricted:
+            if self.config.is_importing and self.config.takes_records:
+                first, end = append_run(records, self.log.end_offset, self.append_internal)
+                return Appended(first, end, -1)
             append_checks.check_admission(records, self.config)
         if acks == ACKS_ALL and self.waiters.min_insync is not None:
             self.waiters.min_insync.check()

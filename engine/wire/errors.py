@@ -28,6 +28,7 @@ class EncodeError(OperatingError):
 class RecordCause(Enum):
     """Distinguishes the causes that share an error code."""
 
+    IMPORTING = auto()
     KEYLESS = auto()
     ON_WRITE = auto()
     SCHEMA_MISMATCH = auto()

@@ -211,6 +211,12 @@ def check_body(body: Buffer, at: int, count: int, key_required: str | None) -> N
         raise RecordError(ErrorCode.INVALID_RECORD, message)
 
 
+def is_well_formed(body: Buffer, count: int, last_offset_delta: int) -> bool:
+    """Return whether `body` holds exactly `count` records, with ascending offset deltas up to the given one."""
+    status, at, _, offset, _ = walk.walk(body, 0, 0, -1, count, 0, 0)
+    return status >= 0 and at == len(body) and offset <= last_offset_delta
+
+
 def check_stored(batch: Buffer) -> None:
     """Check that all records of a stored batch decode, so that `iter_records` cannot fail midway. Raises
     `DecodeError`.

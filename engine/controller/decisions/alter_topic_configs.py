@@ -43,6 +43,7 @@ from engine.model.topic_config import (
     unknown_config,
 )
 from engine.model.topic_name import follows_internal_factor
+from engine.model.topic_properties import IMPORT_SOURCE
 from engine.wire.error_codes import ErrorCode
 
 _STORAGE_CONFIGS = {*REMOTE, STORAGE_MODE, COPY_DISABLE, "cleanup.policy"}
@@ -174,6 +175,12 @@ def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str
                 configs.pop(change.name, None)
             case _:
                 _alter_list(configs, change)
+    if request.replace and IMPORT_SOURCE in topic.configs:  # only an explicit deletion ends an import
+        configs.setdefault(IMPORT_SOURCE, topic.configs[IMPORT_SOURCE])
+    if configs.get(IMPORT_SOURCE) not in (None, topic.configs.get(IMPORT_SOURCE)):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_CONFIG, f"{IMPORT_SOURCE} can be set only when a topic is created"
+        )
     check_config_size(configs)
     check_state_changes(request, configs)
     return dict(with_safe_policy(topic.name, configs))

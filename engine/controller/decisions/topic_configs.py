@@ -23,6 +23,7 @@ from engine.model.topic_config import (
     format_topic_config,
     parse_topic_config,
 )
+from engine.model.topic_properties import IMPORT_SOURCE
 from engine.wire.error_codes import ErrorCode
 
 REPLICATION_FACTOR = "replication.factor"
@@ -192,6 +193,10 @@ def check_object_storage(state: ClusterState, configs: Mapping[str, str]) -> Non
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG,
             f"{switch}: such topics cannot be compacted: set cleanup.policy=delete",
+        )
+    if configs.get(STORAGE_MODE) == "cloud" and IMPORT_SOURCE in configs:
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_CONFIG, f"{switch}: such topics cannot be imported: use tiered"
         )
     if configs.get(STORAGE_MODE) == "cloud" and first_enabled(configs, (COPY_DISABLE,)):
         raise TopicChangeRefused(

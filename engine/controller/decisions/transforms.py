@@ -26,6 +26,7 @@ from engine.controller.tables.versions import ON_WRITE
 from engine.model.host_port import host_and_port
 from engine.model.topic_config import STORAGE_MODE
 from engine.model.topic_name import SYSTEM_TOPICS
+from engine.model.topic_properties import IMPORT_SOURCE
 
 NAME_BYTES_MAX = 128
 OUTPUTS_MAX = 8
@@ -162,6 +163,8 @@ def _on_write_error(state: ClusterState, new: Transform) -> str | None:
         return "a broker of an earlier release would store the originals: upgrade all brokers first"
     if (other := state.transforms.on_write(topic.name)) is not None and other.name != new.name:
         return f"{topic.name} already has the on-write transform {other.name}: replace it with --name {other.name}"
+    if IMPORT_SOURCE in topic.configs:
+        return f"{topic.name} is being imported: finish with rpk topic cutover first"
     if topic.configs.get(STORAGE_MODE) == "cloud":
         return f"a topic with {STORAGE_MODE}=cloud cannot have an on-write transform; use a tiered topic"
     if new.on_error != STOP or new.allowed_hosts or new.compression != "none":

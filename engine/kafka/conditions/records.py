@@ -1,5 +1,6 @@
 """Conditions raised by rejected Produce and Fetch requests. Only error paths call this module."""
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from engine.kafka.conditions import topics
@@ -134,7 +135,14 @@ _BY_CODE = {
     ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER: OUT_OF_ORDER,
     ErrorCode.POLICY_VIOLATION: READ_ONLY,
 }
+IMPORTING = replace(
+    READ_ONLY,
+    name="write_during_import",
+    summary="writes to {subject} are rejected because it is being imported",
+    fix="keep producers on the source cluster until rpk topic cutover has finished",
+)
 _BY_CAUSE = {
+    RecordCause.IMPORTING: IMPORTING,
     RecordCause.KEYLESS: KEYLESS,
     RecordCause.SCHEMA_MISMATCH: SCHEMA_MISMATCH,
     RecordCause.SCHEMAS_UNAVAILABLE: SCHEMAS_UNAVAILABLE,
