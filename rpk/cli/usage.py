@@ -17,14 +17,14 @@ ABSENT = {
     "rpk cloud": "Redpanda Cloud is not supported",
     "rpk cluster upgrade finalize": "not needed: the new cluster version is activated automatically once every broker is upgraded",
     "rpk cluster upgrade status": 'use "rpk cluster info -b --detailed" to show the release of each broker',
-    "rpk connect": "Redpanda Connect is not included in this rpk",
+    "rpk connect": "Redpanda Connect is not included in this rpk; docs/migration.md shows Kafka Connect",
     "rpk debug remote-bundle": 'use "rpk debug bundle", which collects API responses, metrics and logs from all brokers',
     "rpk generate license": "licenses are issued by Redpanda; the bundled broker does not need one",
     "rpk k8s": "not included in this rpk",
     "rpk oxla": "not included in this rpk",
     "rpk plugin": 'plugins are not supported; "rpk --help" lists the built-in commands',
     "rpk security secret": "secrets are a feature of Redpanda Cloud, which is not supported",
-    "rpk shadow": "shadow links between clusters are not implemented",
+    "rpk shadow": 'shadow links between clusters are not implemented; "rpk topic copy --keep-offsets" migrates topics (docs/migration.md)',
 }
 """Commands that only other rpk releases have, with an explanation. Suggesting a similar name would mislead."""
 

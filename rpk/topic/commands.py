@@ -16,6 +16,7 @@ GROUP = Group(
         Command("consume", "rpk.topic.consume", "Read records from topics."),
         Command("copy", "rpk.topic.copy", "Copy a topic within or between clusters, and verify the copy."),
         Command("create", "rpk.topic.create", "Create topics."),
+        Command("cutover", "rpk.topic.cutover", "Finish a migration, and make its topics writable."),
         Command("delete", "rpk.topic.delete", "Delete topics."),
         Command(
             "describe",

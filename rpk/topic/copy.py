@@ -28,6 +28,10 @@ EXAMPLES = (
     ("rpk topic copy orders orders-copy", "copy within a cluster; run it again to resume or catch up"),
     ("rpk topic copy orders orders-copy --dry-run", "check the copy without writing anything"),
     ("rpk topic copy orders archive --profile a --to-profile b", "copy to another cluster"),
+    (
+        "rpk topic copy orders --keep-offsets --profile a --to-profile b",
+        "start a migration that keeps offsets",
+    ),
 )
 OUTPUT = {
     "schema_version": "integer",
@@ -35,6 +39,7 @@ OUTPUT = {
     "dry_run": "boolean",
     "source": "string",
     "destination": "string",
+    "[]": "with --keep-offsets, the whole output is a list of {name, state, lag, ok, error}",
     "created": "boolean: the destination did not exist",
     "records": "integer, committed records read from the source",
     "copied": "integer, records that the destination did not have yet",
@@ -55,10 +60,12 @@ _COLUMNS = (
 
 
 def command(
-    source: Annotated[str, Argument(help="Source topic.")],
+    source: Annotated[
+        str, Argument(help="Source topic. With --keep-offsets, several can be separated by commas.")
+    ] = "",
     dest: Annotated[
         str, Argument(help="Destination topic; created with the source's settings if it does not exist.")
-    ],
+    ] = "",
     to_profile: Annotated[
         str | None,
         Option("--to-profile", metavar="NAME", help="Profile of the destination cluster."),
@@ -68,6 +75,15 @@ def command(
     ] = False,
     dry_run: Annotated[
         bool, Option("--dry-run", help="Read and check the records without writing anything.")
+    ] = False,
+    keep_offsets: Annotated[
+        bool, Option("--keep-offsets", help="Import into another cluster with the same names and offsets.")
+    ] = False,
+    follow: Annotated[
+        bool, Option("--follow", help="With --keep-offsets, continue until rpk topic cutover.")
+    ] = False,
+    all_topics: Annotated[
+        bool, Option("--all", help="With --keep-offsets, copy all topics but internal ones.")
     ] = False,
 ) -> None:
     """Copy a topic.
@@ -86,7 +102,30 @@ def command(
 
     --timeout limits each request (default 1m) and the wait for open transactions in the source (default 10s). If a
     transaction stays open, the records before it are copied and the exit status is 3.
+
+    With --keep-offsets, the destination accepts no other writes until rpk topic cutover, which verifies the copy and its schemas.
     """
+    if keep_offsets:
+        from rpk.topic.migration.follow import copy_with_offsets
+
+        if to_profile is None or all_topics == bool(source) or dest not in ("", source):
+            raise UsageError(
+                "--keep-offsets needs --to-profile and either topics or --all; topics keep their names",
+                hint="rpk topic copy orders,payments --keep-offsets --to-profile NAME",
+            )
+        names = source.split(",") if source else None
+        copy_with_offsets(
+            current(), with_profile(current(), to_profile), names, follow=follow, dry_run=dry_run
+        )
+    elif follow or all_topics:
+        raise UsageError("--follow and --all need --keep-offsets")
+    elif not dest:
+        raise UsageError("a source and a destination topic are required", hint="rpk topic copy SOURCE DEST")
+    else:
+        _copy(source, dest, to_profile, skip_schema_check=skip_schema_check, dry_run=dry_run)
+
+
+def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: bool, dry_run: bool) -> None:
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
     from rpk.topic.copy_destination import Destination, topic_configs
@@ -95,7 +134,7 @@ def command(
     from rpk.topic.interrupt import Interrupt
 
     run = current()
-    target = run if to_profile is None else _with_profile(run, to_profile)
+    target = run if to_profile is None else with_profile(run, to_profile)
     timeout_s = run.timeout_s(REQUEST_S)
     with connect(run) as client, connect(target) as target_client:
         (topic,) = client.named_topics([source])
@@ -137,7 +176,8 @@ def command(
         raise error
 
 
-def _with_profile(run: Run, name: str) -> Run:
+def with_profile(run: Run, name: str) -> Run:
+    """Return a run with the settings of another profile."""
     from rpk.config.resolve import resolve_profile
 
     other = Run(run.options, run.environment)

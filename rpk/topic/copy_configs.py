@@ -37,6 +37,7 @@ there may retain less.
 _NOT_INHERITED = frozenset(
     (
         "replication.factor",
+        "import.source",
         "redpanda.remote.recovery",
         "redpanda.remote.readreplica",
         "leader.replication.throttled.replicas",

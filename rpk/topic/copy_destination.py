@@ -6,6 +6,7 @@ import shlex
 import time
 from collections.abc import Callable, Mapping, Sequence
 
+from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.configs import DELETE, SET, TOPIC, Change, Config
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION
@@ -69,6 +70,16 @@ class Destination:
         else:
             self._check(described, source, configs, same_cluster=same_cluster)
         self.written = dict.fromkeys(self.extents, 0)
+
+    def create_for_import(self, source: Topic, configs: Mapping[str, Config], identity: str) -> None:
+        """Create the topic in import mode, with the source's configs. Raises RpkError."""
+        self._client.renew(self._timeout_s)
+        self._plan(source, configs, same_cluster=False)
+        self._planned = self._planned._replace(configs={**self._final, IMPORT_SOURCE: identity})
+        if (error := self._client.topics.create([self._planned], validate_only=True)[0].error) is not None:
+            error.hint = "only this release's brokers can keep offsets, and not in cloud topics; otherwise copy without --keep-offsets"
+            raise error
+        self.create()
 
     def _plan(self, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool) -> None:
         client = self._client

@@ -1,4 +1,4 @@
-"""The commands of docs/migration.md move schemas, records, groups and ACLs to Apache Kafka and back."""
+"""The commands of the migration reference move schemas, records, groups and ACLs to Apache Kafka and back."""
 
 import json
 import os
@@ -34,7 +34,7 @@ from tests.support.external.kafka_connect import mirror_maker
 
 pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(1800)]
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "migration.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "migration-with-new-offsets.md"
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS",
@@ -51,7 +51,7 @@ RETENTION_MS = "864000000"
 
 
 def commands(heading):
-    """Return the shell block under `heading` in docs/migration.md."""
+    """Return the shell block under `heading` in the migration reference."""
     section = re.search(rf"^#+ {heading}\n(.*?)^##", PAGE.read_text(), re.M | re.S)[1]
     (block,) = re.findall(r"^```sh\n(.*?)^```", section, re.M | re.S)
     return block

@@ -249,7 +249,10 @@ class Groups:
         }
 
     def commit(
-        self, group: str, offsets: Mapping[TopicPartition, int]
+        self,
+        group: str,
+        offsets: Mapping[TopicPartition, int],
+        metadata: Mapping[TopicPartition, str] | None = None,
     ) -> dict[TopicPartition, RpkError | None]:
         """Commit offsets for an empty group and return each partition's error. A share group must be
         described first.
@@ -273,7 +276,11 @@ class Groups:
                 {
                     "name": name,
                     "partitions": [
-                        {"partition_index": index, "committed_offset": offsets[name, index]}
+                        {
+                            "partition_index": index,
+                            "committed_offset": offsets[name, index],
+                            "committed_metadata": (metadata or {}).get((name, index), ""),
+                        }
                         for index in indexes
                     ],
                 }

@@ -8,6 +8,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from engine.security.certificates import new_key, new_request
+
 DAY = datetime.timedelta(days=1)
 SERVER, CLIENT = ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH
 
@@ -88,3 +90,17 @@ class Authority:
         signer = x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key())
         built = built.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
         return pem(built.add_extension(signer, critical=False).sign(self.key, hashes.SHA256()))
+
+
+def write_server_files(directory: Path) -> None:
+    """Write ca.crt, and a key and certificate for 127.0.0.1 as node.key and node.crt, and together as node.pem."""
+    authority, key = Authority(), new_key()
+    certificate = authority.sign(new_request(key, ["127.0.0.1"], "urn:test"))
+    files = {
+        "ca.crt": authority.certificate,
+        "node.key": key,
+        "node.crt": certificate,
+        "node.pem": key + certificate,
+    }
+    for name, text in files.items():
+        (directory / name).write_text(text)

@@ -25,6 +25,9 @@ _POM = """<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0
 _LOG = """<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>"""
 
 
+USER, PASSWORD = "app", "app-secret"
+
+
 def missing() -> str | None:
     """Return the reason why Apache Kafka cannot run here, or None."""
     for tool in ("java", "mvn"):
@@ -95,6 +98,20 @@ def _resolved(name: str, artifact: str, *, version: str = VERSION, more: str = "
 def cluster_id() -> str:
     """Return a random cluster ID. It never starts with a dash, which the storage tool would parse as an option."""
     return "c" + urlsafe_b64encode(uuid.uuid4().bytes).decode()[1:22]
+
+
+def secured_listener(directory: Path) -> dict[str, object]:
+    """Return the settings of a SASL_SSL listener named TLS, for the files of `write_server_files`."""
+    login = f'username="{USER}" password="{PASSWORD}" user_{USER}="{PASSWORD}"'
+    return {
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": directory / "node.pem",
+        "ssl.truststore.type": "PEM",
+        "ssl.truststore.location": directory / "ca.crt",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "listener.name.tls.plain.sasl.jaas.config": f"org.apache.kafka.common.security.plain.PlainLoginModule required {login};",
+    }
 
 
 class ApacheKafka:

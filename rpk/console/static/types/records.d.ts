@@ -63,6 +63,7 @@ interface Queries {
 
 interface Streams {
   "records.search": {
+    absent_fields: Array<string>;
     cursor: Record<string, [string, string]>;
     offsets: string;
     offsets_left: string;
@@ -89,7 +90,6 @@ interface Streams {
     }>;
     timed_out: boolean;
     unavailable: Array<string>;
-    absent_fields: string[];
     undecoded: number;
   };
   "records.tail": {

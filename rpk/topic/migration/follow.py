@@ -1,0 +1,58 @@
+"""Runs `rpk topic copy --keep-offsets`, and reports its progress."""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+from rpk.out.output import ItemResult
+from rpk.out.progress import Progress
+from rpk.out.tables import Column
+from rpk.topic.interrupt import Interrupt
+from rpk.topic.migration.importer import Importer
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from rpk.config.run import Run
+
+REPORT_S = 10.0
+_COLUMNS = (
+    Column("TOPIC", "name"),
+    Column("STATE", "state"),
+    Column("LAG", "lag"),
+    Column("STATUS", "status"),
+)
+
+
+def copy_with_offsets(
+    run: Run, target: Run, names: Sequence[str] | None, *, follow: bool, dry_run: bool
+) -> None:
+    """Copy the records that are committed now, or with `follow`, until every topic is cut over. Raises RpkError."""
+    with closing(Importer(run, target, names)) as importer, Interrupt() as interrupt:
+        importer.refresh(dry_run=dry_run)
+        if not dry_run:
+            catch_up(run, importer, interrupt, is_endless=follow)
+        report_at_s = 0.0
+        while follow and not dry_run and importer.topics.active:
+            importer.step(is_endless=True)
+            interrupt.end()
+            if time.monotonic() >= report_at_s and (lags := importer.lags()):
+                report_at_s = time.monotonic() + REPORT_S
+                run.out.notice(f"following {len(lags)} topic(s); the lag is {sum(lags.values())} offsets")
+        state = "would copy" if dry_run else "importing"
+        results = [ItemResult(name, state=state, lag=lag) for name, lag in importer.lags().items()]
+        for name, error in importer.topics.stopped.items():
+            results.append(ItemResult(name, error, state="stopped" if error else "cut over", lag=None))
+    run.out.results("topic", sorted(results, key=lambda each: each.name), _COLUMNS)
+
+
+def catch_up(run: Run, importer: Importer, interrupt: Interrupt, *, is_endless: bool = False) -> None:
+    """Copy the records that were committed at the last refresh."""
+    goals, total = importer.originals, sum(importer.lags().values())
+    with Progress(run.out, "copying", total=total) as progress:
+        while not importer.has_reached(goals):
+            importer.step(is_endless=is_endless)
+            interrupt.end()
+            progress.update(max(0, total - sum(importer.lags().values())), "offsets")

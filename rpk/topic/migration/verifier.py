@@ -1,0 +1,126 @@
+"""Compares a copy with its source, record by record. Each call continues where the last one ended.
+
+The copy is never compacted during the import, so it has every record of the source. If the source is compacted, the copy
+may have more, but each of those must be a tombstone or have a successor. Otherwise the copy missed a deletion.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from itertools import chain
+from typing import TYPE_CHECKING
+
+from rpk.client.records.batch_consumer import BatchConsumer
+from rpk.client.records.raw_records import RawRecord, payload_fields, raw_records
+from rpk.out.errors import OperationFailed, RpkError
+from rpk.topic import copy_configs
+from rpk.topic.copy_destination import topic_configs
+from rpk.topic.migration.importer import FETCH, FETCH_S
+from rpk.topic.migration.topics import extents
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from rpk.client.kafka.model import TopicPartition
+    from rpk.config.run import Run
+    from rpk.topic.copy_schemas import SchemaCheck
+    from rpk.topic.migration.importer import Importer
+
+KEYS_MAX = 1_000_000
+"""The limit on the keys of one partition that await a successor."""
+
+
+class Verifier:
+    """The verification of one import."""
+
+    def __init__(self, run: Run, target: Run, importer: Importer, schemas: SchemaCheck | None) -> None:
+        self._importer = importer
+        self._schemas = schemas
+        self._consumers = [
+            BatchConsumer(each, FETCH, control_records=False, request_s=importer.timeout_s)
+            for each in (run, target)
+        ]
+        self._verified: dict[TopicPartition, int] = {}
+        self._is_compacted: dict[str, bool] = {}
+        self.records = 0
+        self.undeleted: defaultdict[TopicPartition, set[int]] = defaultdict(set)
+        """Hashes of the keys whose latest record is only in the copy."""
+        self.unchecked: set[TopicPartition] = set()
+        """The partitions that exceeded `KEYS_MAX`."""
+
+    def close(self) -> None:
+        for each in self._consumers:
+            each.close()
+
+    def verify(self, on_progress: Callable[[int], None]) -> None:
+        """Compare what has been copied since the last call. Raises RpkError at the first difference."""
+        importer = self._importer
+        for key, end in importer.positions.items():
+            start = max(self._verified.get(key, 0), importer.originals[key].start)
+            while start < end:
+                try:
+                    self._compare(key, range(start, end), on_progress)
+                    start = end
+                except RpkError as error:
+                    importer.renew()
+                    if (
+                        error.name != "OFFSET_OUT_OF_RANGE"
+                        or (trimmed := extents(importer.source, [key])[key].start) <= start
+                    ):
+                        raise
+                    start = trimmed  # retention overtook the comparison
+                    self.undeleted.pop(key, None)
+            self._verified[key] = end
+
+    def _compare(self, key: TopicPartition, offsets: range, on_progress: Callable[[int], None]) -> None:
+        source, destination = self._consumers
+        copies, undeleted = chain.from_iterable(_read(destination, key, offsets)), self.undeleted[key]
+        for originals in _read(source, key, offsets):
+            if self._schemas is not None:
+                self._schemas.check(originals)
+            for original in originals:
+                while (copy := next(copies, None)) != original:
+                    if copy is None or copy[0] >= original[0]:
+                        raise _difference(key, original[0])
+                    self._note_extra(key, (copy,))
+                if undeleted:
+                    undeleted.discard(hash(payload_fields(original[2])[0]))
+            self.records += len(originals)
+            on_progress(self.records)
+        self._note_extra(key, copies)
+
+    def _note_extra(self, key: TopicPartition, records: Iterable[RawRecord]) -> None:
+        for offset, _, payload in records:
+            if key[0] not in self._is_compacted:
+                self._importer.renew()
+                policy = copy_configs.value(topic_configs(self._importer.source, key[0]), "cleanup.policy")
+                self._is_compacted[key[0]] = "compact" in policy
+            if not self._is_compacted[key[0]]:
+                raise _difference(key, offset)
+            record_key, value, _ = payload_fields(payload)
+            if value is None or record_key is None:
+                self.undeleted[key].discard(hash(record_key))
+            elif len(self.undeleted[key]) < KEYS_MAX:
+                self.undeleted[key].add(hash(record_key))
+            else:
+                self.unchecked.add(key)
+
+
+def _read(consumer: BatchConsumer, key: TopicPartition, offsets: range) -> Iterator[list[RawRecord]]:
+    consumer.assign({key: offsets.start})
+    while consumer.positions()[key] < offsets.stop:
+        for batch in consumer.fetch_batches(FETCH_S):
+            yield [
+                each
+                for each in raw_records(batch.header, batch.body)
+                if batch.start <= each[0] < offsets.stop
+            ]
+
+
+def _difference(key: TopicPartition, offset: int) -> RpkError:
+    return OperationFailed(
+        f"the copy of {key[0]}/{key[1]} differs from its source at offset {offset}",
+        cause="the source's log was truncated and written again",
+        hint=f"delete {key[0]} in the destination, and copy it again",
+        name="VERIFICATION_FAILED",
+    )

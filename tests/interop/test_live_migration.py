@@ -1,0 +1,146 @@
+"""Moves topics and a Java consumer group out of a secured Apache Kafka under load, while processes are killed."""
+
+import re
+import subprocess
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+
+from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.data.authority import write_server_files
+from tests.support.external.apache_kafka import (
+    PASSWORD,
+    USER,
+    ApacheKafka,
+    secured_listener,
+    tools_class_path,
+)
+from tests.support.external.java_process import java, running
+from tests.support.external.kafka_connect import VERSION, connect_class_path
+from tests.support.external.maven import jars
+from tests.support.ports import free_port
+
+pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(900)]
+
+RPK = [sys.executable, "-m", "rpk.cli.main"]
+TOPICS = {
+    "orders": "-c compression.type=zstd",
+    "state": "-c cleanup.policy=compact -c segment.ms=500 -c min.cleanable.dirty.ratio=0.01",
+    "logs": "-c retention.ms=3000 -c segment.ms=500",
+}
+BOTH = ["--profile", "old", "--to-profile", "new"]
+
+
+def rpk(line):
+    return subprocess.run(
+        [*RPK, *line.split()], check=True, stdout=subprocess.PIPE, text=True, timeout=120
+    ).stdout.splitlines()
+
+
+def produce(bootstrap, committed, done):
+    producer, number = (
+        Producer({"bootstrap.servers": bootstrap, "transactional.id": "app", "compression.type": "lz4"}),
+        0,
+    )
+    producer.init_transactions(60)
+    while not done.wait(0.02):
+        producer.begin_transaction()
+        for each in (ids := range(number, number := number + 20)):
+            for topic in TOPICS:
+                producer.produce(topic, str(each), str(each % 50))
+        producer.flush(60)
+        if number % 60:
+            producer.commit_transaction(60)
+            committed.extend(ids)
+        else:
+            producer.abort_transaction(60)
+
+
+def java_group(bootstrap, count):
+    arguments = f"--bootstrap-server {bootstrap} --topic orders --group billing --from-beginning --isolation-level read_committed --max-messages {count}"
+    command = java(tools_class_path(), "org.apache.kafka.tools.consumer.ConsoleConsumer", *arguments.split())
+    lines = subprocess.run(
+        command, check=True, stdout=subprocess.PIPE, text=True, timeout=120
+    ).stdout.splitlines()
+    return [int(line) for line in lines if line.isdigit()]
+
+
+def test_every_committed_record_keeps_its_offset(java_installed, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    write_server_files(tmp_path)
+    cleaning = {
+        "log.retention.check.interval.ms": 500,
+        "log.cleaner.backoff.ms": 500,
+        "log.initial.task.delay.ms": 0,
+        "transaction.state.log.num.partitions": 1,
+    }
+    kafka, port = (
+        ApacheKafka(tmp_path / "kafka", cleaning | secured_listener(tmp_path), heap="512m"),
+        free_port(),
+    )
+    kafka.add_listener("TLS", port, "SASL_SSL")
+    committed, done = [], threading.Event()
+    follow = [*RPK, "topic", "copy", "--all", "--keep-offsets", "--follow", *BOTH]
+    with kafka, ClusterProcesses(tmp_path) as cluster, ThreadPoolExecutor() as pool:
+        rpk(
+            f"profile create old -s brokers=127.0.0.1:{port} -s tls.ca={tmp_path}/ca.crt -s user={USER} -s pass={PASSWORD} -s sasl.mechanism=PLAIN"
+        )
+        rpk(f"profile create new -s brokers={cluster.bootstrap}")
+        for name, configs in TOPICS.items():
+            rpk(f"topic create {name} -p 3 {configs} --profile old")
+        producing = pool.submit(produce, kafka.bootstrap, committed, done)
+        try:
+            with running(follow, tmp_path / "killed.log") as copy:
+                copy.wait_until(lambda: "following 3" in copy.log(), "the copy follows")
+                consumed = java_group(kafka.bootstrap, 333)
+            with running(follow, tmp_path / "copy.log") as copy:
+                copy.wait_until(lambda: "following 3" in copy.log(), "the copy resumes")
+                cluster.brokers[1].kill()
+                with running([*RPK, "topic", "cutover", *BOTH], tmp_path / "cutover.log") as cutover:
+                    cutover.wait_until(lambda: "receives records" in cutover.log(), "the cutover waits")
+                    done.set()
+                    producing.result()
+                    stopped_s = time.monotonic()
+                    assert cutover.process.wait(120) == 0, cutover.log()
+                    print(f"producers paused for {time.monotonic() - stopped_s:.1f} s")
+                assert copy.process.wait(60) == 0, copy.log()
+        finally:
+            done.set()
+        old, new = (
+            {
+                name: rpk(
+                    rf"topic consume {name} -o :end --read-committed -f %k,%p,%o,%d,%v\n --profile {side}"
+                )
+                for name in TOPICS
+            }
+            for side in ("old", "new")
+        )
+        assert sorted(new["orders"]) == sorted(old["orders"])
+        assert dict(each.split(",", 1) for each in new["state"]) == dict(
+            each.split(",", 1) for each in old["state"]
+        )
+        assert max(len(old["state"]), len(new["logs"])) < len(committed)
+        assert sorted(consumed + java_group(cluster.bootstrap, len(committed) - len(consumed))) == committed
+
+
+def test_the_documented_kafka_connect_recipe_delivers_a_file(java_installed, tmp_path):
+    page = (Path(__file__).parents[2] / "docs" / "migration.md").read_text()
+    *script, launch = re.search(r"## Kafka Connect\n.*?```sh\n(.*?)```", page, re.S)[1].splitlines()
+    with BrokerProcess(tmp_path / "broker") as broker:
+        (tmp_path / "libs").symlink_to(jars(f"org.apache.kafka:connect-file:{VERSION}"))
+        text = "\n".join(script).replace("127.0.0.1:9092", broker.bootstrap).replace("8083", str(free_port()))
+        subprocess.run(["bash", "-ec", text], cwd=tmp_path, check=True)
+        with running(
+            java(connect_class_path(), "org.apache.kafka.connect.cli.ConnectStandalone", *launch.split()[1:]),
+            tmp_path / "connect.log",
+        ) as worker:
+            worker.wait_until(
+                lambda: "lines" in str(rpk(f"topic list -X brokers={broker.bootstrap}")), "the topic exists"
+            )
+            assert rpk(f"topic consume lines -n 1 -f %v -X brokers={broker.bootstrap}") == ["hello"]

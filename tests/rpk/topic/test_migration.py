@@ -1,0 +1,224 @@
+"""`rpk topic copy --keep-offsets` and `rpk topic cutover` between two real brokers."""
+
+import json
+import random
+import uuid
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from kafka import KafkaConsumer
+from kafka import TopicPartition as KafkaPartition
+
+from engine.wire.api_keys import ApiKey
+from engine.wire.compression import decompress
+from engine.wire.errors import DecodeError
+from engine.wire.imported_runs import decode_run, encode_run
+from engine.wire.records import build_batch
+from engine.wire.restored_batches import restored_batches
+from tests.support.brokers.broker import BrokerProcess
+from tests.support.clients.raw_kafka import RawKafka
+from tests.support.data.topic_contents import commit, committed_offsets, fill
+from tests.support.waiting import wait_until
+
+
+class Migration:
+    """One topic, and the commands that move it."""
+
+    def __init__(self, invoke, old, new):
+        self.invoke, self.old, self.new, self.topic = invoke, old, new, f"t{uuid.uuid4().hex}"
+
+    def rpk(self, line, status=0, at="old"):
+        result = self.invoke(*line.replace("TOPIC", self.topic).split(), "--profile", at)
+        assert result.status == status, result.stdout + result.stderr
+        return result.stdout + result.stderr
+
+    def copy(self, status=0):
+        return self.rpk("topic copy TOPIC --keep-offsets --to-profile new", status)
+
+    def cutover(self, flags="", status=0):
+        return self.rpk(
+            f"topic cutover TOPIC --to-profile new --quiet-for 100ms --skip-schema-check {flags}", status
+        )
+
+    def records(self, at):
+        return sorted(
+            self.rpk(
+                r"topic consume TOPIC -o :end --read-committed -f %p,%o,%d,%k{hex},%v{hex}\n", at=at
+            ).splitlines()
+        )
+
+    def produce(self, bootstrap, *values, partition=0, key=None):
+        producer, results = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True}), []
+        for value in values:
+            producer.produce(
+                self.topic,
+                value,
+                key,
+                partition,
+                on_delivery=lambda error, each: results.append(error or each.offset()),
+            )
+        assert producer.flush(30) == 0
+        return results
+
+    def send_run(self, bootstrap, start, offset, value=b"v"):
+        run = encode_run(
+            restored_batches(
+                bytes(build_batch([(None, value)], base_offset=offset, timestamp_ms=2**40)), start, offset + 1
+            )
+        )
+        request = {
+            "acks": -1,
+            "timeout_ms": 10_000,
+            "topic_data": [{"name": self.topic, "partition_data": [{"index": 0, "records": run}]}],
+        }
+        with RawKafka(bootstrap) as connection:
+            return connection.ask(ApiKey.PRODUCE, 9, request).responses[0].partition_responses[0].error_code
+
+
+@pytest.fixture(scope="module")
+def brokers(tmp_path_factory):
+    cluster = {"log_compaction_interval_ms": 200, "auto_create_topics_enabled": False}
+    with (
+        BrokerProcess(tmp_path_factory.mktemp("old"), cluster=cluster) as old,
+        BrokerProcess(tmp_path_factory.mktemp("new"), cluster=cluster) as new,
+    ):
+        yield old.bootstrap, new.bootstrap
+
+
+@pytest.fixture
+def move(brokers, invoke, home):
+    for name, address in zip(("old", "new"), brokers, strict=True):
+        assert invoke("profile", "create", name, "-s", f"brokers={address}").status == 0
+    return Migration(invoke, *brokers)
+
+
+def test_offsets_survive_transactions_trims_and_new_partitions(move):
+    move.rpk("topic create TOPIC -p 3 -c retention.ms=-1")
+    fill(move.old, move.topic)
+    move.rpk("topic trim-prefix TOPIC -o 3 -p 0 --no-confirm")
+    move.copy()
+    assert move.produce(move.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
+    move.rpk("topic trim-prefix TOPIC -o 5 -p 1 --no-confirm")
+    move.rpk("topic add-partitions TOPIC -n 1")
+    move.produce(move.old, b"added", partition=3)
+    (last,) = move.produce(move.old, b"last")
+    move.cutover()
+    assert move.records("new") == move.records("old")
+    assert move.produce(move.new, b"next") == [last + 1]
+    assert set(move.rpk(r"topic consume TOPIC -p 1 -o :end -f %x\n", at="new").split()) == {"-1"}
+    assert "not being imported" in move.copy(status=1)
+
+
+def test_group_offsets_lose_their_epoch_and_are_bounded_and_never_rewound(move):
+    move.rpk("topic create TOPIC -p 3")
+    for index in range(3):
+        move.produce(move.old, *[b"v"] * 9, partition=index)
+    move.copy()
+    commit(move.old, "g", move.topic, {1: 99, 2: 2})
+    commit(move.new, "g", move.topic, {2: 6})
+    with closing(Consumer({"bootstrap.servers": move.old, "group.id": "g"})) as consumer:
+        consumer.commit(offsets=[TopicPartition(move.topic, 0, 4, "state", 50)], asynchronous=False)
+    move.cutover()
+    assert committed_offsets(move.new, "g", move.topic) == {0: 4, 1: 9, 2: 6}
+    with closing(Consumer({"bootstrap.servers": move.new, "group.id": "g"})) as consumer:
+        (moved,) = consumer.committed([TopicPartition(move.topic, 0)], 30)
+    assert (moved.metadata, moved.leader_epoch) == ("state", None)
+
+
+def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
+    move.rpk("topic create TOPIC")
+    move.rpk("security acl create --allow-principal app --operation read --topic TOPIC")
+    move.produce(move.old, b"committed")
+    producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic})
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce(move.topic, b"open")
+    producer.flush(30)
+    move.copy()
+    with closing(
+        Consumer({"bootstrap.servers": move.old, "group.id": "live", "auto.offset.reset": "earliest"})
+    ) as consumer:
+        consumer.subscribe([move.topic])
+        assert consumer.poll(30)
+        report = move.cutover("--dry-run", status=10)
+        for text in ("transaction is open", "live has members", "app has ACLs, but no password"):
+            assert text in report
+        assert "were not cut over" in move.cutover("--wait-for 100ms", status=3)
+    assert "may be incomplete" in move.cutover("--force --yes")
+    assert move.produce(move.new, b"v") == [1]
+
+
+def test_a_recreated_source_stops_only_its_topic(move):
+    move.rpk("topic create TOPIC TOPIC-2")
+    move.copy()
+    move.rpk("topic delete TOPIC")
+    move.rpk("topic create TOPIC")
+    words = (
+        "topic",
+        "copy",
+        f"{move.topic},{move.topic}-2",
+        "--keep-offsets",
+        "--profile",
+        "old",
+        "--to-profile",
+        "new",
+    )
+    result = move.invoke(*words, "--format", "json")
+    assert [each["state"] for each in json.loads(result.stdout)] == ["stopped", "importing"]
+    assert result.status
+    assert "recreated" in result.stderr
+
+
+def test_a_truncated_source_is_detected_even_after_it_has_grown_again(move):
+    move.rpk("topic create TOPIC")
+    move.copy()
+    assert move.send_run(move.new, 0, 0, b"lost by the source") == 0
+    assert "truncated" in move.copy(status=1)
+    move.produce(move.old, b"another")
+    assert "differs from its source at offset 0" in move.cutover(status=1)
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_compaction_is_tolerated_unless_a_tombstone_was_missed(move, is_paused):
+    move.rpk(
+        "topic create TOPIC -c cleanup.policy=compact -c segment.bytes=100 -c min.cleanable.dirty.ratio=0"
+    )
+    move.produce(move.old, b"v", key=b"gone")
+    move.copy()
+    move.produce(move.old, None, key=b"gone")
+    if not is_paused:
+        move.copy()
+    move.rpk("topic alter-config TOPIC --set delete.retention.ms=1")
+    wait_until(
+        lambda: move.produce(move.old, b"v" * 200, key=b"k") and b"gone".hex() not in str(move.records("old"))
+    )
+    assert ("missed their tombstones" in move.cutover(status=int(is_paused))) == is_paused
+
+
+def test_runs_are_idempotent_and_clients_read_across_a_huge_gap(move):
+    far = 2**33
+    move.rpk("topic create TOPIC -c import.source=test -c retention.ms=-1")
+    assert [move.send_run(move.old, *each) for each in ((1, 1), (0, 0), (0, 0), (1, far))] == [1, 0, 0, 0]
+    move.rpk("topic alter-config TOPIC --delete import.source")
+    assert move.send_run(move.old, far + 1, far + 1) != 0
+    move.copy()
+    assert [int(each.split(",")[1]) for each in move.records("new")] == [0, far]
+    with closing(
+        KafkaConsumer(bootstrap_servers=move.new, auto_offset_reset="earliest", consumer_timeout_ms=30_000)
+    ) as consumer:
+        consumer.assign([KafkaPartition(move.topic, 0)])
+        assert [next(consumer).offset for _ in range(2)] == [0, far]
+
+
+def test_a_damaged_run_is_rejected_or_keeps_its_records():
+    batches = restored_batches(bytes(build_batch([(b"k", b"v")] * 3, base_offset=5, codec=4)), 0, 12)
+    draw, rejected = random.Random(0), 0
+    for _ in range(500):
+        run = bytearray(encode_run(batches))
+        run[draw.randrange(len(run))] ^= 1 << draw.randrange(8)
+        try:
+            assert [each[16:] for each in decode_run(run, decompress)] == [each[16:] for each in batches]
+        except DecodeError:
+            rejected += 1
+    assert rejected > 400
