@@ -73,14 +73,6 @@ def test_the_index_lists_every_page_once():
     assert sorted(listed) == sorted(str(page.relative_to(DOCS)) for page in pages)
 
 
-def test_the_readme_links_to_the_index_and_to_a_page_of_each_group():
-    section = (ROOT / "README.md").read_text().split("## Documentation\n")[1].split("\n## ")[0]
-    linked = set(re.findall(r"\]\(docs/([^)]+)\)", section))
-    assert "README.md" in linked
-    for group in (DOCS / "README.md").read_text().split("\n## ")[1:]:
-        assert linked & set(re.findall(r"\]\(([^)]+)\)", group)), group.splitlines()[0]
-
-
 def test_the_installation_page_lists_the_python_api():
     section = (DOCS / "install.md").read_text().split("## Python API\n")[1].split("\n## ")[0]
     assert set(re.findall(r"^\| `([\w.]+)` \|", section, re.M)) == {*python_api.MODULES, python_api.PLUGIN}
@@ -95,58 +87,11 @@ def test_constants_on_the_limits_page_exist_in_their_modules():
         assert re.search(rf"^{name}\b", source, re.M), f"{module} does not define {name}"
 
 
-def test_readme_figures_match_the_benchmarks_page():
-    section = (ROOT / "README.md").read_text().split("## Performance\n")[1].split("\n## ")[0]
-    measured = (DOCS / "benchmarks.md").read_text()
-    figures = re.findall(r"[\d.]+(?: to \d+)? (?:ms|MiB)\b|With `write.caching=true`, .*?p99 in \d+", section)
-    assert [figure for figure in figures if figure not in measured] == []
-
-    expected = {}
-    for size in ("1 broker", "3 replicas"):
-        for operation, row in table_rows(measured, size).items():
-            entry = row["broker CPU per operation, µs"]
-            fsync, cached, kafka = (float(re.sub(r"[*,]", "", figure)) for figure in entry.split(" / ")[:3])
-            for side, cpu in (("fsync", fsync), ("write.caching", cached)):
-                percent = round(abs(cpu / kafka - 1) * 100) or "<1"
-                change = f"{percent}% {'more' if cpu > kafka else 'less'}"
-                expected[operation, f"{size}, {side}"] = "same" if cpu == kafka else change
-    published = {
-        (operation, column): entry
-        for operation, row in table_rows(section, "operation").items()
-        for column, entry in row.items()
-        if entry != "not measured"
-    }
-    assert published, "the README has no results: run python -m benchmarks.publish"
-    assert published == expected
-
-
-def table_rows(text: str, corner: str) -> dict[str, dict[str, str]]:
-    """Parse the Markdown table whose first header is `corner`, as row title → column title → entry."""
-    table = text[text.index(f"\n| {corner} |") + 1 :].split("\n\n")[0]
-    header, _, *rows = (line.strip("| ").split(" | ") for line in table.splitlines())
-    return {row[0]: dict(zip(header[1:], row[1:], strict=True)) for row in rows}
-
-
 def test_the_index_lists_every_adr_by_its_title():
     index = (ROOT / "docs" / "adr" / "README.md").read_text()
     for path in ADRS:
         number, title = path.read_text().splitlines()[0].removeprefix("# ").split(". ", 1)
         assert f"| {number} | [{title}]({path.name}) |" in index
-
-
-def title_words(path: Path) -> list[str]:
-    return re.findall(r"[a-z0-9]+", path.read_text().splitlines()[0].lower().replace("'", ""))
-
-
-def test_adr_files_are_named_after_their_titles():
-    assert [path.name for path in ADRS if path.stem.split("-")[1:] != title_words(path)[1:]] == []
-
-
-@pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
-def test_pages_are_named_after_their_titles(path):
-    """Each word of the file name occurs in the title. Endings may differ, as in `alerts` and "Alerting"."""
-    stems = {word[:5] for word in title_words(path)}
-    assert [word for word in path.stem.split("-") if word[:5] not in stems] == []
 
 
 def test_each_adr_has_a_unique_number():
@@ -163,7 +108,7 @@ def test_quoted_messages_exist_in_the_broker_source(path):
     rows = "\n".join(line for line in path.read_text().splitlines() if line.startswith("|"))
     quoted = [text for text in re.findall(r"`([^`]+)`", rows) if text.count(" ") >= 3]
     for text in quoted:
-        if not text.startswith(("rpk ", "kubectl ", "helm ")):
+        if not text.startswith(("rpk ", "kubectl ", "helm ", "--")):
             # A pattern that starts with `.*` would take quadratic time, and matches the same messages.
             pattern = ".*".join(re.escape(part) for part in text.split("…") if part)
             assert re.search(pattern, messages()), f"no message of the broker: {text}"

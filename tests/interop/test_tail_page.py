@@ -106,6 +106,7 @@ def test_a_page_follows_a_topic(tmp_path, playwright_home, page_url):
         first = ["0:0", '"<b>tea</b>"', '{"count": 1}']
         assert browser("rows", 1) == [first]
 
+        rpk("cluster", "config", "set", "kafka_enable_authorization=true", "superusers=[me,ANONYMOUS]")
         browser("login", {"user": "me", "password": "wrong"})
         browser("state", "wrong password")
         browser("login", {"user": "me", "password": "se:cret"})

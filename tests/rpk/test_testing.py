@@ -135,12 +135,12 @@ def test_a_wrong_setting_is_a_usage_error():
     assert raised.value.hint == "did you mean enable_idempotence?"
 
 
-def test_every_start_method_gives_the_same_error_off_linux(invoke, monkeypatch):
+def test_every_start_method_gives_the_same_error_on_an_unsupported_system(invoke, monkeypatch):
     started = invoke("container", "start", "--any-port", "--dry-run"), invoke("container", "run", "-h")
     assert [each.status for each in started] == [0, 0]  # their libraries are loaded as on Linux
-    monkeypatch.setattr(sys, "platform", "darwin")
+    monkeypatch.setattr(sys, "platform", "freebsd14")
     start, run = invoke("container", "start", "--any-port"), invoke("container", "run", "--", "true")
     assert (start.status, start.stderr) == (run.status, run.stderr)
-    with pytest.raises(OperationFailed, match="the broker does not run on darwin") as raised:
+    with pytest.raises(OperationFailed, match="the broker does not run on freebsd14") as raised:
         KafkaBroker().start()
     assert raised.value.message in start.stderr

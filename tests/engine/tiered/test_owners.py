@@ -7,7 +7,7 @@ from uuid import UUID
 import pytest
 
 from engine.base.clock import ManualClock
-from engine.objectstore.errors import ObjectMissing, StoreError, TakenOver
+from engine.objectstore.errors import ConditionalWriteUnsupported, ObjectMissing, TakenOver
 from engine.tiered.owners import (
     Owner,
     begin_deletion,
@@ -75,7 +75,7 @@ def test_topic_being_purged_has_no_owner():
 def test_takeover_works_without_conditional_writes():
     async def scenario(store):
         async def create(key, _data, *, timeout_s):
-            raise StoreError(f"cannot create {key}: 501 Not Implemented")
+            raise ConditionalWriteUnsupported(f"cannot create {key}: 501 Not Implemented")
 
         store.create = create
         await take_over(store, TOPIC, CLUSTERS[0])

@@ -75,8 +75,8 @@ def test_the_log_tail_is_bounded(tmp_path):
     assert cluster.log_tail(cluster.nodes[0]) == [f"line {n}" for n in range(99_980, 100_000)]
 
 
-def test_process_runtime_on_macos_suggests_docker(monkeypatch):
-    monkeypatch.setattr("sys.platform", "darwin")
-    with pytest.raises(OperationFailed, match="does not run on darwin") as refused:
+def test_process_runtime_on_freebsd_suggests_docker(monkeypatch):
+    monkeypatch.setattr("sys.platform", "freebsd14")
+    with pytest.raises(OperationFailed, match="does not run on freebsd14") as refused:
         runtimes.runtime("process")
     assert "--runtime docker" in refused.value.hint

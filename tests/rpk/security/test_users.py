@@ -55,7 +55,7 @@ def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, t
     created = invoke("security", "user", "create", "carol", "--user", "alice", "--password", "third")
     assert len(created.stdout.splitlines()[-1]) == 30
     assert invoke("security", "user", "delete", "alice").status == 0
-    assert invoke("security", "user", "list").status == 4, "a deleted user cannot authenticate"
+    assert invoke("topic", "list").status == 4, "a deleted user cannot authenticate"
     monkeypatch.delenv("RPK_USER")
     assert invoke("security", "user", "list", "--no-headers").stdout.split() == ["bob", "carol"]
 

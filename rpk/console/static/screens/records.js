@@ -110,7 +110,8 @@ function Results({ params, listing }) {
   const status = html`<${SearchStatus} search=${search} isFiltered=${isFiltered} />`;
   const warnings = unavailable.map((text) => `not read: ${text}`);
   if (undecoded) warnings.push(`${counted(undecoded, "field")} could not be decoded, and the raw bytes were searched.`);
-  if (read && !isRunning) warnings.push(...(search.absent ?? []).map((field) => `No record that was searched has ${field}.`));
+  if (read && !isRunning)
+    warnings.push(...(search.absent ?? []).map((field) => `No record that was searched has ${field}.`));
   const content =
     rows.length || hasMore || error
       ? html`<${RecordTable} listing=${listing} rows=${rows} status=${status} />`

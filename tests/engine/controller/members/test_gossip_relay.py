@@ -164,7 +164,7 @@ def test_one_broker_relays_without_extra_messages_and_another_takes_over():
     run(scenario, BOTH_WAYS)
 
 
-@pytest.mark.parametrize(("broken", "term"), [((), 3), ((), 0), (BOTH_WAYS, 4)])
+@pytest.mark.parametrize(("broken", "term"), [((), 3), ((), 4), (BOTH_WAYS, 4)])
 def test_restarted_broker_leads_only_what_it_announces_again(broken, term):
     async def scenario(cluster):
         await cluster.kill(1)

@@ -1,6 +1,7 @@
 """Single broker without listeners, for tests of request handlers."""
 
 import asyncio
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from uuid import UUID
@@ -85,6 +86,7 @@ class HandlerBroker:
             clock=clock,
             node_id=NodeId(0),
             rack="r0",
+            audit_auto_creation=nullcontext,
             controller=self.controller,
             partitions=self.partitions,
             cluster_config=self.config,
