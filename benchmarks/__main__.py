@@ -17,9 +17,12 @@ from benchmarks.cells import (
     console_latency,
     failover,
     many_shards,
+    migration,
     object_storage,
+    on_write,
     partitions,
     startup,
+    tails,
     transforms,
 )
 from benchmarks.comparison.run import compare
@@ -39,6 +42,8 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
     "failover": failover.leader_kills,
     "partitions": partitions.many_partitions,
     "transforms": transforms.transformed,
+    "on_write": on_write.masked,
+    "migration": migration.beside_mirror_maker,
     "object_storage": object_storage.object_storage,
 }
 GROUPS = {
@@ -46,7 +51,7 @@ GROUPS = {
     "perf_tools": [name for name in WORKLOADS if name.startswith("perf_")],
     "growth": list(growth.COSTS),
 }
-NAMES = [*WORKLOADS, *CELLS, "many_shards", *growth.COSTS]
+NAMES = [*WORKLOADS, *CELLS, "tails", "many_shards", *growth.COSTS]
 
 
 def _cell_names(text: str) -> list[str]:
@@ -80,10 +85,11 @@ def _parser() -> argparse.ArgumentParser:
         "--cells",
         type=_cell_names,
         default=NAMES,
-        help=f"comma list of {groups}; {', '.join(CELLS)}, many_shards",
+        help=f"comma list of {groups}; {', '.join(CELLS)}, tails, many_shards",
     )
     add("--rounds", type=_count, default=3, help="windows of each side, alternating (%(default)s)")
     add("--output", type=Path, default="build/bench/latest.json", help="saved after each cell (%(default)s)")
+    add("--tail-seconds", type=_seconds, default=600.0, help="of each side in tails (%(default)s)")
     add("--shards", type=_count, default=16, help="per host in many_shards, 10 partitions each (%(default)s)")
     add = parser.add_argument_group("comparison").add_argument
     add("--brokers", type=_counts, default="1,3", help="cluster sizes, also the replica counts (%(default)s)")
@@ -115,6 +121,11 @@ def _run(arguments: argparse.Namespace, plan: Plan) -> Iterator[Cell]:
     for name in arguments.cells:
         if name in CELLS:
             yield from _guarded(name, partial(CELLS[name], arguments.rounds))
+        elif name == "tails":
+            yield from _guarded(
+                name,
+                partial(tails.steady_load, arguments.tail_seconds, arguments.output.with_name("tails.svg")),
+            )
         elif name == "many_shards":
             yield from _guarded(name, partial(many_shards.three_hosts, arguments.shards))
         elif name in growth.COSTS:

@@ -71,3 +71,12 @@ def fetch_error_at(topic: str) -> int:
     """Return the position of the partition's error code in the response to `fetch_frame`."""
     throttle_time, error_code, session_id = 4, 2, 4
     return throttle_time + error_code + session_id + produce_error_at(topic)
+
+
+def login_frames(user: str, password: str) -> list[bytes]:
+    """Encode a SASL/PLAIN login. The error code of each response follows its correlation id."""
+    bodies = {
+        ApiKey.SASL_HANDSHAKE: {"mechanism": "PLAIN"},
+        ApiKey.SASL_AUTHENTICATE: {"auth_bytes": f"\0{user}\0{password}".encode()},
+    }
+    return [encode(key, 1, body) for key, body in bodies.items()]

@@ -1,7 +1,7 @@
 """Latency by percentile as SVG: a column for each load at a fixed rate, a row for each cluster size."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 
 from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, KAFKA_FSYNC
@@ -43,6 +43,34 @@ def latency_plot(results: Sequence[Result]) -> str:
             x = PANEL_WIDTH * list(PLOTTED).index(result.facts["workload"])
             y = LEGEND_HEIGHT + PANEL_HEIGHT * row
             elements += [f'<g transform="translate({x} {y})">', *_panel(result), "</g>"]
+    return "\n".join([*elements, "</svg>\n"])
+
+
+def timeline_plot(worst_ms: Mapping[str, Sequence[float]]) -> str:
+    """Return an SVG document with each side's worst latency per second, from 1 ms to 10 s on a logarithmic axis."""
+    width, seconds = 860, max(map(len, worst_ms.values()))
+
+    def y_of(milliseconds: float) -> float:
+        return 260 - 55 * min(max(math.log10(milliseconds), 0), 4)
+
+    elements = [
+        '<svg xmlns="http://www.w3.org/2000/svg" width="960" height="290" font-family="sans-serif" font-size="12">',
+        '<rect width="960" height="290" fill="white"/>',
+        _text(LEFT + width / 2, 280, f"the worst latency of each second, over {seconds} s", "middle"),
+    ]
+    for tick in (1, 10, 100, 1000, 10_000):
+        elements += [
+            f'<path d="M{LEFT} {y_of(tick):.1f}h{width}" stroke="#ddd"/>',
+            _text(LEFT - 6, y_of(tick) + 4, f"{number(tick)} ms", "end"),
+        ]
+    for at, (side, values) in enumerate(worst_ms.items()):
+        x, label = LEFT + 220 * at, "this broker, fsync" if side == FSYNC else side
+        points = [(LEFT + width * second / seconds, y_of(each)) for second, each in enumerate(values)]
+        elements += [
+            _curve(side, [(x, 20), (x + 30, 20)]),
+            _text(x + 36, 24, label, "start"),
+            _curve(side, points),
+        ]
     return "\n".join([*elements, "</svg>\n"])
 
 

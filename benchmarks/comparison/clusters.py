@@ -1,4 +1,7 @@
-"""The clusters under comparison. Each broker has a plaintext and a TLS listener."""
+"""The clusters under comparison. Each broker has a plaintext listener, and one with TLS and SASL.
+
+Brokers authenticate each other over TLS.
+"""
 
 import tempfile
 from collections.abc import Iterator, Mapping
@@ -9,16 +12,25 @@ from pathlib import Path
 
 import yaml
 
-from engine.security.certificates import new_key, new_request
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
-from tests.support.data.authority import Authority
-from tests.support.external.apache_kafka import STOCK_JAVA, ApacheKafka, cluster_id
+from tests.support.data.authority import write_server_files
+from tests.support.external.apache_kafka import (
+    PASSWORD,
+    STOCK_JAVA,
+    USER,
+    ApacheKafka,
+    cluster_id,
+    secured_listener,
+)
 from tests.support.ports import free_ports
 
 COORDINATOR_PARTITIONS = 3
 """Partition count of the offsets and transaction topics in both systems."""
 PROPERTIES = {
+    "sasl_mechanisms": ["SCRAM", "PLAIN"],
+    "kafka_enable_authorization": False,  # as on Kafka's side
+    "log_compaction_interval_ms": 10_000,
     "auto_create_topics_enabled": False,
     "enable_leader_balancer": False,  # the load generator does not follow leader changes
     "group_initial_rebalance_delay": 0,  # as on Kafka's side
@@ -35,26 +47,40 @@ class Cluster:
     pids: tuple[int, ...]
     tls_ports: Mapping[int, int] = field(default_factory=dict)
     """Each broker's TLS port, keyed by its plaintext port."""
+    admin_urls: tuple[str, ...] = ()
 
 
 @contextmanager
 def bundled(brokers: int) -> Iterator[Cluster]:
     """Run a cluster of bundled brokers, with developer mode off."""
     with _directory() as directory, ExitStack() as stack:
-        cluster = ClusterProcesses(directory, brokers, cluster=PROPERTIES)
+        cluster = ClusterProcesses(
+            directory, brokers, cluster=PROPERTIES, environment={"RP_BOOTSTRAP_USER": f"{USER}:{PASSWORD}"}
+        )
         stack.callback(cluster.stop)
         files = {"cert_file": str(directory / "node.crt"), "key_file": str(directory / "node.key")}
         tls_ports = {}
         for broker, port in zip(cluster.brokers, free_ports(brokers), strict=True):
             tls_ports[broker.kafka_port] = port
-            broker.add_listener("tls", port)
+            broker.add_listener("tls", port, "sasl")
             document = yaml.safe_load(broker.config_path.read_text())
             document["redpanda"]["developer_mode"] = False
             document["redpanda"]["kafka_api_tls"] = [{"name": "tls", "enabled": True, **files}]
+            document["redpanda"]["rpc_server_tls"] = {
+                "enabled": True,
+                "require_client_auth": True,
+                "truststore_file": str(directory / "ca.crt"),
+                **files,
+            }
             broker.config_path.write_text(yaml.safe_dump(document))
         cluster.start().wait_healthy(brokers=brokers)
         pids = tuple(broker.pid for broker in cluster.brokers)
-        yield Cluster(bootstrap=cluster.bootstrap, pids=pids, tls_ports=tls_ports)
+        yield Cluster(
+            bootstrap=cluster.bootstrap,
+            pids=pids,
+            tls_ports=tls_ports,
+            admin_urls=tuple(each.admin_url for each in cluster.brokers),
+        )
 
 
 @contextmanager
@@ -76,8 +102,9 @@ def apache(brokers: int) -> Iterator[Cluster]:
             "transaction.state.log.replication.factor": brokers,
             "transaction.state.log.num.partitions": COORDINATOR_PARTITIONS,
             "log.segment.delete.delay.ms": 0,  # free the disk before the next cell
-            "listener.name.tls.ssl.keystore.type": "PEM",
-            "listener.name.tls.ssl.keystore.location": directory / "node.pem",
+            "log.retention.check.interval.ms": 10_000,
+            "inter.broker.listener.name": "TLS",
+            **secured_listener(directory),
         }
         controllers, cluster = dict(enumerate(free_ports(brokers), 1)), cluster_id()
         nodes = [
@@ -94,7 +121,7 @@ def apache(brokers: int) -> Iterator[Cluster]:
         tls_ports = {}
         for node, port in zip(nodes, free_ports(brokers), strict=True):
             tls_ports[node.kafka_port] = port
-            node.add_listener("TLS", port, "SSL")
+            node.add_listener("TLS", port, "SASL_SSL")
             stack.callback(node.kill)
         with ThreadPoolExecutor(brokers) as pool:
             list(pool.map(lambda node: node.start(240), nodes))
@@ -108,9 +135,5 @@ def apache(brokers: int) -> Iterator[Cluster]:
 def _directory() -> Iterator[Path]:
     """Create a temporary directory with a broker's key and certificate, as separate files and as one PEM file."""
     with tempfile.TemporaryDirectory(prefix="bench-comparison-") as name:
-        directory, key = Path(name), new_key()
-        certificate = Authority().sign(new_request(key, ["127.0.0.1"], "urn:bench"))
-        (directory / "node.key").write_text(key)
-        (directory / "node.crt").write_text(certificate)
-        (directory / "node.pem").write_text(key + certificate)
-        yield directory
+        write_server_files(Path(name))
+        yield Path(name)

@@ -1,11 +1,12 @@
 /* Replays prebuilt Kafka requests over many connections. generator.py builds and drives it.
  *
- * usage: generator FRAMES PORT CONNECTIONS DEPTH RATE
+ * usage: generator FRAMES PORT CONNECTIONS DEPTH RATE LOGIN
  *
  * FRAMES is a file of size-prefixed requests, sent in a cycle to 127.0.0.1:PORT with at most DEPTH in flight on each
  * connection. RATE is requests per second over all connections, or 0 for a closed loop. Two big-endian 32-bit
  * integers precede each request in the file: the position of an error code in its response, which must be zero, and the
- * minimum size of that response. Both count from after the size prefix.
+ * minimum size of that response. Both count from after the size prefix. The first LOGIN requests are not in the cycle:
+ * each connection sends them once.
  *
  * It prints "ready" once connected. Each line of standard input then starts a window of that many seconds, after
  * which it prints the line "COUNT SECONDS CPU_SECONDS" and COUNT latencies in seconds, as native doubles.
@@ -47,7 +48,7 @@ static struct connection *connections;
 static long connection_count, depth, in_flight;
 static double rate;
 static unsigned char *frames;
-static size_t frames_size, next_frame;
+static size_t frames_size, next_frame, cycle_start;
 static double *latencies;
 static size_t latency_count, latency_capacity;
 static int poller, timer;
@@ -136,7 +137,7 @@ static void send_request(struct connection *c, double due) {
         require(count > 0, "cannot send a request: %m");
         next_frame += count;
     }
-    next_frame %= frames_size;
+    if (next_frame == frames_size) next_frame = cycle_start;
     c->pending[c->sent++ % depth] = request;
     in_flight++;
 }
@@ -222,6 +223,14 @@ static void run_window(double seconds) {
     fflush(stdout);
 }
 
+static void log_in(struct connection *c, int requests) {
+    for (next_frame = 0; requests > 0; requests--) {
+        send_request(c, 0);
+        while (in_flight) read_responses(c);
+    }
+    cycle_start = next_frame;
+}
+
 static void load_frames(const char *path) {
     struct stat status;
     FILE *file = fopen(path, "rb");
@@ -233,7 +242,7 @@ static void load_frames(const char *path) {
 }
 
 int main(int count, char **arguments) {
-    require(count == 6, "usage: generator FRAMES PORT CONNECTIONS DEPTH RATE");
+    require(count == 7, "usage: generator FRAMES PORT CONNECTIONS DEPTH RATE LOGIN");
     signal(SIGPIPE, SIG_IGN);
     load_frames(arguments[1]);
     connection_count = atol(arguments[3]);
@@ -245,7 +254,10 @@ int main(int count, char **arguments) {
     poller = epoll_create1(0);
     timer = timerfd_create(CLOCK_MONOTONIC, 0);
     watch(timer, NULL);
-    for (long i = 0; i < connection_count; i++) open_connection(&connections[i], atoi(arguments[2]));
+    for (long i = 0; i < connection_count; i++) {
+        open_connection(&connections[i], atoi(arguments[2]));
+        log_in(&connections[i], atoi(arguments[6]));
+    }
     puts("ready");
     fflush(stdout);
     for (double seconds; scanf("%lf", &seconds) == 1;) run_window(seconds);

@@ -100,17 +100,18 @@ def generator(
     depth: int = 1,
     rate: float = 0,
     tls: bool = False,
+    login: Sequence[Request] = (),
 ) -> Iterator[Generator]:
     """Start a generator that sends the requests in a cycle to a loopback port. `depth` is the requests in flight
     per connection. `rate` 0 means a closed loop; at a fixed rate, the connections take turns.
     """
     with tempfile.NamedTemporaryFile(prefix="bench-frames-") as file:
-        for each in requests:
+        for each in (*login, *requests):
             file.write(
                 struct.pack(">iii", each.error_at, each.response_bytes_min, len(each.frame)) + each.frame
             )
         file.flush()
-        numbers = (port, connections, depth, rate)
+        numbers = (port, connections, depth, rate, len(login))
         command = [_executable(tls=tls), file.name, *map(str, numbers)]
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         with subprocess.Popen(command, **pipes) as process:

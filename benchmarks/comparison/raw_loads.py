@@ -8,6 +8,7 @@ from functools import partial
 from benchmarks import frames
 from benchmarks.comparison.generator import Generator, Request, Sample, generator, run_combined, run_together
 from benchmarks.comparison.topics import Topic
+from tests.support.external.apache_kafka import PASSWORD, USER
 
 RunWindow = Callable[[float], Sample]
 
@@ -21,11 +22,14 @@ def _producer(
     frame = frames.produce_frame(topic.name, partition, records=records, size=size)
     requests = [Request(frame=frame, error_at=frames.produce_error_at(topic.name))]
     port = topic.leader_ports[partition]
-    return generator(requests, topic.cluster.tls_ports[port] if tls else port, tls=tls, **options)
+    if not tls:
+        return generator(requests, port, **options)
+    login = [Request(frame=each, error_at=4) for each in frames.login_frames(USER, PASSWORD)]
+    return generator(requests, topic.cluster.tls_ports[port], tls=True, login=login, **options)
 
 
 def _fetcher(
-    topic: Topic, offsets: range, max_bytes: int, *, connections: int
+    topic: Topic, offsets: range, max_bytes: int, **options: int
 ) -> AbstractContextManager[Generator]:
     requests = [
         Request(
@@ -35,7 +39,7 @@ def _fetcher(
         )
         for offset in offsets
     ]
-    return generator(requests, topic.leader_ports[0], connections=connections)
+    return generator(requests, topic.leader_ports[0], **options)
 
 
 def fill(topic: Topic, batches: int, *, partition: int = 0, records: int, size: int) -> None:
@@ -74,14 +78,25 @@ def small_fetch(topic: Topic) -> Iterator[RunWindow]:
         yield fetcher.run
 
 
+def _backlog(topic: Topic) -> range:
+    """Write a backlog, and return the offset of each MiB."""
+    records, size = 64, 1024
+    fill(topic, (BACKLOG_MIB + 1) * MIB // (records * size), records=records, size=size)
+    return range(0, BACKLOG_MIB * MIB // size, MIB // size)
+
+
+@contextmanager
+def backlog_reader(topic: Topic, *, rate: int) -> Iterator[RunWindow]:
+    """Read a backlog in a cycle, at `rate` MiB a second."""
+    with _fetcher(topic, _backlog(topic), MIB, connections=1, rate=rate) as fetcher:
+        yield fetcher.run
+
+
 @contextmanager
 def catch_up(topic: Topic, **live_options: int) -> Iterator[RunWindow]:
     """Read a backlog in a cycle. The operations are those fetches; the latencies are a live producer's."""
-    records, size = 64, 1024
-    fill(topic, (BACKLOG_MIB + 1) * MIB // (records * size), records=records, size=size)
-    offsets = range(0, BACKLOG_MIB * MIB // size, MIB // size)
     with (
-        _fetcher(topic, offsets, MIB, connections=1) as fetcher,
+        _fetcher(topic, _backlog(topic), MIB, connections=1) as fetcher,
         _producer(topic, **live_options) as producer,
     ):
 

@@ -53,7 +53,8 @@ WORKLOADS = {
         title="5,000 zstd records", load=partial(client_loads.compressed, records=5000), partitions=6
     ),
     "tls": Workload(
-        title="produce one 100 B record over TLS", load=partial(raw_loads.produce, connections=64, tls=True)
+        title="produce one 100 B record with TLS and SASL, 64 connections",
+        load=partial(raw_loads.produce, connections=64, tls=True),
     ),
     "smp": Workload(
         title="produce one 100 B record, `--smp 2`",
@@ -88,7 +89,9 @@ WORKLOADS = {
         title="catch-up read of 1 MiB beside a live producer", load=partial(raw_loads.catch_up, **_LIVE)
     ),
     "paced": Workload(
-        title="produce at 1,000 a second", load=partial(raw_loads.produce, **_LIVE), has_fixed_rate=True
+        title="produce at 1,000 a second with TLS and SASL",
+        load=partial(raw_loads.produce, tls=True, **_LIVE),
+        has_fixed_rate=True,
     ),
     "end_to_end": Workload(
         title="end to end, 2,000 a second, 100 partitions",
