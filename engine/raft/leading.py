@@ -28,6 +28,8 @@ from engine.raft.replica import Replica
 from engine.raft.tail import Tail
 
 # Looking a member up on its enum class is slow.
+SMALL_RUN_BYTES, SMALL_RUNS_MAX = 16 * 1024, 2
+"""A follower syncs one request while the next waits, so a third small one would cost CPU and gain no time."""
 _PROBE = ProgressState.PROBE
 _REPLICATE = ProgressState.REPLICATE
 _RESET = ProgressState.RESET
@@ -368,6 +370,13 @@ class LeaderState:
             return loaded
         bytes_max = self.replica.config.append_bytes_max
         run = self._tail.gather(offset, limit, bytes_max)
+        if (
+            run is not None
+            and len(progress.inflight) >= SMALL_RUNS_MAX
+            and run.bytes < SMALL_RUN_BYTES
+            and run.next_offset == log.end_offset
+        ):
+            return None  # it grows until the next acknowledgement
         if run is None and progress.read_offset != offset:
             progress.read_offset = offset
             self.read_requests.append(ReadRequest(progress.node, offset, limit, bytes_max))
