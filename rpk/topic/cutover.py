@@ -104,7 +104,11 @@ def command(
         run.out.warning(warning)
     _report(run, names, sorted(cutover.groups.offsets), verifier.records, blockers, warnings, dry_run=dry_run)
     if blockers:
-        raise Unhealthy("the cutover is blocked", cause=blockers[0])
+        raise Unhealthy(
+            "the cutover is blocked",
+            cause=f"{len(blockers)} obstacle(s)",
+            hint="remove them, or stop the clients when the cutover asks",
+        )
 
 
 def _imported(target: Run, names: list[str]) -> list[str]:

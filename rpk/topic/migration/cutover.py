@@ -6,6 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from engine.model.topic_properties import IMPORT_SOURCE
+from rpk.client import registry
 from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.configs import DELETE, TOPIC, Change
 from rpk.client.users import Users
@@ -14,7 +15,7 @@ from rpk.out.progress import Progress
 from rpk.topic.migration.follow import catch_up
 from rpk.topic.migration.groups import commit_offsets, read_groups
 from rpk.topic.migration.importer import raise_first
-from rpk.topic.migration.topics import extents, import_sources
+from rpk.topic.migration.topics import INTERNAL_PREFIXES, extents, import_sources
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -179,22 +180,44 @@ class Cutover:
             yield f"the positions of share group {_named(self.groups.shared)} are not copied"
         if unchecked := {name for name, _ in self._verifier.unchecked}:
             yield f"{_named(unchecked)} has too many keys to check all of them for missed tombstones"
-        self._importer.renew()
-        try:
-            acls = set(self._importer.source.acls.describe([EVERY_ACL]))
-            if missing := acls.difference(self._importer.destination.acls.describe([EVERY_ACL])):
-                yield f"the destination lacks {len(missing)} ACL(s); move them with rpk cluster export and apply"
-            names = {
-                name
-                for each in acls
-                for kind, _, name in [(each.principal or "").partition(":")]
-                if kind == "User"
-            }
-            if names and (absent := names - {"*", "ANONYMOUS", *Users(target, kafka_only=True).names()}):
-                yield f"{_named(absent)} has ACLs, but no password in the destination: rpk security user create NAME"
-        except RpkError as error:
-            if error.name != "SECURITY_DISABLED":
-                yield f"ACLs and users were not compared: {error.as_json()['message']}"
+        for compare in (self._other_topics, self._subjects, self._access):
+            self._importer.renew()
+            try:
+                yield from compare(target)
+            except RpkError as error:
+                if error.name != "SECURITY_DISABLED":
+                    yield f"not compared: {error.as_json()['message']}"
+
+    def _other_topics(self, _target: Run) -> Iterator[str]:
+        importer = self._importer
+        old, new = (
+            {each.name for each in client.metadata().topics}
+            for client in (importer.source, importer.destination)
+        )
+        others = {
+            name for name in old - importer.topics.active.keys() if not name.startswith(INTERNAL_PREFIXES)
+        }
+        if left := (others - new).union(import_sources(importer.destination, sorted(others & new))):
+            yield f"topic {_named(left)} is not part of this cutover: its clients must stay at the source"
+
+    def _subjects(self, target: Run) -> Iterator[str]:
+        if not self._run.settings.is_default("registry.hosts"):
+            with registry.connect(self._run) as old, registry.connect(target) as new:
+                if missing := set(old.subjects()).difference(new.subjects()):
+                    yield f"the destination lacks subject {_named(missing)}; use rpk cluster export and apply"
+
+    def _access(self, target: Run) -> Iterator[str]:
+        acls = set(self._importer.source.acls.describe([EVERY_ACL]))
+        if missing := acls.difference(self._importer.destination.acls.describe([EVERY_ACL])):
+            yield f"the destination lacks {len(missing)} Kafka ACL(s); move them with rpk cluster export and apply"
+        names = {
+            name
+            for each in acls
+            for kind, _, name in [(each.principal or "").partition(":")]
+            if kind == "User"
+        }
+        if names and (absent := names - {"*", "ANONYMOUS", *Users(target, kafka_only=True).names()}):
+            yield f"{_named(absent)} has ACLs, but no password in the destination: rpk security user create NAME"
 
 
 def _named(names: Iterable[str]) -> str:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.model import EARLIEST, LATEST
-from rpk.out.errors import OperationFailed, RpkError, TransientError
+from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
 from rpk.topic.copy_destination import Destination, topic_configs
 from rpk.topic.copy_reader import Extent
 
@@ -115,6 +115,9 @@ class TopicSet:
         for name, original in originals.items():
             if name in self.active and name in copies and name not in sources:
                 self.stop(name, None)
+            elif name in sources and (origin := sources[name].rpartition(":")[0]) != str(metadata.cluster_id):
+                problem = f"{name} is imported from cluster {origin}, but the selected source is {metadata.cluster_id}"
+                self.stop(name, UsageError(problem, hint="name the source with --profile"))
             elif isinstance(original, RpkError):
                 self.stop(name, source_changed(name, original.message) if name in sources else original)
             else:
@@ -147,7 +150,7 @@ class TopicSet:
                 name="DESTINATION_CONFLICT",
             )
         elif source != identity:
-            raise source_changed(name, "the source topic was recreated, or is in another cluster")
+            raise source_changed(name, "the source topic was recreated")
         elif present < count:
             error = self._destination.topics.set_partitions({name: count}, validate_only=dry_run)[name]
             if error is not None and error.name != "INVALID_PARTITIONS":  # another copy was faster

@@ -127,7 +127,7 @@ def test_group_offsets_lose_their_epoch_and_are_bounded_and_never_rewound(move):
 
 
 def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
-    move.rpk("topic create TOPIC")
+    move.rpk("topic create TOPIC a-forgotten")
     move.rpk("security acl create --allow-principal app --operation read --topic TOPIC")
     move.produce(move.old, b"committed")
     producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic})
@@ -142,9 +142,15 @@ def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
         consumer.subscribe([move.topic])
         assert consumer.poll(30)
         report = move.cutover("--dry-run", status=10)
-        for text in ("transaction is open", "live has members", "app has ACLs, but no password"):
+        for text in (
+            "a-forgotten",
+            "transaction is open",
+            "live has members",
+            "app has ACLs, but no password",
+        ):
             assert text in report
         assert "were not cut over" in move.cutover("--wait-for 100ms", status=3)
+    assert "name the source" in move.rpk("topic cutover TOPIC --to-profile new", status=2, at="new")
     assert "may be incomplete" in move.cutover("--force --yes")
     assert move.produce(move.new, b"v") == [1]
 

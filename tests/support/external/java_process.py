@@ -16,7 +16,7 @@ class JavaProcess:
     """A Java process started by `running`."""
 
     def __init__(self, process: subprocess.Popen[bytes], log_path: Path) -> None:
-        self._process = process
+        self.process = process
         self._log_path = log_path
 
     def log(self) -> str:
@@ -27,7 +27,7 @@ class JavaProcess:
         """Raise AssertionError, with the end of the log, if the program exits or the deadline passes first."""
         deadline = time.monotonic() + WAIT_SECONDS_MAX
         while not condition():
-            assert self._process.poll() is None, f"exited before {description}:\n{self.log()[-6000:]}"
+            assert self.process.poll() is None, f"exited before {description}:\n{self.log()[-6000:]}"
             assert time.monotonic() < deadline, f"timed out before {description}:\n{self.log()[-6000:]}"
             time.sleep(0.5)
 
