@@ -159,10 +159,13 @@ def _moves(command: commands.MoveReplicas, decision: Decision) -> Iterator[Effec
 
 
 def _deploy(command: commands.DeployTransform, _decision: Decision) -> Iterator[Effect]:
+    if command.validate_only:  # every deployment begins with this check
+        return
     transform = command.transform
     details = {
         "input": transform.input_topic,
         "outputs": transform.output_topics,
+        "on_write": transform.on_write,
         "sha256": transform.code.sha256,
     }
     yield Effect("transform", transform.name, "deploy", details)

@@ -67,6 +67,6 @@ class HttpAudit:
         )
         effects = list(effect_events(request, submissions))
         if self._service in types and not effects:
-            log.note(request)
+            log.note(request._replace(is_dry_run=any(each.is_dry_run for each in submissions)))
         if self._service in types or MANAGEMENT in types:
             log.note_effects(effects)

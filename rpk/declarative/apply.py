@@ -99,7 +99,8 @@ def _apply(run: Run, session: Session, revert_file: str, hosts: HostPlan | None)
         _confirm(run, steps, f"Apply to cluster {cluster_id}", session.plan)
         session.skip_finished_steps()
         saved = session.save_revert_file(revert_file)
-        run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
+        profile = f" --profile {shlex.quote(run.options.profile)}" if run.options.profile else ""
+        run.out.notice(f"to revert: rpk cluster apply{profile} --prune -f {shlex.quote(saved)}")
         known = len(session.plan.notes)
         outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
         for note in session.plan.notes[known:]:
