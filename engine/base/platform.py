@@ -6,7 +6,9 @@ import os
 import resource
 import sys
 import time
+from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 
 IS_MACOS = sys.platform == "darwin"
 
@@ -44,6 +46,27 @@ else:
     def sync_data(handle: int) -> None:
         """Flush a file's data, and the metadata that is needed to read it."""
         os.fdatasync(handle)
+
+
+def write_out(handle: int, position: int, count: int) -> None:
+    """Send a range of dirty pages to the device and wait, without making them durable. Does nothing if unsupported."""
+    # Waiting consumes the file's write error, so a later sync would succeed: it must be raised here.
+    if not IS_MACOS and (code := _sync_file_range()(handle, position, count)) not in (
+        0,
+        errno.ENOSYS,
+        errno.EPERM,
+    ):
+        raise OSError(code, os.strerror(code))
+
+
+@cache
+def _sync_file_range() -> Callable[[int, int, int], int]:
+    import ctypes
+
+    function = ctypes.CDLL(None, use_errno=True).sync_file_range
+    function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
+    write_and_wait = 7
+    return lambda *arguments: ctypes.get_errno() if function(*arguments, write_and_wait) else 0
 
 
 def linux_only(feature: str) -> str | None:

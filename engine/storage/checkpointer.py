@@ -209,7 +209,7 @@ class Checkpointer:
 
     def _sync_one(self, target: _Target) -> FailedSync | None:
         try:
-            sync_files(self._context.disk, self._context.files, target.dirty)
+            sync_files(self._context.disk, self._context.files, target.dirty, paced=True)
             for _, path, data in target.indexes:
                 replace_file(self._context.disk, path, data)
         except OSError as error:

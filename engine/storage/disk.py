@@ -23,6 +23,7 @@ Syncs = Callable[[], list[OSError | None]]
 _DSYNC: int | None = getattr(os, "RWF_DSYNC", None)
 """None where Python was built for an older C library, as conda's is, whatever this host has."""
 _IOV_MAX = 1024
+_WRITE_BACK_BYTES = 512 << 10
 _SYNC_THREADS = 8
 
 
@@ -68,6 +69,10 @@ class Disk(Protocol):
 
     def sync(self, handle: int) -> None:
         """Make all earlier writes to the file durable (fdatasync)."""
+        ...
+
+    def write_back(self, handle: int, start: int, end: int) -> None:
+        """Write a range out in small steps before a background `sync`, whose burst would delay acknowledgements."""
         ...
 
     def begin_syncs(self, handles: Sequence[int]) -> Syncs:
@@ -181,6 +186,10 @@ class HostDisk:
 
     def sync(self, handle: int) -> None:
         platform.sync_data(handle)
+
+    def write_back(self, handle: int, start: int, end: int) -> None:
+        for position in range(start, end - _WRITE_BACK_BYTES, _WRITE_BACK_BYTES):
+            platform.write_out(handle, position, _WRITE_BACK_BYTES)
 
     def begin_syncs(self, handles: Sequence[int]) -> Syncs:
         """Sync the files in parallel threads: ext4 and XFS merge concurrent syncs into one journal commit."""

@@ -55,6 +55,7 @@ class ReservedDisk:
         self.status = disk.status
         self.read = disk.read
         self.sync = disk.sync
+        self.write_back = disk.write_back
         self.begin_syncs = disk.begin_syncs
         self.sync_directory = disk.sync_directory
         self.list_directory = disk.list_directory

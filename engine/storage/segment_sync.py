@@ -31,13 +31,15 @@ FailLog = Callable[[Log, StorageError], None]
 """The signature of `Storage.fail`."""
 
 
-def sync_files(disk: Disk, files: OpenFiles, unsynced: Iterable[Unsynced]) -> None:
+def sync_files(disk: Disk, files: OpenFiles, unsynced: Iterable[Unsynced], *, paced: bool = False) -> None:
     """Sync the files of segments; files removed meanwhile are skipped. Raises `OSError`."""
-    for _, path, _ in unsynced:
+    for segment, path, size in unsynced:
         try:
             file = files.get(path)  # referenced during the sync, or an eviction would close it
         except FileNotFoundError:
             continue
+        if paced:
+            disk.write_back(file.fd, segment.synced_bytes, size)
         disk.sync(file.fd)
 
 

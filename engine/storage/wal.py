@@ -148,6 +148,7 @@ class Wal:
         try:
             for position in range(0, size, len(_ZEROS)):
                 disk.write(handle, [_ZEROS[: size - position]], position)
+            disk.write_back(handle, 0, size)
             disk.sync(handle)
             disk.sync_directory(self._directory)
         except OSError:

@@ -219,6 +219,9 @@ class SimulatedDisk:
             file.synced = bytearray(file.data)
             file.writes = []
 
+    def write_back(self, handle, start, end):
+        """Makes nothing durable."""
+
     def begin_syncs(self, handles):
         errors = []
         for handle in handles:

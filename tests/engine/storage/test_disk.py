@@ -22,3 +22,13 @@ def test_durable_write_reaches_the_right_file_and_position(tmp_path, monkeypatch
         assert disk.read(handle, 8, 0) == f"..{name}x..y.".encode()
         disk.close(handle)
     assert set(os.listdir("/proc/self/fd")) == before
+
+
+def test_paced_write_back_raises_the_error_that_a_later_sync_would_miss(tmp_path):
+    disk = module.HostDisk()
+    handle = disk.open(str(tmp_path / "segment"), create=True)
+    disk.write(handle, [bytes(2 << 20)], 0)
+    disk.write_back(handle, 0, 2 << 20)
+    disk.close(handle)
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        disk.write_back(-1, 0, 2 << 20)
