@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
 	@echo "make lint      check style, types and import layers"
-	@echo "make check     lint, and run the tests that start no broker (needs no compiler or system package)"
+	@echo "make check     run a one-minute sample of the tests (needs no compiler or system package)"
 	@echo "make test      lint, and run the whole test suite"
 	@echo "make wheel     build a compiled wheel for PYTHON in dist/"
 	@echo "make dist      build a self-contained executable, a wheel and a .deb in dist/"
@@ -94,10 +94,14 @@ $(CACHED): $(DEV)
 peers: $(DEV)
 	@tests/support/install-peers.sh
 
-check: $(DEV)
-	@$(MAKE) $(PAIRED) $(CACHED) $(LINTS)
-	CI= $(BIN)/python -m pytest -n auto --maxprocesses 8 --dist worksteal --no-broker --hypothesis-profile check \
-		-m "not (soak or interop or chaos or root)" -q -rfE
+SAMPLE := tests/test_main_uses.py tests/rpk/tune/test_commands.py tests/rpk/tune/test_journal.py \
+	tests/engine/wire/test_record_batch.py tests/engine/raft/test_paper.py tests/engine/storage/test_recovery_plan.py \
+	tests/engine/storage/test_storage.py tests/simulation/test_recovery_schedules.py \
+	tests/engine/coordinator/groups/test_consumer_groups.py
+
+check: $(STAMP)
+	@$(LOCKED) $(PIP) install --quiet pytest pytest-timeout hypothesis
+	CI= $(BIN)/python -m pytest --hypothesis-profile check -q $(SAMPLE)
 
 test: $(DEV)
 	@$(MAKE) --no-print-directory --jobs 3 install peers $(LINTS) $(CACHED)

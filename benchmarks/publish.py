@@ -37,7 +37,7 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
         texts[page.with_name("latency.svg")] = latency_plot(compared)
         image = "\n\n![Latency by percentile at fixed rates]({}latency.svg)"
         fill(page, "comparison", tables.comparison(compared) + image.format(""))
-        fill(readme, "comparison", tables.summary(compared) + image.format("docs/"))
+        fill(readme, "comparison", tables.summary(compared))
     if grown:
         fill(page, "growth", tables.growth(grown))
     for path, text in texts.items():

@@ -14,7 +14,7 @@ COLUMNS = {RATE: "operations/s", CPU: "broker CPU per operation, µs", P50: "p50
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
-ORIGIN = "commit, date"
+HEADLINES = ("paced", "tls", "large", "fetch", "commit")
 
 
 def number(value: float) -> str:
@@ -62,11 +62,10 @@ def comparison(results: Sequence[Result]) -> str:
                 _title(result),
                 *(_entry(result, sides, figure) for figure in COLUMNS),
                 _warm_up(result),
-                _origin(result.run),
             ]
             for result in group
         ]
-        parts.append(_table([size_name(brokers), *COLUMNS.values(), "Kafka's warm-up", ORIGIN], rows))
+        parts.append(_table([size_name(brokers), *COLUMNS.values(), "Kafka's warm-up"], rows))
     failures = [
         f"- Failed: {_title(result)}, {size_name(result.facts['brokers'])}, {side}: {reason.splitlines()[0]}"
         for result in results
@@ -76,21 +75,19 @@ def comparison(results: Sequence[Result]) -> str:
 
 
 def summary(results: Sequence[Result]) -> str:
-    """Return the README's table: broker CPU per operation relative to Kafka, one comparison per entry."""
-    columns = [(brokers, side) for brokers in by_size(results) for side in (FSYNC, CACHED)]
-    rows: dict[str, list[str]] = {}
-    for result in results:
-        row = rows.setdefault(_title(result), ["not measured"] * len(columns))
-        for side in (FSYNC, CACHED):
-            row[columns.index((result.facts["brokers"], side))] = _relative_cpu(result, side)
+    """Return the README's table: the headline cells of the largest cluster, with default settings."""
+    brokers, group = max(by_size(results).items())
+    rows = [
+        [_title(result), *(_entry(result, (FSYNC, KAFKA), figure) for figure in COLUMNS)]
+        for name in HEADLINES
+        for result in group
+        if result.facts["workload"] == name
+    ]
     introduction = (
-        f"Broker CPU per operation, compared with Apache Kafka {_all_values(results, 'kafka')} "
-        f"on {_all_values(results, 'cores')} cores; less is better. "
-        "By default this broker syncs each write to disk (fsync). "
-        "With `write.caching=true` it does not, which matches Kafka's default."
+        f"Each entry is **this broker / Apache Kafka {_all_values(results, 'kafka')}**, with default settings on "
+        f"{_all_values(results, 'cores')} cores. This broker syncs every write to disk, and Kafka does not. Bold marks a loss."
     )
-    header = ["operation", *(f"{size_name(brokers)}, {side}" for brokers, side in columns)]
-    table = _table(header, [[title, *row] for title, row in rows.items()])
+    table = _table([size_name(brokers), *COLUMNS.values()], rows)
     caveats = _score(results)
     unsteady = sum(not result.facts.get("steady") for result in results)
     if unsteady:
@@ -98,7 +95,7 @@ def summary(results: Sequence[Result]) -> str:
             f" In {unsteady} cases Kafka was not steady after its warm-up, which can favor this broker."
         )
     if len({result.run["commit"] for result in results}) > 1:
-        caveats += " The cases were measured at different commits, which the full tables name."
+        caveats += " The cases were measured at different commits."
     return f"{introduction}\n\n{table}\n\n{caveats}"
 
 
@@ -116,10 +113,9 @@ def growth(results: Sequence[Result]) -> str:
                     next(iter(result.medians)),
                     figure,
                     *values,
-                    _origin(result.run),
                 ]
             )
-    table = _table(["cost", "usual size", "figure", "usual", "ten times", "factor", ORIGIN], rows)
+    table = _table(["cost", "usual size", "figure", "usual", "ten times", "factor"], rows)
     return f"{table}\n\n{_runs(results)}"
 
 
@@ -151,12 +147,10 @@ def _all_values(results: Sequence[Result], field: str) -> str:
 
 
 def _score(results: Sequence[Result]) -> str:
-    compared = [result for result in results if {CACHED, KAFKA} <= result.medians.keys()]
-    cpu, p50, p99 = (
-        sum(is_loss(result, CACHED, figure) for result in compared) for figure in (CPU, P50, P99)
-    )
+    compared = [result for result in results if {FSYNC, KAFKA} <= result.medians.keys()]
+    cpu, p50, p99 = (sum(is_loss(result, FSYNC, figure) for result in compared) for figure in (CPU, P50, P99))
     return (
-        f"With `write.caching=true`, this broker uses more CPU than Kafka in {cpu} of {len(compared)} cases, "
+        f"With its defaults, this broker uses more CPU than Kafka in {cpu} of {len(compared)} cases, "
         f"and has a higher p50 in {p50} and a higher p99 in {p99}."
     )
 
@@ -178,18 +172,6 @@ def _entry(result: Result, sides: Sequence[str], figure: str) -> str:
             text += "†"
         texts.append(text)
     return " / ".join(texts)
-
-
-def _relative_cpu(result: Result, side: str) -> str:
-    """Compare a side's CPU per operation with Kafka's, using the rounded figures that the full tables print."""
-    compared = result.medians.get(side), result.medians.get(KAFKA)
-    if not all(compared):
-        return "no result"
-    ours, theirs = (float(number(figures[CPU]).replace(",", "")) for figures in compared)
-    if ours == theirs:
-        return "same"
-    percent = round(abs(ours / theirs - 1) * 100)
-    return f"{percent or '<1'}% {'more' if ours > theirs else 'less'}"
 
 
 def _warm_up(result: Result) -> str:

@@ -6,6 +6,7 @@ import os
 import signal
 import sys
 import time
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -13,10 +14,10 @@ from hypothesis import settings
 
 from tests.support import properties  # noqa: F401  # registers the profiles
 from tests.support.brokers.broker import ROOT, BrokerProcess
-from tests.support.brokers.forked_broker import ForkServer
+from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
 
-pytest_plugins = ["tests.support.brokers.no_broker", "tests.support.journal", "tests.support.skips"]
+pytest_plugins = ["tests.support.journal", "tests.support.skips"]
 
 settings.load_profile("test")
 
@@ -78,6 +79,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 _running: dict[str, float] = {}
 """Monotonic start time of each running test, across all xdist workers."""
 _failed: list[str] = []
+_seconds_by_file: Counter[str] = Counter()
 
 
 def pytest_runtest_logstart(nodeid: str) -> None:
@@ -89,9 +91,12 @@ def pytest_runtest_logfinish(nodeid: str) -> None:
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """Record failed tests, to report them if the run is terminated early."""
+    """Name a failed test at once, since the run may be interrupted before its summary."""
+    _seconds_by_file[report.nodeid.partition("::")[0]] += report.duration
     if report.failed:
         _failed.append(report.nodeid)
+        if "PYTEST_XDIST_WORKER" not in os.environ:
+            print(f"\nfailed: {report.nodeid}", flush=True)
 
 
 def _report_and_exit(config: pytest.Config) -> None:
@@ -107,7 +112,10 @@ def _report_and_exit(config: pytest.Config) -> None:
 
 
 def pytest_terminal_summary(terminalreporter) -> None:
-    """Say how to replay a failed run."""
+    """List the slowest files of a large run, and say how to replay a failed one."""
+    if len(_seconds_by_file) > 100:
+        for name, seconds in _seconds_by_file.most_common(20):
+            terminalreporter.write_line(f"{seconds:5.0f} s  {name}")
     if _failed:
         terminalreporter.write_line(f"replay with RPK_SEED={FIRST_SEED}")
 
@@ -153,7 +161,8 @@ def orphans() -> dict[int, str]:
 @pytest.fixture(scope="session", autouse=True)
 def _broker_fork_server():
     """Let `BrokerProcess` fork its brokers from a process that has imported the engine."""
-    BrokerProcess.fork_server = server = ForkServer({**os.environ, "PYTHONPATH": str(ROOT)})
+    server = ForkServer({**os.environ, "PYTHONPATH": str(ROOT)})
+    BrokerProcess.fork_server = None if EXECUTES else server
     yield
     server.close()
 

@@ -240,21 +240,19 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     assert row in page
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
-    assert "| operation | 1 broker, fsync | 1 broker, write.caching |" in readme
-    assert "| produce at 1,000 a second | 40% more | 20% less |" in readme
+    assert "| **500** / 1,000 | **70** / 50 | **3** / 2 | **3** / 2 |" in readme
+    assert "more CPU than Kafka in 1 of 1 cases" in readme
     assert "Kafka was not steady" in readme
     assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 3
 
 
-@pytest.mark.parametrize(
-    ("cpu", "entry"), [(500.2, "same"), (501, "<1% more"), (1700, "240% more"), (None, "no result")]
-)
+@pytest.mark.parametrize(("cpu", "entry"), [(500.2, "500"), (501, "**501**"), (None, "no result")])
 def test_the_summary_shows_ties_small_losses_and_failed_sides(cpu, entry):
     cell = Cell("paced", facts={"workload": "paced", "brokers": 1, "steady": True})
     for side, value in {FSYNC: cpu, CACHED: 250, KAFKA: 500}.items():
         if value is not None:
             cell.add(side, [Window(value=figures(cpu=value), seconds=1, steal_percent=0)])
-    assert f"| {entry} | 50% less |" in tables.summary(summarize(RUN, [cell]))
+    assert f"| {entry} / 500 |" in tables.summary(summarize(RUN, [cell]))
 
 
 def save_run(path, commit, workload, sides):
@@ -270,8 +268,8 @@ def test_publishing_a_partial_run_keeps_the_other_cells(root):
     sides = {FSYNC: {RATE: 9, CPU: 2}, KAFKA: {RATE: 8, CPU: 4}}  # one bundled side, and no latencies
     publish([save_run(root / "new.json", "def", "perf_consume", sides)], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    assert "| 5 s, not steady | `abc`, 2026-01-02 |" in page
-    assert "| 9 / 9 / 8 | 2 / 2 / 4 | not reported | not reported | none | `def`, 2026-03-04 |" in page
+    assert "| 5 s, not steady |" in page
+    assert "| 9 / 9 / 8 | 2 / 2 / 4 | not reported | not reported | none |" in page
     assert "different commits" in (root / "README.md").read_text()
 
     publish([save_run(root / "new.json", "def", "paced", {FSYNC: figures(cpu=7)})], root)

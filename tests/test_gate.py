@@ -42,12 +42,3 @@ def test_other_skips_are_accepted(request, tmp_path, source, ci):
     done = run_pytest(request, tmp_path, source, ci=ci)
     assert done.returncode == 0
     assert "1 passed, 1 skipped" in done.stdout
-
-
-def test_run_without_brokers_counts_skips_by_reason(request, tmp_path):
-    starts = "import subprocess\ndef test_start():\n    subprocess.run(['false', 'engine.node'])"
-    options = ["-p", "tests.support.brokers.no_broker", "--no-broker"]
-    done = run_pytest(request, tmp_path, f"{SKIPS['call']}\n{starts}", *options, ci="")
-    assert done.returncode == 0
-    assert "1 starts a broker\n" in done.stdout
-    assert "1 kcat is not installed\n" in done.stdout

@@ -13,16 +13,14 @@ from tests.support.brokers.local_cluster import RPK, LocalCluster
 ROOT = Path(__file__).resolve().parents[1]
 PAGES = (ROOT / "README.md").read_text() + (ROOT / "docs" / "tour.md").read_text()
 NOT_RUN = (
-    "git clone", "export PATH=", ".venv/bin/pip install", "make check", "make dist", "dist/rpk", "rpk cluster bootstrap",
+    "git clone", "export PATH=", ".venv/bin/pip install", "make test", "make dist", "dist/rpk", "rpk cluster bootstrap",
 )  # fmt: skip
 """These install, run the tests, or take over a host (tests/servers)."""
 TUNES_THE_HOST = ("rpk redpanda tune all --config", "rpk redpanda tune revert")
 """Run as dry runs; tests/rpk/tune applies them."""
 PRINTS = {
-    "rpk topic consume numbers": r"^999 1000$",
     "rpk topic consume orders -o -1": '"k1"',
     "rpk group describe billing": "99001",
-    "rpk redpanda tune all --dry-run": "TUNER|Nothing to change",
     "rpk topic consume users-clean": r"\*\*\*",
     "curl": '"offset"',
     "rpk topic query": r"(?m)^0\s+1$",

@@ -21,6 +21,8 @@ PRELOADED = ("engine.node.host", "engine.admin.app", "engine.http.protocol", "uv
 """Only modules that every broker imports, so that optional subsystems still import their own."""
 STARTUP_VARIABLES = ("ENGINE_", "PYTHON", "LD_", "MALLOC_", "LC_", "LANG", "TZ", "SSL_")
 """Prefixes of the environment variables that are read before or during the imports."""
+EXECUTES = bool(os.environ.get("RPK_TEST_EXECUTE"))
+"""Whether brokers and commands are executed instead of forked, as in `make soak`."""
 
 
 def _startup_variables(environment):
