@@ -166,7 +166,9 @@ def run_part(name: str, run: Run) -> None:
     command += [f"--hypothesis-seed={run.seed}", f"--numprocesses={part.workers}", "--dist=loadgroup"]
     started = time.monotonic()
     try:
-        status = subprocess.call(command, cwd=ROOT, env=os.environ | {"RPK_SEED": str(run.seed)})
+        status = subprocess.call(
+            command, cwd=ROOT, env=os.environ | {"RPK_SEED": str(run.seed), "RPK_TEST_EXECUTE": "1"}
+        )
         counts = outcomes(name)
         if status in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED) and not counts["failed"]:
             run.status = "passed" if counts["passed"] else "skipped"

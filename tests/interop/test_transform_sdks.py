@@ -21,43 +21,35 @@ pytestmark = [pytest.mark.interop, pytest.mark.timeout(600)]
 needs_go = pytest.mark.skipif(shutil.which("go") is None, reason="go is not installed")
 
 HERE = Path(__file__).parent
-RUST_TARGET = "wasm32-wasip1"
 GO_SDK = "github.com/redpanda-data/redpanda/src/transform-sdk/go/transform"
-CARGO = """
-[package]
-name = "transform"
-version = "0.1.0"
-edition = "2021"
-
-[dependencies]
-redpanda-transform-sdk = "1.1"
-"""
 
 
 def run(*words: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(words, cwd=cwd, capture_output=True, text=True)
 
 
+def build_rust(directory, replaced=()):
+    """Build with Debian's toolchain. Its cargo has no sparse index, so the one on PATH fetches the SDK."""
+    if not list(Path("/usr/lib/rustlib").glob("wasm32-wasi*")):
+        pytest.skip("rustc has no target for WASI: apt-get install cargo libstd-rust-dev-wasm32 lld")
+    write_project(directory, "rust", replaced)
+    vendored = subprocess.run(["cargo", "vendor"], cwd=directory, check=True, stdout=subprocess.PIPE)
+    (directory / ".cargo").mkdir()
+    (directory / ".cargo" / "config.toml").write_bytes(vendored.stdout)
+    (directory / "Cargo.lock").unlink()
+    return build_project(
+        directory, {"PATH": "/usr/bin:/bin", "HOME": str(directory), "PYTHONPATH": str(HERE.parents[1])}
+    )
+
+
 @pytest.fixture(scope="module")
-def rust_module() -> bytes:
-    if shutil.which("cargo") is None:
-        pytest.skip("cargo is not installed")
-    with locked("transform-sdk-rust") as cache:
-        project = cache / "transform-sdk-rust"
-        (project / "src").mkdir(parents=True, exist_ok=True)
-        libraries = run("rustc", "--print", "target-libdir", "--target", RUST_TARGET, cwd=project)
-        if libraries.returncode or not Path(libraries.stdout.strip()).exists():
-            pytest.skip(f"rustc has no target {RUST_TARGET}: rustup target add {RUST_TARGET}")
-        (project / "Cargo.toml").write_text(CARGO)
-        shutil.copy(HERE / "transform.rs", project / "src" / "main.rs")
-        if (
-            not (project / "Cargo.lock").exists()
-            and (fetched := run("cargo", "fetch", cwd=project)).returncode
-        ):
-            pytest.skip(f"the SDK cannot be fetched: {fetched.stderr.strip().splitlines()[-1]}")
-        built = run("cargo", "build", "--offline", "--release", f"--target={RUST_TARGET}", cwd=project)
-        assert built.returncode == 0, built.stderr
-        return (project / "target" / RUST_TARGET / "release" / "transform.wasm").read_bytes()
+def rust_module(tmp_path_factory) -> bytes:
+    return build_rust(tmp_path_factory.mktemp("rust"), {"src/main.rs": (HERE / "transform.rs").read_text()})
+
+
+@pytest.mark.soak
+def test_a_new_rust_project_runs_unchanged(tmp_path):
+    assert written(transform(build_rust(tmp_path), [(b"k", b"v")])) == [(0, b"k", b"v")]
 
 
 def test_rust_sdk_transform_filters_routes_and_logs(rust_module):
@@ -115,11 +107,14 @@ func main() {{
 """
 
 
-def build_project(directory, language, replaced=(), environment=None):
-    """Build a new project with the CLI, and return its module."""
+def write_project(directory, language, replaced):
     for name, text in (project_files(language, "example") | dict(replaced)).items():
         (directory / name).parent.mkdir(exist_ok=True)
         (directory / name).write_text(text)
+
+
+def build_project(directory, environment=None):
+    """Build a project with the CLI, and return its module."""
     subprocess.run(
         [sys.executable, "-m", "rpk.cli.main", "transform", "build"],
         cwd=directory,
@@ -136,7 +131,8 @@ def build_project(directory, language, replaced=(), environment=None):
     ids=["template", "registry"],
 )
 def test_go_with_the_sdk(tmp_path, replaced, expected):
-    module = build_project(tmp_path, "go", replaced)
+    write_project(tmp_path, "go", replaced)
+    module = build_project(tmp_path)
     with BrokerProcess(tmp_path / "broker") as broker:
         transforms = Transforms(broker)
         transforms.create("in", "out")

@@ -18,8 +18,8 @@ ACCEPTED = re.compile(
             r"not on a disk|calls of this machine are not known|on Linux only|only Linux|other systems",
             # Programs that the project does not install.
             r"\b(docker|podman)\b|\b(groff|strace|systemd-analyze|cargo) is not installed|mkfs\.ext4|azurite",
-            # Redpanda's transform SDKs need a Rust target and a Go module that not every mirror has.
-            r"rustc has no target|the SDK cannot be fetched",
+            # Redpanda's transform SDK for Rust needs Debian's toolchain, which is large.
+            r"rustc has no target",
             r"the hot tests run interpreted already",
         )
     )

@@ -38,11 +38,9 @@ def test_range_assignment_matches_kafka_python(subscriptions, counts):
 
 
 @given(st.binary(max_size=60))
-def test_malformed_assignment_is_rejected(data):
-    try:
-        decode_assignment(data)
-    except ValueError:
-        return
+def test_an_assignment_with_more_topics_than_bytes_is_rejected(data):
+    with pytest.raises(ValueError):
+        decode_assignment(b"\0\0\0\0\0\x40" + data)
 
 
 def test_assignment_with_false_counts_is_rejected():

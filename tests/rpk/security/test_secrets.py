@@ -69,7 +69,7 @@ def test_passwords_do_not_leak_to_output_logs_or_data_files(invoke, broker, home
         run("app", GUESSED, "topic", "list", *more, statuses=(4,))
     run("app", GUESSED, "cluster", "config", "get", "superusers", statuses=(4,))
     run("admin", FIRST, "security", "user", "create", "app", "--password", GUESSED, statuses=(1,))
-    run("admin", FIRST, "cluster", "config", "set", "cloud_storage_secret_key", KEY, statuses=(0, 1))
+    run("admin", FIRST, "cluster", "config", "set", "cloud_storage_secret_key", KEY)
     run("admin", FIRST, "cluster", "config", "export", "--filename", home / "export.yaml", "--all")
     run("admin", FIRST, "cluster", "config", "list", "--all")
     run("admin", FIRST, "cluster", "config", "get", "cloud_storage_secret_key")

@@ -293,7 +293,8 @@ def test_check_rows_and_exit_codes(invoke, tree, golden):
 
 def test_check_passes_after_tuning(invoke, tree):
     root = tree("ec2_ena")
-    assert invoke("redpanda", "tune", "all", "--root", root).status in (0, 1)
+    tuned = invoke("redpanda", "tune", "all", "--root", root)
+    assert (tuned.status, "fstrim unsupported: systemd is not running" in tuned.stderr) == (1, True)
     rows = json.loads(invoke("redpanda", "check", "--root", root, "--format", "json").stdout)["checks"]
     failed = {row["name"] for row in rows if row["passed"] is False}
     assert failed <= {"io_config", "free_space"}

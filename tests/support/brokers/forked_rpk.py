@@ -49,6 +49,10 @@ def forked_rpk_program():
     with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listener:
         address, program = f"{folder}/socket", Path(folder, "bin", "rpk")
         program.parent.mkdir()
+        if os.environ.get("RPK_TEST_EXECUTE"):
+            program.symlink_to(Path(sys.executable).with_name("rpk"))
+            yield program
+            return
         program.write_text(CLIENT.format(python=sys.executable, address=address))
         program.chmod(0o755)
         listener.bind(address)

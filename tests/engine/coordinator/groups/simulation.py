@@ -1,9 +1,8 @@
 """Seeded simulations of a consumer group and a streams group: one group shard, its log and model clients."""
 
-import math
 import random
+from collections import Counter
 from itertools import count
-from unittest.mock import patch
 from uuid import UUID
 
 from engine.base.clock import ManualClock
@@ -131,6 +130,9 @@ class World:
             self.shard.replay(key, value)
         self.shard.loaded()
         self.writes = []
+        self.full_heartbeats = Counter()
+        self.excused = set()
+        """Members that missed so many responses in a row that exclusive ownership is not promised (ADR 37)."""
         self.waiting = {}
 
     # --- events ----------------------------------------------------------------------------------------------
@@ -159,6 +161,10 @@ class World:
             )
 
     def send(self, member, request, handler, *, may_lose_responses):
+        streak = self.full_heartbeats[member.member_id] + 1 if getattr(request, "is_full", False) else 0
+        self.full_heartbeats[member.member_id] = streak
+        if streak > membership.FULL_HEARTBEATS_MAX:
+            self.excused.add(member.member_id)
         token = next(self.tokens)
         self.waiting[token] = member, request
         member.pending_token = token
@@ -235,6 +241,8 @@ class World:
         for member in self.members:
             if group is None or member.member_id not in group.members:
                 continue  # removed; its next heartbeat will be rejected
+            if member.member_id in self.excused:
+                continue
             for partition in member.owned:
                 assert partition not in owners, f"{partition} of {owners[partition]} and {member.member_id}"
                 owners[partition] = member.member_id
@@ -252,13 +260,8 @@ class World:
         }
         assert sorted(partition for member in self.members for partition in member.owned) == sorted(expected)
 
-    @patch.object(membership, "FULL_HEARTBEATS_MAX", math.inf)
     def run(self, events):
-        """Inject random events, checking ownership after each, and then let the group converge.
-
-        The fallback for clients that send only full heartbeats is off. It gives up exclusive ownership for a
-        member that misses many responses in a row (ADR 37), and `test_consumer_groups.py` covers it.
-        """
+        """Inject random events, checking ownership after each, and then let the group converge."""
         for _ in range(events):
             self.random_event()
             self.check_owners()

@@ -20,7 +20,7 @@ class Rpk:
             name: value
             for name, value in os.environ.items()
             if not name.startswith(("RPK_", "REDPANDA_", "XDG_"))
-        } | {"RPK_BROKERS": brokers, "HOME": str(home), "PYTHONUNBUFFERED": "1"}
+        } | {"RPK_BROKERS": brokers, "HOME": str(home), "PYTHONUNBUFFERED": ""}
         self.brokers = brokers
         self.forked_program = forked_program
 
