@@ -9,14 +9,15 @@ coordinator's error codes for older clients.
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from engine.partition.partition import TRANSACTIONS_V2_PRODUCE_VERSION
+from engine.partition.verification import TRANSACTIONS_V2_PRODUCE_VERSION
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
 
 if TYPE_CHECKING:
     from engine.kafka.context import Services
     from engine.model.ids import TopicPartition
-    from engine.partition.partition import Partition, Verification
+    from engine.partition.partition import Partition
+    from engine.partition.verification import Verification
 
     _Pending = Sequence[tuple[Partition, Verification]]
 

@@ -2,7 +2,9 @@ cimport cython
 
 cimport engine.metrics.kafka as kafka_metrics
 cimport engine.partition.append_checks as append_checks
+cimport engine.partition.producer_replay as producer_replay
 cimport engine.partition.producer_state as producer_state
+cimport engine.partition.verification as txn_verification
 cimport engine.partition.waiters as partition_waiters
 cimport engine.storage.log as storage_log
 cimport engine.storage.read_plan as read_plan
@@ -18,9 +20,8 @@ cdef class Appended:
 cdef class Partition:
     cdef public object _clock
     cdef public int _led_epoch
-    cdef bint _producers_stale
+    cdef producer_replay.ProducerReplay _replay
     cdef object _gaps
-    cdef list _unsynced
     cdef append_checks.BatchRules _rules
     cdef public object config
     cdef public kafka_metrics.PartitionCounters counters

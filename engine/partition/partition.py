@@ -15,8 +15,10 @@ from uuid import UUID
 
 # Modules, not names: their .pxd files bind the same names to C when compiled.
 import engine.partition.append_checks as append_checks
+import engine.partition.producer_replay as producer_replay
 import engine.partition.producer_state as producer_state
 import engine.partition.sequence_gaps as sequence_gaps
+import engine.partition.verification as txn_verification
 import engine.partition.waiters as partition_waiters
 import engine.wire.batch_header as batch_header
 from engine.base.clock import Clock, expiry_ms, stamp_ms
@@ -27,12 +29,11 @@ from engine.partition.commit_queue import CommitCallback
 from engine.partition.errors import PartitionError
 from engine.partition.imports import append_run
 from engine.partition.min_insync import SMALLEST_MAJORITY, MinInsyncWaiters
-from engine.partition.recovery import decode_producer_state, record_batch, restore_producers
+from engine.partition.recovery import decode_producer_state
 from engine.partition.timestamps import ListedOffset, find_offset
 from engine.partition.transactions import AbortedTransaction, Transactions
 from engine.raft.errors import RaftRefusal, TooMuchInFlight
 from engine.storage.errors import DamagedRecords, OffsetOutOfRange, StorageError
-from engine.storage.snapshots import Snapshot
 from engine.wire.batch_header import stamp_append_time
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -42,6 +43,7 @@ from engine.wire.restored_batches import restored_batches
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from engine.partition.verification import Verification
     from engine.raft.group import Group
     from engine.storage.log import Log
     from engine.storage.lookup import BatchSearch, Found
@@ -54,8 +56,6 @@ _log = logging.getLogger(__name__)
 OUTCOME_UNKNOWN_S = 2.0
 """How long produce requests wait to learn whether their batch was committed, after this replica stops leading."""
 ACKS_ALL = -1
-TRANSACTIONS_V2_PRODUCE_VERSION = 12
-"""The first Produce version that uses transactions V2, in which each transaction has its own epoch (KIP-890)."""
 READ_UNCOMMITTED = 0
 READ_COMMITTED = 1
 
@@ -85,24 +85,6 @@ class Appended:
         return hash((self.base_offset, self.next_offset))
 
 
-class Verification:
-    """A pending check with the coordinator that a producer's transaction includes this partition.
-
-    It is valid only while it is in `Partition.verifications`. A marker removes it, so that a late
-    confirmation cannot reopen a transaction that has ended.
-    """
-
-    __slots__ = ("confirmed", "epoch", "waiting")
-
-    def __init__(self, epoch: int) -> None:
-        self.epoch = epoch
-        """The producer epoch."""
-        self.waiting: list[Callable[[RecordError | None], None]] = []
-        """Callbacks that append the waiting batches, in order. Each receives the error, or None on confirmation."""
-        self.confirmed = False
-        """True between the coordinator's confirmation and the append, within one event loop iteration."""
-
-
 class Partition:
     """A partition replica over one `Log`. If replicated, it is its Raft group's `engine.raft.ports.GroupOwner`."""
 
@@ -110,9 +92,8 @@ class Partition:
         "_clock",
         "_gaps",
         "_led_epoch",
-        "_producers_stale",
+        "_replay",
         "_rules",
-        "_unsynced",
         "config",
         "counters",
         "failed",
@@ -165,9 +146,7 @@ class Partition:
         self.counters = PartitionCounters()
         self._clock = clock
         self._led_epoch = leader_epoch
-        self._producers_stale = False
-        self._unsynced: list[tuple[batch_header.BatchHeader, Buffer]] = []
-        """While the producer state is stale: the producers' batches that cannot be read from the log yet."""
+        self._replay = producer_replay.ProducerReplay()
         self._gaps: sequence_gaps.SequenceGaps | None = None
         """Created by the first rejected batch."""
         self.configure(config)
@@ -179,7 +158,7 @@ class Partition:
         log.take_snapshot = self.producers.to_bytes
         log.transactions = self
         if replicated and log.damage:  # producers after the damage are unknown until it is repaired
-            self._producers_stale = True
+            self._replay.is_stale = True
             log.take_snapshot = None
             self.producers.transactions = self.producers.transactions or Transactions()
             self.producers.transactions.unreadable(log.damage[0].start)
@@ -279,14 +258,8 @@ class Partition:
             and group.leader is not None
             and group.leader != group.node
             and not group.core.lost_log
-            and not self._has_unknown_transactions
+            and not producer_replay.has_unknown_transactions(self.producers)
         )
-
-    @property
-    def _has_unknown_transactions(self) -> bool:
-        """Whether the transaction state is incomplete because part of the log was corrupt when it was replayed."""
-        transactions = self.producers.transactions
-        return transactions is not None and transactions.has_unreadable
 
     # Appends.
 
@@ -369,7 +342,7 @@ class Partition:
             if known is not None:
                 return Appended(known.base_offset, known.next_offset, known.timestamp)
             if header.attributes & batch_header.TRANSACTIONAL or self.producers.transactions is not None:
-                self._check_transaction(header, produce_version)
+                txn_verification.check_batch(self.verifications, self.producers, header, produce_version)
         append_time_ms = -1
         if not rules.create_time:
             append_time_ms = now_ms
@@ -433,7 +406,7 @@ class Partition:
 
     def verification(
         self, records: memoryview | bytearray | append_checks.CheckedBatch | None
-    ) -> tuple[int, Verification] | None:
+    ) -> "tuple[int, Verification] | None":
         """Return the producer id and the verification that this batch must wait for.
 
         Return None if it needs none, or if `append` will reject it anyway. A verification with an empty
@@ -443,60 +416,13 @@ class Partition:
             records = records.records
         if records is None or len(records) < batch_header.HEADER_BYTES or not self.leads:
             return None
-        header = batch_header.parse_header(records)
-        producer_id, epoch = header.producer_id, header.producer_epoch
-        if not header.is_transactional or header.is_control or producer_id < 0:
-            return None
-        pending: Verification | None = self.verifications.get(producer_id)
-        if pending is not None and pending.epoch >= epoch:
-            return (producer_id, pending) if pending.epoch == epoch else None
-        if self.has_open_transaction(producer_id, epoch):
-            return None
-        try:
-            if self.producers.check(header) is not None:
-                return None  # a duplicate
-        except RecordError:
-            return None
-        pending = self.verifications[producer_id] = Verification(epoch)
-        return producer_id, pending
-
-    def _check_transaction(self, header: batch_header.BatchHeader, produce_version: int) -> None:
-        """Require an open or verified transaction for a transactional batch, and no open transaction for any
-        other batch.
-
-        Raises `RecordError`: INVALID_TXN_STATE, or OUT_OF_ORDER_SEQUENCE_NUMBER if the transaction's first
-        batch is missing.
-        """
-        producer_id = header.producer_id
-        is_open = self.has_open_transaction(producer_id, header.producer_epoch)
-        if not header.is_transactional:
-            if is_open:
-                raise RecordError(
-                    ErrorCode.INVALID_TXN_STATE,
-                    "the producer has an open transaction, and this batch is not in it",
-                )
-            return
-        if is_open:
-            return
-        verification = self.verifications.get(producer_id)
-        if verification is None or verification.epoch != header.producer_epoch or not verification.confirmed:
-            raise RecordError(
-                ErrorCode.INVALID_TXN_STATE, "the producer has no open transaction on this partition"
-            )
-        if produce_version >= TRANSACTIONS_V2_PRODUCE_VERSION and header.base_sequence != 0:
-            entry = self.producers.get(producer_id)
-            if entry is None or entry.epoch != header.producer_epoch or not entry.batches:
-                raise RecordError(
-                    ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
-                    f"the transaction of producer {producer_id} begins on this partition with sequence {header.base_sequence}, not 0",
-                )
+        return txn_verification.required_for(
+            self.verifications, self.producers, batch_header.parse_header(records)
+        )
 
     def has_open_transaction(self, producer_id: int, producer_epoch: int) -> bool:
         """Whether a transaction that the producer began in this epoch has records here and no marker yet."""
-        if self.transaction_start(producer_id) < 0:
-            return False
-        entry = self.producers.get(producer_id)
-        return entry is not None and entry.epoch == producer_epoch
+        return txn_verification.has_open_transaction(self.producers, producer_id, producer_epoch)
 
     def transaction_start(self, producer_id: int) -> int:
         """Return the first offset of the producer's open transaction, or -1 if it has none."""
@@ -752,7 +678,9 @@ class Partition:
 
     def expire_producers(self, older_than_ms: int) -> int:
         """Expire the producers that have been idle for `older_than_ms`, and return their number."""
-        if self._has_unknown_transactions and (not self.log.damage or self.unrecoverable):
+        if producer_replay.has_unknown_transactions(self.producers) and (
+            not self.log.damage or self.unrecoverable
+        ):
             self.reload_producers()
         if not len(self.producers):
             return 0
@@ -802,7 +730,7 @@ class Partition:
     def log_changed(self) -> None:
         """Resynchronize after opening the group truncated or extended the log. Raises `StorageError` or `OSError`."""
         self.high_watermark = min(self.high_watermark, self.log.end_offset)
-        if self._has_unknown_transactions:
+        if producer_replay.has_unknown_transactions(self.producers):
             self._invalidate_producer_state(self.log.end_offset)
         else:
             self.reload_producers()
@@ -825,16 +753,16 @@ class Partition:
 
     def group_durable(self, offset: int) -> None:
         self.waiters.durable.advance(offset)
-        if self._unsynced:
-            self._unsynced = [entry for entry in self._unsynced if entry[0].next_offset > offset]
+        if self._replay.unsynced:
+            self._replay.forget_durable(offset)
 
     def group_appended(self, header: batch_header.BatchHeader, batch: "Buffer") -> None:
         """Update the producer state for a batch that this replica appended as a follower."""
         if len(self.waiters.committed) and header.leader_epoch > self._led_epoch:
             self.waiters.committed.fail_beyond(header.base_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if header.producer_id >= 0:
-            if self._producers_stale:
-                self._unsynced.append((header, batch))
+            if self._replay.is_stale:
+                self._replay.unsynced.append((header, batch))
             else:
                 append_time_ms = header.max_timestamp if header.log_append_time else -1
                 self.producers.record(header, append_time_ms, stamp_ms(self._clock))
@@ -864,9 +792,9 @@ class Partition:
         self.waiters.durable.fail_beyond(end_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if self.producers.transactions is not None:
             self.producers.transactions.truncate(end_offset)
-        self._unsynced = [entry for entry in self._unsynced if entry[0].next_offset <= end_offset]
-        if len(self.producers) and not self._producers_stale:
-            self._producers_stale = True
+        self._replay.truncate(end_offset)
+        if len(self.producers) and not self._replay.is_stale:
+            self._replay.is_stale = True
             self.log.take_snapshot = self._rebuild_and_snapshot
 
     def _rebuild_and_snapshot(self) -> bytes:
@@ -885,21 +813,7 @@ class Partition:
 
     def reload_producers(self) -> None:
         """Rebuild the producer state from the newest snapshot and the log. Raises `StorageError` or `OSError`."""
-        self._set_producer_state(self._replay_producer_state())
-
-    def _replay_producer_state(self) -> producer_state.ProducerStates:
-        log = self.log
-        log.reload_snapshot()
-        first = log.bases[0]
-        if (log.snapshot.offset if log.snapshot else 0) < first and not self._has_unknown_transactions:
-            # A truncation removed the snapshots, so the producers of deleted segments are only in memory.
-            state = self.producers.before(first)
-            log.snapshot = Snapshot(first, state) if state else log.snapshot
-        producers = restore_producers(log, self._clock)
-        for header, batch in self._unsynced:
-            if header.next_offset > log.durable_offset:
-                record_batch(producers, header, batch, stamp_ms(self._clock))
-        return producers
+        self._set_producer_state(self._replay.rebuild(self.log, self.producers, self._clock))
 
     def group_reset(self, start_offset: int, state: bytes) -> None:
         """Adopt the leader's producer state as of `start_offset`, where the emptied log continues."""
@@ -909,9 +823,9 @@ class Partition:
     def group_state(self, offset: int) -> bytes:
         """Return the serialized producer state before `offset`. May be called before a new leader serves clients."""
         producers = self.producers
-        if self._producers_stale:
+        if self._replay.is_stale:
             try:
-                producers = self._replay_producer_state()
+                producers = self._replay.rebuild(self.log, self.producers, self._clock)
             except (StorageError, OSError):
                 return b""
         return producers.before(offset)
@@ -921,7 +835,7 @@ class Partition:
         return self.waiters.has_commit_waiters
 
     def group_became_leader(self, term: int) -> None:
-        if self._producers_stale:
+        if self._replay.is_stale:
             self.reload_producers()
         self.leader_epoch = self._led_epoch = LeaderEpoch(term)
         # Requests that still wait since this replica led earlier: the elected log ends before their batches, and other
@@ -937,8 +851,7 @@ class Partition:
         if producers.transactions is not None:
             producers.transactions.committed(self.high_watermark)
         self.log.take_snapshot = producers.to_bytes
-        self._producers_stale = False
-        self._unsynced = []
+        self._replay.reset()
 
     def group_stepped_down(self) -> None:
         """Stop serving clients, but keep produce requests waiting until their batches are committed or

@@ -41,14 +41,13 @@ if TYPE_CHECKING:
     from engine.partition.append_checks import CheckedBatch
     from engine.partition.batch_worker import DecompressionBuffer, LoopBuffer
     from engine.partition.manager import PartitionManager
+    from engine.partition.verification import Verification
     from engine.wire.primitives import NodeEndpoint
     from engine.wire.records import Decompressor
 
     _Topics = list[tuple[str, ErrorCode | None, dict[int, partition_module.Partition]]]
     """For each topic of a request: its name, the error for all its batches, and the partitions that this broker leads."""
-    _Verifications = dict[
-        tuple[int, int], list[tuple[partition_module.Partition, partition_module.Verification]]
-    ]
+    _Verifications = dict[tuple[int, int], list[tuple[partition_module.Partition, Verification]]]
 
 VERSIONS = (3, 13)
 _WRITE, _TOPIC, _PRODUCE = Operation.WRITE, Resource.TOPIC, int(ApiKey.PRODUCE)

@@ -9,8 +9,9 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from engine.model.topic_config import TopicConfig
-from engine.partition.partition import READ_COMMITTED, Partition, Verification
+from engine.partition.partition import READ_COMMITTED, Partition
 from engine.partition.recovery import restore_producers
+from engine.partition.verification import Verification
 from engine.storage.damage import Damage
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode

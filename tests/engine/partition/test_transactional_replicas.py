@@ -5,7 +5,8 @@ from random import Random
 
 import pytest
 
-from engine.partition.partition import READ_COMMITTED, Verification
+from engine.partition.partition import READ_COMMITTED
+from engine.partition.verification import Verification
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError

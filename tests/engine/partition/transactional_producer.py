@@ -1,7 +1,7 @@
 """A transactional producer and a compacted topic configuration for tests on real partitions."""
 
 from engine.model.topic_config import TopicConfig
-from engine.partition.partition import Verification
+from engine.partition.verification import Verification
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.records import build_batch
 

@@ -6,7 +6,8 @@ import random
 from functools import partial
 from typing import TYPE_CHECKING
 
-from engine.partition.partition import Partition, Verification
+from engine.partition.partition import Partition
+from engine.partition.verification import Verification
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
