@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from engine.base.tasks import TaskPool
-from engine.kafka.hooks import CloudProduceHook, ProduceHook, RemoteTopicsHook
+from engine.kafka.hooks import ProduceHook, RemoteTopicsHook, chain_hooks
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.permissions import UNRESTRICTED, Authorizer, Permissions
 from engine.model.ids import NodeId
@@ -94,10 +94,12 @@ class Services:
     """Limits from the cluster properties; replaced as a whole."""
     throttle: "Throttle | None" = None
     """Set while there is a throughput limit or a client quota."""
-    schema_ids: ProduceHook | None = None
-    """Set while schema id validation is enabled or there are cloud topics."""
-    cloud_produce: CloudProduceHook | None = None
-    """Handles produce requests for cloud topics. Once one exists, this and `schema_ids` hold the same hook."""
+    produce_hook: ProduceHook | None = None
+    """The chain of `record_checks` and then `cloud_upload`, which their setters maintain. None if neither is active."""
+    record_checks: ProduceHook | None = None
+    """Admission and then schema id validation, while either is enabled."""
+    cloud_upload: ProduceHook | None = None
+    """Uploads the batches of cloud topics, once one exists."""
     remote_topics: RemoteTopicsHook | None = None
     """Set once tiered storage is enabled."""
     logins: "Logins | None" = None
@@ -116,6 +118,16 @@ class Services:
 
     def __post_init__(self) -> None:
         self.task_pool = TaskPool(self.loop, self.tasks)
+
+    def set_record_checks(self, hook: ProduceHook | None) -> None:
+        """Replace the first stage of `produce_hook`."""
+        self.record_checks = hook
+        self.produce_hook = chain_hooks(self.record_checks, self.cloud_upload)
+
+    def set_cloud_upload(self, hook: ProduceHook | None) -> None:
+        """Replace the last stage of `produce_hook`."""
+        self.cloud_upload = hook
+        self.produce_hook = chain_hooks(self.record_checks, self.cloud_upload)
 
 
 class RequestContext(msgspec.Struct, frozen=True, kw_only=True):

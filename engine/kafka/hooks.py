@@ -25,10 +25,32 @@ class ProduceHook(Protocol):
         """Validate records that do not come from a Produce request."""
 
 
-class CloudProduceHook(ProduceHook, Protocol):
-    """Uploads the batches of cloud topics, after the schema id validation that it wraps."""
+class _Chain:
+    """Two Produce hooks, of which the second starts when the first has finished."""
 
-    schema_ids: ProduceHook | None
+    def __init__(self, first: ProduceHook, second: ProduceHook) -> None:
+        self._first = first
+        self._second = second
+
+    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+        def resume() -> None:
+            if not self._second.begin(call, request, append):
+                append()
+
+        return self._first.begin(call, request, resume) or self._second.begin(call, request, append)
+
+    async def refusal(
+        self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
+    ) -> "RecordError | None":
+        refusal = await self._first.refusal(topic, config, records, worker)
+        return refusal or await self._second.refusal(topic, config, records, worker)
+
+
+def chain_hooks(first: ProduceHook | None, second: ProduceHook | None) -> ProduceHook | None:
+    """Return a hook that runs the given ones in order, or None if there are none."""
+    if first is None:
+        return second
+    return first if second is None else _Chain(first, second)
 
 
 class RemoteTopicsHook(Protocol):

@@ -54,11 +54,7 @@ class ShardRegistry:
         def apply(*_change: object) -> None:
             admission.validator = schema_ids if self._local.cluster_config.get(VALIDATION) != "none" else None
             admission.topics = services.partitions.admitted_topics
-            checks = admission if admission.topics else admission.validator
-            if services.cloud_produce is None:
-                services.schema_ids = checks
-            else:
-                services.cloud_produce.schema_ids = checks
+            services.set_record_checks(admission if admission.topics else admission.validator)
 
         apply()
         self._controller.on_cluster_config.append(apply)

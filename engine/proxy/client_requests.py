@@ -230,8 +230,8 @@ class ProxyCluster:
         """Validate schema ids, append the records and return the first offset."""
         services = self._services
         metadata = services.controller.topics.get(topic)
-        if metadata is not None and services.schema_ids is not None:
-            refusal = await services.schema_ids.refusal(
+        if metadata is not None and services.produce_hook is not None:
+            refusal = await services.produce_hook.refusal(
                 topic, services.controller.topic_config(metadata), records, services.partitions.worker
             )
             if refusal is not None:

@@ -388,10 +388,8 @@ def handle(call: "Call") -> None:
         ]
         produce.respond_or_wait(0)
         return
-    schema_ids = call.services.schema_ids
-    if schema_ids is not None and schema_ids.begin(
-        call, request, partial(_append_later, produce, request, None)
-    ):
+    hook = call.services.produce_hook
+    if hook is not None and hook.begin(call, request, partial(_append_later, produce, request, None)):
         produce.was_queued = True
         return
     # Appended below, or queued for the worker: the next produce request is processed after it in either case.

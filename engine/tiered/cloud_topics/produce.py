@@ -21,7 +21,6 @@ from engine.wire.errors import RecordError
 
 if TYPE_CHECKING:
     from engine.kafka.call import Call
-    from engine.kafka.hooks import ProduceHook
     from engine.model.topic_config import TopicConfig
     from engine.partition.append_checks import CheckedBatch
     from engine.partition.batch_worker import BatchWorker, DecompressionBuffer
@@ -59,10 +58,9 @@ class _Request:
 
 
 class CloudProduce:
-    """The Produce hook of cloud topics; it wraps the schema id validation."""
+    """The Produce hook of cloud topics; it runs after admission and schema id validation."""
 
-    def __init__(self, uploads: "BatchUploader", schema_ids: "ProduceHook | None") -> None:
-        self.schema_ids = schema_ids
+    def __init__(self, uploads: "BatchUploader") -> None:
         self._uploads = uploads
         self._queues: dict[object, deque[_Request]] = {}
         """The requests not yet appended, by connection."""
@@ -70,23 +68,11 @@ class CloudProduce:
     async def refusal(
         self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
     ) -> RecordError | None:
-        """Delegate to the schema id validation."""
-        if self.schema_ids is None:
-            return None
-        return await self.schema_ids.refusal(topic, config, records, worker)
+        """Accept all records: this hook validates only Produce requests."""
+        return None
 
     def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
         """Upload the request's cloud batches, then call `append`; return False if the request needs no processing."""
-
-        def resume() -> None:
-            if not self._begin(call, request, append):
-                append()
-
-        if self.schema_ids is not None and self.schema_ids.begin(call, request, resume):
-            return True
-        return self._begin(call, request, append)
-
-    def _begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
         entries = list(served(call, request))
         if call.connection not in self._queues and not any(entry[1].config.in_cloud for entry in entries):
             return False

@@ -92,10 +92,8 @@ class CloudTopics:
 
     def _intercept_produce(self) -> None:
         """Route produce requests through `CloudProduce` from now on."""
-        services = self._services
-        if services.cloud_produce is None:
-            services.cloud_produce = CloudProduce(self.uploader, services.schema_ids)
-            services.schema_ids = services.cloud_produce
+        if self._services.cloud_upload is None:
+            self._services.set_cloud_upload(CloudProduce(self.uploader))
 
     # Garbage collection.
 

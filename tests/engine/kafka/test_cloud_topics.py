@@ -53,7 +53,7 @@ async def attach_bucket(bucket, engine):
     partitions = engine.services.partitions
     partitions.archived = ArchivedReads(lambda _partition: None, shared)
     partitions.uploads = uploader
-    engine.services.schema_ids = CloudProduce(partitions.uploads, None)
+    engine.services.set_cloud_upload(CloudProduce(partitions.uploads))
 
 
 def batch(number, **fields):
@@ -170,7 +170,7 @@ def test_produce_fails_during_a_store_outage_and_retries_in_order(with_engine):
         partition = engine.services.partitions.get("t", 0)
         assert partition.end_offset == 9
 
-        engine.services.schema_ids = None
+        engine.services.set_cloud_upload(None)
         send(3)
         assert (await received())[0] == ErrorCode.NOT_ENOUGH_REPLICAS, "object storage was switched off"
 
