@@ -21,6 +21,11 @@ class ErrorCode(IntEnum):
         member.meaning = meaning
         return member
 
+    @classmethod
+    def of(cls, number: int) -> "ErrorCode":
+        """Return the code with this number. Raises `ValueError` if there is none."""
+        return cls(number)  # type: ignore[call-arg]  # mypy checks the lookup against `__new__`
+
     UNKNOWN_SERVER_ERROR = (
         -1,
         False,

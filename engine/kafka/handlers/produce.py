@@ -333,7 +333,7 @@ class _Produce:
         if error is None:
             self.call.respond_nothing()
         else:
-            name = ErrorCode(error.error_code).name  # type: ignore[call-arg]  # looks a member up, makes none
+            name = ErrorCode.of(error.error_code).name
             self.call.close(f"a produce request with acks=0 failed: {name}")
 
 
