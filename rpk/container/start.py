@@ -192,22 +192,9 @@ def command(
             if cluster is None:
                 if platform.IS_MACOS and kind == "process":
                     run.out.warning(platform.MACOS_NOTICE)
-                explicit = {port for listed in ports.values() for port in listed or ()}
-                taken = () if strict_ports else reserved - explicit
-                plan, notes = addresses.plan(nodes or 1, ports, strict=strict_ports, taken=taken)
-                for note in notes:
-                    run.out.notice(note)
-                cluster = Cluster(
-                    directory=home,
-                    runtime=runtime or "process",
-                    nodes=tuple(Node(node_id=at, ports=each) for at, each in enumerate(plan)),
-                    settings=texts,
-                    subnet=neighbors.free_subnet(others) if subnet == SUBNET else subnet,
-                    instance_id=secrets.token_urlsafe(12),
-                    profile="",
-                    network="",
-                    password=new_password() if secure else "",
-                )
+                planned = _plan_nodes(run, nodes or 1, ports, reserved, strict=strict_ports)
+                subnet = neighbors.free_subnet(others) if subnet == SUBNET else subnet
+                cluster = _new_cluster(home, kind, planned, texts, subnet, secure=secure)
             else:
                 require_matching_cluster(cluster, runtime, nodes, secure=secure)
                 if strict_ports or any_port or any(port_flags.values()):
@@ -215,33 +202,17 @@ def command(
                         f"the existing local cluster keeps its original ports; {_recreate_hint(cluster)}"
                     )
                 cluster = members.without_decommissioned(run, cluster)
-                cluster = prepare_restart(
-                    run,
-                    broker_runtime,
-                    access.with_profile_credentials(cluster, run.environment),
-                    texts,
-                    reserved,
-                )
+                cluster = access.with_profile_credentials(cluster, run.environment)
+                cluster = prepare_restart(run, broker_runtime, cluster, texts, reserved)
             seeds.check_replicas(desired, len(cluster.nodes))
             if run.options.dry_run:
-                listeners = [f"127.0.0.1:{node.ports.kafka}" for node in cluster.nodes]
-                noun = "broker" if len(listeners) == 1 else "brokers"
-                run.out.done(
-                    f"Would run {len(listeners)} {noun} at {', '.join(listeners)}.", brokers=listeners
-                )
+                _report_dry_run(run, cluster)
                 return
             started = any(broker_runtime.state(cluster, node).status != RUNNING for node in cluster.nodes)
             with run.waiting("the local cluster"):
                 cluster = broker_runtime.start(cluster, run.environment, run.out.notice)
         try:
-            if before is not None:
-                cluster = members.without_decommissioned(run, cluster)  # some learn it only at their start
-                members.warn_if_outdated(run, cluster)
-                _follow_ports(run, before, cluster)
-            in_use = access.settings(run, cluster)
-            _check_authentication(run, in_use)
-            with run.waiting("the local cluster"):
-                verify_round_trip(broker_runtime, cluster, retries, login_options(in_use))
+            cluster, in_use = _wait_until_ready(run, broker_runtime, before, cluster, retries)
             profile, switched = "" if no_profile else in_use.profile, False
             if not no_profile and not access.has_profile(run, cluster):
                 cluster, profile, switched = select_profile(cluster, run.environment)
@@ -261,6 +232,54 @@ def command(
     start_report.report(
         run, cluster, seconds, seed_changes, profile=profile, switched=switched, started=started
     )
+
+
+def _plan_nodes(
+    run: Run, count: int, ports: Mapping[str, list[int] | None], reserved: set[int], *, strict: bool
+) -> tuple[Node, ...]:
+    """Assign ports to new brokers, avoiding the `reserved` ones unless they were requested."""
+    explicit = {port for listed in ports.values() for port in listed or ()}
+    plan, notes = addresses.plan(count, ports, strict=strict, taken=() if strict else reserved - explicit)
+    for note in notes:
+        run.out.notice(note)
+    return tuple(Node(node_id=at, ports=each) for at, each in enumerate(plan))
+
+
+def _new_cluster(
+    home: str, runtime: str, nodes: tuple[Node, ...], settings: tuple[str, ...], subnet: str, *, secure: bool
+) -> Cluster:
+    return Cluster(
+        directory=home,
+        runtime=runtime,
+        nodes=nodes,
+        settings=settings,
+        subnet=subnet,
+        instance_id=secrets.token_urlsafe(12),
+        profile="",
+        network="",
+        password=new_password() if secure else "",
+    )
+
+
+def _report_dry_run(run: Run, cluster: Cluster) -> None:
+    listeners = [f"127.0.0.1:{node.ports.kafka}" for node in cluster.nodes]
+    noun = "broker" if len(listeners) == 1 else "brokers"
+    run.out.done(f"Would run {len(listeners)} {noun} at {', '.join(listeners)}.", brokers=listeners)
+
+
+def _wait_until_ready(
+    run: Run, broker_runtime: Runtime, before: Cluster | None, cluster: Cluster, retries: int
+) -> tuple[Cluster, Settings]:
+    """Wait until the started cluster serves records, and return it with its connection settings."""
+    if before is not None:
+        cluster = members.without_decommissioned(run, cluster)  # some learn it only at their start
+        members.warn_if_outdated(run, cluster)
+        _follow_ports(run, before, cluster)
+    in_use = access.settings(run, cluster)
+    _check_authentication(run, in_use)
+    with run.waiting("the local cluster"):
+        verify_round_trip(broker_runtime, cluster, retries, login_options(in_use))
+    return cluster, in_use
 
 
 def _parse_ports(

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from rpk.topic.consume_output import RecordPrinter
     from rpk.topic.consume_session import Selection
     from rpk.topic.interrupt import Interrupt
+    from rpk.topic.schemas import Decoder
     from rpk.topic.translate import Translator
 
 BALANCERS = ("cooperative-sticky", "range", "roundrobin", "sticky")
@@ -324,17 +325,7 @@ def command(
     """
     run = current()
     collect_infrequently()
-    if "csv" in (format, run.out.format):
-        raise UsageError(
-            "consume does not support CSV output",
-            hint="""rpk topic query 'select * from "TOPIC"' --format csv; or -f '%k,%v\\n', which quotes nothing""",
-        )
-    if commit:
-        run.out.warning("--commit is deprecated: groups always commit what was printed")
-    if exec_ is not None and not exec_.strip():
-        raise UsageError(
-            "--exec: the command is empty", hint="pass a shell command, such as --exec ./handle.sh"
-        )
+    _check_output_flags(run, format, exec_, commit=commit)
     session_timeout_s = parse_duration(session_timeout, option_name="--session-timeout")
     if not 1 <= session_timeout_s <= SESSION_TIMEOUT_MAX_S:
         raise UsageError(f"--session-timeout must be between 1s and 1h, got {session_timeout}")
@@ -349,11 +340,7 @@ def command(
     terminal = is_terminal(run.out.stdout) and not raw and exec_ is None
     decoder = None
     if use_schema_registry is not None or display:
-        from rpk.client.record_schemas import SchemaRecords
-        from rpk.topic.schemas import Decoder, DisplayDecoder, decoded_sides
-
-        sides = decoded_sides(use_schema_registry or ())
-        decoder = (DisplayDecoder if display else Decoder)(SchemaRecords(run), sides, run.out.warning)
+        decoder = _decoder(run, use_schema_registry or (), display=display)
         decoder.requires_registry = bool(group or exec_)
     render, layout = writer_for(
         format,
@@ -371,15 +358,9 @@ def command(
         raise UsageError(f"--group: the name is longer than {GROUP_BYTES_MAX} bytes")
     predicate = compile_filters(grep or (), filter_key or (), filter_value or (), filter_header or ())
     translator = _translator(translate)
-    from rpk.client.records.consumer import FETCH_WAIT_MS, ConsumerOptions
-    from rpk.client.records.read_ahead import with_read_ahead
+    from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
 
-    if fetch_max_wait:
-        fetch_max_wait_ms = round(1000 * parse_duration(fetch_max_wait, option_name="--fetch-max-wait"))
-    elif run.settings.is_default("globals.fetch_max_wait"):
-        fetch_max_wait_ms = FETCH_WAIT_MS
-    else:
-        fetch_max_wait_ms = round(1000 * run.settings.fetch_max_wait_s)
+    fetch_max_wait_ms = _fetch_max_wait_ms(run, fetch_max_wait)
     options = ConsumerOptions(
         group=group or None,
         balancer=_balancer(balancer),
@@ -413,29 +394,62 @@ def command(
     printing = RecordPrinter(
         render=render, translator=translator, selection=selection, command=exec_, group=group or ""
     )
-    selected, round_trip_s = _topics(run, topics, regex=regex)
-    chosen = [key for topic in selected for key in select_partitions(topic, requested)]
-    prefetching = with_read_ahead(options, round_trip_s=round_trip_s, partitions=len(chosen))
-    run.debug(f"round trip to the brokers: at most {round_trip_s * 1000:.1f} ms")
+    chosen, prefetching = _plan_fetches(run, topics, requested, options, regex=regex)
     if group:
-        _consume_group(
-            run,
-            prefetching,
-            chosen,
-            printing,
-            drain=offsets.end is not None,
-            session_timeout_s=session_timeout_s,
-        )
+        drain = offsets.end is not None
+        _consume_group(run, prefetching, chosen, printing, drain=drain, session_timeout_s=session_timeout_s)
     elif batches:
         from rpk.client.records.batch_consumer import BatchConsumer
 
         source = BatchConsumer(run, options, control_records=print_control_records, outage_s=None)
         _consume_range(run, source, chosen, offsets, printing)
     else:
-        from rpk.client.records.consumer import RecordConsumer
-
         consumer = RecordConsumer(run, prefetching, outage_s=None, overrides={"auto.offset.reset": "error"})
         _consume_range(run, consumer, chosen, offsets, printing)
+
+
+def _check_output_flags(run: Run, format: str, exec_: str | None, *, commit: bool) -> None:
+    if "csv" in (format, run.out.format):
+        raise UsageError(
+            "consume does not support CSV output",
+            hint="""rpk topic query 'select * from "TOPIC"' --format csv; or -f '%k,%v\\n', which quotes nothing""",
+        )
+    if commit:
+        run.out.warning("--commit is deprecated: groups always commit what was printed")
+    if exec_ is not None and not exec_.strip():
+        raise UsageError(
+            "--exec: the command is empty", hint="pass a shell command, such as --exec ./handle.sh"
+        )
+
+
+def _decoder(run: Run, sides: Sequence[str], *, display: bool) -> Decoder:
+    from rpk.client.record_schemas import SchemaRecords
+    from rpk.topic.schemas import Decoder, DisplayDecoder, decoded_sides
+
+    decoded = decoded_sides(sides)
+    return (DisplayDecoder if display else Decoder)(SchemaRecords(run), decoded, run.out.warning)
+
+
+def _fetch_max_wait_ms(run: Run, text: str) -> int:
+    from rpk.client.records.consumer import FETCH_WAIT_MS
+
+    if text:
+        return round(1000 * parse_duration(text, option_name="--fetch-max-wait"))
+    if run.settings.is_default("globals.fetch_max_wait"):
+        return FETCH_WAIT_MS
+    return round(1000 * run.settings.fetch_max_wait_s)
+
+
+def _plan_fetches(
+    run: Run, topics: Sequence[str], requested: Sequence[int], options: ConsumerOptions, *, regex: bool
+) -> tuple[list[TopicPartition], ConsumerOptions]:
+    """Return the partitions to read, and `options` with a read-ahead that suits the round-trip time."""
+    from rpk.client.records.read_ahead import with_read_ahead
+
+    selected, round_trip_s = _topics(run, topics, regex=regex)
+    chosen = [key for topic in selected for key in select_partitions(topic, requested)]
+    run.debug(f"round trip to the brokers: at most {round_trip_s * 1000:.1f} ms")
+    return chosen, with_read_ahead(options, round_trip_s=round_trip_s, partitions=len(chosen))
 
 
 @contextmanager

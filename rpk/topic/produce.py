@@ -312,14 +312,12 @@ def command(
     from rpk.client.records.producer import ProducerOptions
     from rpk.out.colour import is_terminal
     from rpk.out.records.formatter import Formatter
+    from rpk.topic.produce_session import RecordDefaults
     from rpk.topic.record_formats import JSON_WORDS, reject_unknown_format
 
-    for old, flag in (
-        (num, "--num"),
-        (timestamp, "--timestamp"),
-        (jvm_partitioner or None, "--jvm-partitioner"),
-    ):
-        if old is not None:
+    deprecated = {"--num": num, "--timestamp": timestamp, "--jvm-partitioner": jvm_partitioner or None}
+    for flag, value in deprecated.items():
+        if value is not None:
             run.out.warning(f"{flag} is deprecated and has no effect")
     _check_flags(compression, acks, transactional_id, partition, max_message_bytes)
     headers = tuple(parse_header(text) for text in header or ())
@@ -342,27 +340,17 @@ def command(
         raise UsageError(
             "missing topic", hint=f"omit -t, as in rpk topic produce {timestamp}" if timestamp else hint
         )
+    defaults = RecordDefaults(
+        topic=topic,
+        topic_wins=format in JSON_WORDS,
+        key=None if key is None else key.encode("utf-8", "surrogateescape"),
+        partition=partition,
+        headers=headers,
+        empty_is_null=tombstone,
+    )
     if any((schema_id, schema_key_id, schema_type, schema_key_type)):
-        import json
-
-        from rpk.topic.schemas import encoding_reader, selected_schema
-
-        values = selected_schema("value", schema_id, schema_type)
-        keys = selected_schema("key", schema_key_id, schema_key_type)
-        if format in SEPARATORS:
-            values = values and values._replace(to_row=json.loads)
-            if keys and key_column:
-                keys = keys._replace(to_row=lambda cell: {key_column: cell.decode()})
-        topic_override = topic if format in JSON_WORDS else None
-        reader = encoding_reader(
-            run,
-            reader,
-            (values, keys),
-            lambda record: topic_override or record.get("topic") or topic,
-            None if key is None else key.encode("utf-8", "surrogateescape"),
-            empty_is_null=tombstone,
-        )
-        key = key if keys is None else None  # the encoding reader applies the key, with its schema
+        schemas = (schema_id, schema_type), (schema_key_id, schema_key_type)
+        reader, defaults = _with_schemas(run, reader, defaults, *schemas, format, key_column)
     needs_extra_fields = formatter is not None and (
         formatter.needs_batches or not formatter.verbs.isdisjoint("hH")
     )
@@ -375,35 +363,7 @@ def command(
         keep_headers=needs_extra_fields,
         transactional_id=transactional_id,
     )
-
-    from rpk.client.records.producer import RecordProducer
-    from rpk.topic.produce_session import RecordDefaults
-
-    # Start the producer early: connecting and getting a producer id take a few round trips in the background.
-    producer = None if dry_run else RecordProducer(run, options)
-
-    def check_topic(name: str) -> Topic:
-        described = check(name)
-        if partition >= 0:
-            select_partitions(described, [partition])
-        return described
-
-    if topic is not None:
-        check_topic(topic)
-    defaults = RecordDefaults(
-        topic=topic,
-        topic_wins=format in JSON_WORDS,
-        key=None if key is None else key.encode("utf-8", "surrogateescape"),
-        partition=partition,
-        headers=headers,
-        empty_is_null=tombstone,
-    )
-    if producer is None:
-        from rpk.topic.produce_dry_run import DryRun
-
-        DryRun(run, options, defaults, check_topic).check(reader)
-    else:
-        _produce(run, reader, producer, formatter, defaults, check_topic, options)
+    _deliver(run, reader, formatter, defaults, check, options, dry_run=dry_run)
 
 
 def _check_flags(
@@ -423,6 +383,70 @@ def _check_flags(
         raise UsageError(f"--partition {partition} is not a partition number")
     if max_message_bytes != -1 and not 1000 <= max_message_bytes <= 1_000_000_000:
         raise UsageError(f"--max-message-bytes must be between 1000 and 1000000000, got {max_message_bytes}")
+
+
+def _with_schemas(
+    run: Run,
+    reader: Reader,
+    defaults: RecordDefaults,
+    value_flags: tuple[str | None, str | None],
+    key_flags: tuple[str | None, str | None],
+    format: str,
+    key_column: str | None,
+) -> tuple[Reader, RecordDefaults]:
+    """Return an encoding reader and the defaults left to apply. The flags are (schema ID, message name)."""
+    import json
+
+    from rpk.topic.schemas import encoding_reader, selected_schema
+
+    values, keys = selected_schema("value", *value_flags), selected_schema("key", *key_flags)
+    if format in SEPARATORS:
+        values = values and values._replace(to_row=json.loads)
+        if keys and key_column:
+            keys = keys._replace(to_row=lambda cell: {key_column: cell.decode()})
+    topic_override = defaults.topic if defaults.topic_wins else None
+    reader = encoding_reader(
+        run,
+        reader,
+        (values, keys),
+        lambda record: topic_override or record.get("topic") or defaults.topic,
+        defaults.key,
+        empty_is_null=defaults.empty_is_null,
+    )
+    # With a key schema, the reader encodes and applies the default key.
+    return reader, defaults if keys is None else defaults._replace(key=None)
+
+
+def _deliver(
+    run: Run,
+    reader: Reader,
+    formatter: Formatter | None,
+    defaults: RecordDefaults,
+    check: TopicCheck,
+    options: ProducerOptions,
+    *,
+    dry_run: bool,
+) -> None:
+    """Check the topic, then produce the input or, in a dry run, validate it."""
+    from rpk.client.records.producer import RecordProducer
+
+    # Start the producer early: connecting and getting a producer id take a few round trips in the background.
+    producer = None if dry_run else RecordProducer(run, options)
+
+    def check_topic(name: str) -> Topic:
+        described = check(name)
+        if defaults.partition >= 0:
+            select_partitions(described, [defaults.partition])
+        return described
+
+    if defaults.topic is not None:
+        check_topic(defaults.topic)
+    if producer is None:
+        from rpk.topic.produce_dry_run import DryRun
+
+        DryRun(run, options, defaults, check_topic).check(reader)
+    else:
+        _produce(run, reader, producer, formatter, defaults, check_topic, options)
 
 
 def _produce(
