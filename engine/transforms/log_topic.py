@@ -18,6 +18,7 @@ from engine.base.clock import Clock
 from engine.base.errors import OperatingError
 from engine.base.intervals import sleep_interval
 from engine.base.pace import paced
+from engine.base.tasks import TaskSet
 from engine.client.client import Client
 from engine.model.topic_name import TRANSFORM_LOGS
 from engine.transforms.results import LogLine
@@ -68,19 +69,14 @@ class TransformLogs:
         self._dropped: Counter[str] = Counter()
         """Number of lines dropped since the last flush, by transform."""
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
+        self._writer = TaskSet()
 
     def start(self) -> None:
-        self._task = asyncio.get_running_loop().create_task(
-            self._flush_each_interval(), name="transform logs"
-        )
+        self._writer.spawn(self._flush_each_interval(), "transform logs")
 
     async def close(self) -> None:
         """Flush the remaining lines, waiting at most `STOP_S`."""
-        task, self._task = self._task, None
-        if task is not None:
-            task.cancel()
-            await asyncio.wait([task])
+        await self._writer.stop()
         with suppress(OperatingError, TimeoutError):
             async with asyncio.timeout(STOP_S):
                 await self._flush()

@@ -17,6 +17,7 @@ from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.base.intervals import sleep_interval
+from engine.base.tasks import TaskSet
 from engine.client.client import Client
 from engine.client.errors import ReadRefused, UnknownPartition
 from engine.client.reader import TIMEOUT_MS
@@ -59,19 +60,14 @@ class CommittedOffsets:
         self._writing = asyncio.Lock()
         self._pending: dict[OffsetKey, int] = {}
         self._wake = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
+        self._writer = TaskSet()
 
     def start(self) -> None:
-        self._task = asyncio.get_running_loop().create_task(
-            self._commit_each_interval(), name="transform offsets"
-        )
+        self._writer.spawn(self._commit_each_interval(), "transform offsets")
 
     async def close(self) -> None:
         """Commit the pending offsets, waiting at most `STOP_TIMEOUT_S`."""
-        task, self._task = self._task, None
-        if task is not None:
-            task.cancel()
-            await asyncio.wait([task])
+        await self._writer.stop()
         with suppress(OperatingError, TimeoutError):
             async with asyncio.timeout(STOP_TIMEOUT_S):
                 await self.commit()
