@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 from starlette.types import Scope
 
+from engine.base.bounded import BoundedDict
+
 CALLERS_MAX = 200
 """The least recently seen callers are evicted."""
 RETENTION_S = 3600.0
@@ -27,7 +29,7 @@ class Callers:
     """Counts requests per caller. Loop thread only."""
 
     def __init__(self) -> None:
-        self._activity: dict[Caller, tuple[int, float]] = {}
+        self._activity: dict[Caller, tuple[int, float]] = BoundedDict(CALLERS_MAX)
         """Each caller's request count and monotonic time of its last request, least recent first."""
 
     def note(self, scope: Scope, user: str | None, *, public: bool) -> None:
@@ -42,8 +44,6 @@ class Callers:
         )
         requests, _ = self._activity.pop(caller, (0, 0.0))
         self._activity[caller] = requests + 1, time.monotonic()
-        if len(self._activity) > CALLERS_MAX:
-            del self._activity[next(iter(self._activity))]
 
     def listed(self) -> list[dict[str, object]]:
         """List the callers of the last hour, most recent first."""

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from functools import partial
 
+from engine.base.bounded import BoundedDict
 from engine.base.tasks import settle
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.model.topic_name import CONSUMER_OFFSETS
@@ -38,7 +39,7 @@ class _SenderState:
 
     def __init__(self) -> None:
         self._process = self._number = 0
-        self._superseded_processes: dict[int, None] = {}
+        self._superseded_processes: dict[int, None] = BoundedDict(PROCESSES_MAX)
 
     def rejection(self, marker: Marker) -> ErrorCode:
         """Return NONE if the marker is in order, or an error code if later markers of its broker have already
@@ -52,8 +53,6 @@ class _SenderState:
             if marker.process in self._superseded_processes:
                 return ErrorCode.STALE_BROKER_EPOCH
             self._superseded_processes[self._process] = None
-            if len(self._superseded_processes) > PROCESSES_MAX:
-                del self._superseded_processes[next(iter(self._superseded_processes))]
             self._process, self._number = marker.process, marker.number
         if marker.number < self._number:
             return ErrorCode.REQUEST_TIMED_OUT  # the sender has already given up on this request

@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
+from engine.base.bounded import BoundedDict
 from engine.base.conditions import RECENT_S, Kind
 from engine.objectstore.errors import StoreError
 from engine.storage.disk import Buffer, Disk
@@ -120,8 +121,8 @@ class ObjectCache:
         self._opening: asyncio.Task[None] | None = None
         self._stored: dict[str, _CacheFile] = {}
         """The cached files by path, least recently used first."""
-        self._open: dict[str, Piece] = {}
-        self._in_memory: dict[str, Piece] = {}
+        self._open: dict[str, Piece] = BoundedDict(OPEN_FILES_MAX)
+        self._in_memory: dict[str, Piece] = BoundedDict(MEMORY_PIECES_MAX)
         self._downloads: dict[str, asyncio.Task[Piece]] = {}
         self._reserved_bytes = 0
         """Bytes reserved for downloads in progress."""
@@ -222,8 +223,6 @@ class ObjectCache:
             finally:
                 self._reserved_bytes -= length
         piece = Piece(path, length, None, data)
-        if len(self._in_memory) >= MEMORY_PIECES_MAX:
-            del self._in_memory[next(iter(self._in_memory))]
         self._in_memory[path] = piece
         return piece
 
@@ -282,8 +281,6 @@ class ObjectCache:
             _logger.warning("the cache in %s cannot be read: %s", self._directory, error)
 
     def _keep_open(self, piece: Piece) -> Piece:
-        if len(self._open) >= OPEN_FILES_MAX:
-            del self._open[next(iter(self._open))]
         self._open[piece.path] = piece
         self._mark_used(piece.path)
         return piece

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from uuid import UUID
 
+from engine.base.bounded import BoundedDict
 from engine.registry.checker import Checker
 from engine.registry.errors import RegistryError
 from engine.registry.model import DEFAULT_CONTEXT, Schema, SchemaType, context_of
@@ -21,7 +22,7 @@ class RegisteredSchemas:
         self._store = store
         self._checker = checker
         self._records_checker = records_checker
-        self._names: dict[tuple[Schema, Sequence[int]], str | None] = {}
+        self._names: dict[tuple[Schema, Sequence[int]], str | None] = BoundedDict(NAMES_MAX)
         """Keyed by schema instead of id, because an id's text may be corrected (`engine.registry.reordered`)."""
 
     def has(self, subject: str, schema_id: int | UUID) -> bool:
@@ -74,8 +75,6 @@ class RegisteredSchemas:
                 name = parsed.names[0] if parsed.names else None
         except RegistryError:  # an invalid schema that another registry accepted
             name = None
-        if len(self._names) >= NAMES_MAX:
-            del self._names[next(iter(self._names))]
         self._names[schema, indexes] = name
         return name
 

@@ -10,6 +10,7 @@ import os
 import time
 from collections.abc import Awaitable, Callable
 
+from engine.base.bounded import BoundedDict
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.metrics.rpc import RpcMetrics
@@ -69,7 +70,7 @@ class RpcServer:
         self.metrics = RpcMetrics(self.callers)
         self.unauthenticated: dict[Caller, None] = {}
         """Callers that are not authenticated as members, oldest first."""
-        self.refusals: dict[int, tuple[float, str]] = {}
+        self.refusals: dict[int, tuple[float, str]] = BoundedDict(REFUSALS_MAX)
         """The event loop time and reason of the last rejected handshake, by the caller's claimed node id."""
         self.on_member: Callable[[int, bool], None] = lambda _node_id, _encrypted: None
         """Called with the node id of a member that has connected, and whether it did so over TLS."""
@@ -302,8 +303,6 @@ class Caller:
         caller_description = "a broker without a node id" if node_id == NO_NODE else f"node {node_id}"
         if node_id >= 0 and refused.code != Refusal.NOT_READY:
             self._server.refusals[node_id] = (self._shared.loop.time(), str(refused))
-            if len(self._server.refusals) > REFUSALS_MAX:
-                del self._server.refusals[next(iter(self._server.refusals))]
         level = logging.INFO if refused.code == Refusal.NOT_READY else logging.WARNING
         # Omit the port, which changes each time, so that repeated log lines are suppressed.
         logger.log(

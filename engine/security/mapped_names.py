@@ -7,6 +7,7 @@ import asyncio
 import logging
 from collections.abc import Sequence
 
+from engine.base.bounded import BoundedDict
 from engine.base.tasks import BackgroundTask, settle
 from engine.base.worker import Worker, WorkerFailed
 from engine.config.name_rules import name_rules
@@ -26,7 +27,7 @@ class MappedNames:
         self._setting = setting
         self._rules = tuple(rules)
         self._parsed = name_rules(setting, rules)
-        self._cache: dict[str, str | None] = {}
+        self._cache: dict[str, str | None] = BoundedDict(CACHE_SIZE_MAX)
         self._waiting: dict[str, asyncio.Future[str | None]] = {}
         self._task = BackgroundTask(self._map_waiting)
         self._worker = Worker("engine.security.name_worker")
@@ -37,7 +38,7 @@ class MappedNames:
         if tuple(rules) != self._rules:
             self._parsed = name_rules(self._setting, rules)
             self._rules = tuple(rules)
-            self._cache = {}
+            self._cache.clear()
 
     async def user(self, name: str) -> str | None:
         """Return the user that `name` maps to, or None if no rule matches."""
@@ -79,6 +80,4 @@ class MappedNames:
         if future is not None:
             settle(future, user)
         if rules == self._rules:
-            if len(self._cache) >= CACHE_SIZE_MAX:
-                del self._cache[next(iter(self._cache))]
             self._cache[name] = user

@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable
 from ipaddress import IPv6Address, ip_address
 
+from engine.base.bounded import BoundedDict
 from engine.base.rates import TokenBucket
 from engine.security.errors import LoginPostponed
 from engine.security.scram import HASHES, FindCredential, ScramCredential, password_matches
@@ -123,8 +124,8 @@ class PasswordCache:
         self._exists = exists
         self._checks = PasswordChecks()
         self._key = secrets.token_bytes(32)
-        self._verified: dict[bytes, None] = {}
-        self._rejected: dict[bytes, None] = {}
+        self._verified: dict[bytes, None] = BoundedDict(VERIFIED_MAX)
+        self._rejected: dict[bytes, None] = BoundedDict(REJECTED_MAX)
         """Cached wrong passwords. Clients with an outdated password repeat it; that is not guessing, and must
         not lock out other clients at the same address.
         """
@@ -144,9 +145,9 @@ class PasswordCache:
             if not await self._checks.verify_password(credentials, password, address):
                 if cache_key not in self._rejected:  # several clients may have sent it at once
                     self._rate_limiter.add(address)
-                    _remember(self._rejected, cache_key, REJECTED_MAX)
+                    self._rejected[cache_key] = None
                 return False
-            _remember(self._verified, cache_key, VERIFIED_MAX)
+            self._verified[cache_key] = None
         # The password may have been changed, or the user deleted, during the check.
         return self._exists(user) and self._credentials(user) == credentials
 
@@ -158,9 +159,3 @@ class PasswordCache:
         return hmac.digest(
             self._key, b"".join(len(part).to_bytes(4, "big") + part for part in parts), "sha256"
         )
-
-
-def _remember(cache: dict[bytes, None], cache_key: bytes, size_max: int) -> None:
-    if len(cache) >= size_max:
-        del cache[next(iter(cache))]
-    cache[cache_key] = None

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from engine.base.bounded import BoundedDict
 from engine.kafka.connection import KafkaConnection
 from engine.security.session import ANONYMOUS
 
@@ -40,7 +41,7 @@ class KafkaClients:
 
     def __init__(self, server: "Server", services: "Services") -> None:
         self._server = server
-        self._disconnected_at: dict[ClientView, float] = {}
+        self._disconnected_at: dict[ClientView, float] = BoundedDict(DISCONNECTED_MAX)
         """Monotonic time of the last disconnect of each `ClientView`, oldest first."""
         services.connection_lost = self._disconnected
 
@@ -66,8 +67,6 @@ class KafkaClients:
         client = _view(connection)
         self._disconnected_at.pop(client, None)
         self._disconnected_at[client] = time.monotonic()
-        if len(self._disconnected_at) > DISCONNECTED_MAX:
-            del self._disconnected_at[next(iter(self._disconnected_at))]
 
 
 def _is_admitted(connection: KafkaConnection) -> bool:

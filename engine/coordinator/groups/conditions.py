@@ -4,6 +4,7 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
+from engine.base.bounded import BoundedDict
 from engine.base.clock import Clock
 from engine.base.conditions import RECENT_S, Kind
 from engine.base.repeats import KEYS_MAX, Repeats
@@ -166,7 +167,7 @@ class GroupMonitor:
         self._returns = Repeats(1, TIMEOUT_WINDOW_S)
         """Groups to which such a client returned."""
         self._commits = Repeats(3, RECENT_S, gap_s=1.0)
-        self._expired: dict[str, str] = {}
+        self._expired: dict[str, str] = BoundedDict(KEYS_MAX)
         """The cause to report for each group whose offsets expired, should it return."""
 
     def rebalancing(self, group_id: str, reason: str) -> None:
@@ -235,8 +236,6 @@ class GroupMonitor:
         cause = (
             f"{count} offsets were unused for longer than group_offset_retention_sec ({retention_ms // 1000})"
         )
-        if len(self._expired) >= KEYS_MAX:
-            del self._expired[next(iter(self._expired))]
         self._expired[group_id] = cause
         if retention_ms < SHORT_RETENTION_MS:
             OFFSETS_EXPIRED.report(group_id, cause)

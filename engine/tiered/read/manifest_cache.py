@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
+from engine.base.bounded import BoundedDict
 from engine.objectstore.errors import ManifestError
 from engine.objectstore.names import ManifestName, RemotePartition
 from engine.tiered.manifest import PartitionManifest
@@ -17,7 +18,9 @@ class Manifests:
     def __init__(self, get: Callable[[str], Awaitable[bytes]]) -> None:
         """`get` downloads a whole small object or raises `StoreError`."""
         self._get = get
-        self._cache: dict[RemotePartition, tuple[str, asyncio.Task[PartitionManifest]]] = {}
+        self._cache: dict[RemotePartition, tuple[str, asyncio.Task[PartitionManifest]]] = BoundedDict(
+            MANIFESTS_MAX
+        )
         """The name and download task of each partition's latest manifest. Concurrent readers share the task."""
 
     async def get(self, partition: RemotePartition, name: str) -> PartitionManifest:
@@ -27,8 +30,6 @@ class Manifests:
             parsed = ManifestName.parse(name)
             if parsed is None:
                 raise ManifestError(f"{name} is not a valid manifest name")
-            if len(self._cache) >= MANIFESTS_MAX:
-                del self._cache[next(iter(self._cache))]
             cached = (name, asyncio.ensure_future(self._read(partition.manifest_key(parsed), parsed)))
         self._cache[partition] = cached
         return await asyncio.shield(cached[1])

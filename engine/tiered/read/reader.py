@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from engine.base.bounded import BoundedDict
 from engine.objectstore.names import RemotePartition
 from engine.partition.remote import ArchivedRead, SegmentBatches
 from engine.storage.lookup import TimestampOffset
@@ -28,16 +29,13 @@ CACHED_LISTS_MAX = 64
 T = TypeVar("T")
 
 
-class _DecodedCache(dict[str, T]):
+class _DecodedCache(BoundedDict[str, T]):
     """A small FIFO cache of decoded objects, by key."""
 
     async def get_or_load(self, key: str, load: Callable[[], Awaitable[T]]) -> T:
         """Return the cached value for `key`, calling `load` on a miss."""
         if key not in self:
-            value = await load()
-            if len(self) >= CACHED_LISTS_MAX:
-                del self[next(iter(self))]
-            self[key] = value
+            self[key] = await load()
         return self[key]
 
 
@@ -48,8 +46,8 @@ class ArchiveReader:
         """`get` downloads a whole small object or raises `StoreError`."""
         self._segments = segments
         self._get = get
-        self._spilled: _DecodedCache[tuple[Segment, ...]] = _DecodedCache()
-        self._aborted: _DecodedCache[list[tuple[int, int, int]]] = _DecodedCache()
+        self._spilled: _DecodedCache[tuple[Segment, ...]] = _DecodedCache(CACHED_LISTS_MAX)
+        self._aborted: _DecodedCache[list[tuple[int, int, int]]] = _DecodedCache(CACHED_LISTS_MAX)
 
     async def read(self, manifest: PartitionManifest, offset: int, bytes_max: int) -> ArchivedRead:
         """Return whole batches starting with the one that contains `offset`; the first may exceed `bytes_max`."""

@@ -10,6 +10,7 @@ Called on the event loop; the cache's threads scan the batches.
 from collections.abc import Awaitable, Callable, Iterator
 from typing import NamedTuple, TypeVar
 
+from engine.base.bounded import BoundedDict
 from engine.objectstore.cache import Download, ObjectCache, Piece
 from engine.objectstore.errors import ObjectMissing
 from engine.partition.remote import SegmentBatches
@@ -96,8 +97,8 @@ class SegmentReader:
         self._download = download
         self._get = get
         self._chunk_bytes = chunk_bytes
-        self._indexes: dict[str, SegmentIndex | None] = {}
-        self._cursors: dict[tuple[str, int], int] = {}
+        self._indexes: dict[str, SegmentIndex | None] = BoundedDict(INDEXES_MAX)
+        self._cursors: dict[tuple[str, int], int] = BoundedDict(CURSORS_MAX)
         """Known batch positions, by (segment key, offset)."""
 
     async def read(self, segment: SegmentObject, offset: int, bytes_max: int) -> SegmentBatches | None:
@@ -228,14 +229,10 @@ class SegmentReader:
             index = SegmentIndex.decode(data, segment.size_bytes, _INTERVAL_BYTES, segment.index_key)
         except (ObjectMissing, CorruptFile):
             index = None
-        if len(self._indexes) >= INDEXES_MAX:
-            del self._indexes[next(iter(self._indexes))]
         self._indexes[segment.key] = index
         return index
 
     def _save_cursor(self, segment: SegmentObject, offset: int, position: int) -> None:
-        if len(self._cursors) >= CURSORS_MAX:
-            del self._cursors[next(iter(self._cursors))]
         self._cursors[segment.key, offset] = position
 
 
