@@ -469,8 +469,7 @@ def _reason(error: BaseException) -> str:
         code, message = match.groups()
         return f"{first.partition('<')[0].rstrip(' :')}: {code}{f', {message}' if message else ''}"
     if first.endswith("error sending request"):
-        details = [explanation for pattern, explanation in _TLS_ERRORS if pattern in text][
-            :1
-        ] or _SYSTEM_ERROR.findall(text)[-1:]
+        tls_causes = [explanation for pattern, explanation in _TLS_ERRORS if pattern in text]
+        details = tls_causes[:1] or _SYSTEM_ERROR.findall(text)[-1:]
         return ": ".join([first, *details])
     return first

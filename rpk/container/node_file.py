@@ -37,6 +37,7 @@ def write(
     """
     directory = cluster.node_directory(node)
     os.makedirs(directory, mode=0o700, exist_ok=True)
+    seeds = cluster.nodes if len(cluster.nodes) > 1 else ()
     document: dict[str, Any] = {
         "redpanda": {
             "data_directory": os.path.join(directory, "data"),
@@ -47,10 +48,7 @@ def write(
             "admin": [_listener(node.ports.admin, listen)],
             "rpc_server": _listener(node.ports.rpc, listen),
             "advertised_rpc_api": _listener(node.ports.rpc, rpc_host(node)),
-            "seed_servers": [
-                {"host": _listener(each.ports.rpc, rpc_host(each))}
-                for each in cluster.nodes[1:] and cluster.nodes
-            ],
+            "seed_servers": [{"host": _listener(each.ports.rpc, rpc_host(each))} for each in seeds],
         },
         "schema_registry": {"schema_registry_api": [_listener(node.ports.schema_registry, listen)]},
         "pandaproxy": {"pandaproxy_api": [_listener(node.ports.proxy, listen)]},

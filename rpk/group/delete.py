@@ -7,7 +7,7 @@ from typing import Annotated
 from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
-from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND
+from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP
 from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 from rpk.out.output import ITEM_FIELDS, ItemResult
@@ -52,7 +52,7 @@ def command(
                     errors[group.name] = OperationFailed(
                         f"group {group.name} has {len(group.members)} members",
                         name="NON_EMPTY_GROUP",
-                        code=68,
+                        code=NON_EMPTY_GROUP,
                     )
         else:
             if len(names) > MANY and not run.out.confirm_count(

@@ -7,7 +7,7 @@ from typing import Annotated
 from typer import Argument, Option
 
 from rpk.client.kafka.client import KafkaClient, connect
-from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, broker_error
+from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, GROUP_SUBSCRIBED_TO_TOPIC, broker_error
 from rpk.client.kafka.leaders import missing_partitions
 from rpk.client.kafka.model import SHARE, TopicPartition
 from rpk.config import row_file
@@ -84,7 +84,9 @@ def predict_errors(
     errors = missing_partitions(client, keys)
     for topic, index in keys:
         if topic in subscribed:
-            errors[topic, index] = broker_error(86, f"cannot delete the offset of {topic}/{index}")
+            errors[topic, index] = broker_error(
+                GROUP_SUBSCRIBED_TO_TOPIC, f"cannot delete the offset of {topic}/{index}"
+            )
     return {key: errors.get(key) for key in keys}
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
+from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP
 from rpk.client.kafka.leaders import missing_partitions
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.config.lists import comma_separated
@@ -173,14 +174,14 @@ def _no_offsets(client: KafkaClient, group: str, *, exists: bool) -> NotFound:
 def check_empty(client: KafkaClient, group: str) -> bool:
     """Return whether the group exists. Raises OperationFailed if it has members."""
     (described,) = client.groups.describe([group])
-    if described.error is not None and described.error.code != 69:
+    if described.error is not None and described.error.code != GROUP_ID_NOT_FOUND:
         raise described.error
     if described.members:
         raise OperationFailed(
             f"group {group} has {len(described.members)} members",
             hint="stop its consumers first: they would overwrite the new offsets",
             name="NON_EMPTY_GROUP",
-            code=68,
+            code=NON_EMPTY_GROUP,
         )
     return described.error is None and described.state != "Dead"
 
