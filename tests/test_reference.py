@@ -21,7 +21,8 @@ def rendered_text(markdown):
 def test_pages_are_up_to_date():
     committed = {path.name: path.read_text(encoding="utf-8") for path in reference.DIRECTORY.iterdir()}
     generated = reference.pages()
-    stale = sorted(name for name in committed | generated if committed.get(name) != generated.get(name))
+    names = (committed.keys() - reference.written_pages().keys()) | generated.keys()
+    stale = sorted(name for name in names if committed.get(name) != generated.get(name))
     assert not stale, f"out of date in docs/reference: {', '.join(stale)}; run `make reference`"
 
 

@@ -256,11 +256,21 @@ PAGES = (
 )
 
 
+def written_pages() -> dict[str, str]:
+    """Return the title of every page that is not generated, by file name."""
+    texts = {path.name: path.read_text(encoding="utf-8") for path in sorted(DIRECTORY.glob("*.md"))}
+    return {
+        name: text.splitlines()[0].removeprefix("# ") for name, text in texts.items() if NOTICE not in text
+    }
+
+
 def pages() -> dict[str, str]:
-    """Return the text of every page by file name."""
+    """Return the text of every generated page by file name."""
     index = [
-        "These pages are generated from the broker's source. See also [Limits](../limits.md).",
+        "The pages in this table are generated from the broker's source. See also [Limits](../limits.md).",
         table(("Page", "Contents"), ((f"[{title}]({name})", about) for name, title, about, _ in PAGES)),
+        "## Formats, rules and edge cases",
+        "\n".join(sorted(f"- [{title}]({name})" for name, title in written_pages().items())),
     ]
     contents = [
         ("README.md", "Reference", index),

@@ -29,7 +29,11 @@ def leaves(group=ROOT, path="rpk"):
 
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-DOCUMENTS = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md"))]
+DOCUMENTS = [
+    REPOSITORY / "README.md",
+    *sorted((REPOSITORY / "docs").glob("*.md")),
+    *sorted((REPOSITORY / "docs" / "reference").glob("*.md")),
+]
 ALL = list(leaves())
 VISIBLE = [(path, entry) for path, entry in ALL if not entry.hidden]
 
