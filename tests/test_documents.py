@@ -5,9 +5,8 @@ import re
 from functools import cache
 from pathlib import Path
 
-import pytest
-
 from tests.compatibility import python_api
+from tools import reference
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCUMENTS = [
@@ -20,18 +19,21 @@ PAGES = sorted(set(DOCS.glob("*.md")) - {DOCS / "README.md"})
 ADRS = sorted((DOCS / "adr").glob("0*.md"))
 
 
-@pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_relative_links_resolve(path):
-    links = re.findall(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", path.read_text())
-    assert [link for link in links if not (path.parent / link).exists()] == []
+def find_all(pattern: str, paths: list[Path]) -> list[tuple]:
+    """Return every match in the documents, with its path."""
+    return [(path, match) for path in paths for match in re.findall(pattern, path.read_text())]
 
 
-@pytest.mark.parametrize("path", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_linked_headings_exist(path):
-    links = re.findall(r"\]\(([^)#:\s]+\.md|)#([^)]+)\)", path.read_text())
+def test_relative_links_resolve():
+    links = find_all(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)", DOCUMENTS)
+    assert [f"{path}: {link}" for path, link in links if not (path.parent / link).exists()] == []
+
+
+def test_linked_headings_exist():
+    links = find_all(r"\]\(([^)#:\s]+\.md|)#([^)]+)\)", DOCUMENTS)
     assert [
-        f"{page}#{anchor}"
-        for page, anchor in links
+        f"{path}: {page}#{anchor}"
+        for path, (page, anchor) in links
         if anchor not in anchors(path.parent / (page or path.name))
     ] == []
 
@@ -42,28 +44,27 @@ def anchors(path: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize(
-    "path",
-    [path for path in DOCUMENTS if path.parent.name != "adr"],  # an ADR may name files that have since moved
-    ids=lambda path: str(path.relative_to(ROOT)),
-)
-def test_files_that_are_named_exist(path):
+def test_files_that_are_named_exist():
     """Repository paths in code spans exist. For a placeholder such as `NAME.py`, its directory exists."""
-    named = re.findall(r"`((?:engine|rpk|tests|tools|docs|benchmarks)/[\w./-]+)`", path.read_text())
-    named = [re.sub(r"(NAME|(test_)?frobnicate).*", "", name) for name in named]
-    assert [name for name in named if not any((ROOT / f"{name}{end}").exists() for end in ("", ".py"))] == []
+    current = [path for path in DOCUMENTS if path.parent.name != "adr"]  # an ADR may name files that moved
+    named = find_all(r"`((?:engine|rpk|tests|tools|docs|benchmarks)/[\w./-]+)`", current)
+    named = [(path, re.sub(r"(NAME|(test_)?frobnicate).*", "", name)) for path, name in named]
+    assert [
+        f"{path}: {name}"
+        for path, name in named
+        if not any((ROOT / f"{name}{end}").exists() for end in ("", ".py"))
+    ] == []
 
 
-@pytest.mark.parametrize(
-    "path",
-    [path for path in DOCUMENTS if path.name == "README.md" and path.parent != ROOT],
-    ids=lambda path: str(path.relative_to(ROOT)),
-)
-def test_a_package_readme_names_its_own_modules(path):
+def test_a_package_readme_names_its_own_modules():
     """`name.py` in a package's README is a module of that package, or a test."""
-    named = set(re.findall(r"`(\w+\.py)`", path.read_text())) - {"setup.py"}
-    tests = ROOT / "tests"
-    assert [name for name in named if not any(path.parent.rglob(name)) and not any(tests.rglob(name))] == []
+    readmes = [path for path in DOCUMENTS if path.name == "README.md" and path.parent != ROOT]
+    elsewhere = {"setup.py", *(path.name for path in (ROOT / "tests").rglob("*.py"))}
+    assert [
+        f"{path}: {name}"
+        for path, name in find_all(r"`(\w+\.py)`", readmes)
+        if name not in elsewhere and not any(path.parent.rglob(name))
+    ] == []
 
 
 def test_the_index_lists_every_page_once():
@@ -101,17 +102,22 @@ def test_each_adr_has_a_unique_number():
     assert [path.name for path in ADRS if not path.read_text().startswith(f"# {int(path.name[:4])}. ")] == []
 
 
-@pytest.mark.xdist_group("messages")  # only one worker parses the engine
-@pytest.mark.parametrize("path", sorted((ROOT / "docs").glob("*.md")), ids=lambda path: path.name)
-def test_quoted_messages_exist_in_the_broker_source(path):
+def test_quoted_messages_exist_in_the_broker_source():
     """A code span of four or more words in a table matches a broker message, with `…` for the variable parts."""
-    rows = "\n".join(line for line in path.read_text().splitlines() if line.startswith("|"))
-    quoted = [text for text in re.findall(r"`([^`]+)`", rows) if text.count(" ") >= 3]
-    for text in quoted:
-        if not text.startswith(("rpk ", "kubectl ", "helm ", "--")):
-            # A pattern that starts with `.*` would take quadratic time, and matches the same messages.
-            pattern = ".*".join(re.escape(part) for part in text.split("…") if part)
-            assert re.search(pattern, messages()), f"no message of the broker: {text}"
+    pages = [*DOCS.glob("*.md"), *(reference.DIRECTORY / name for name in reference.written_pages())]
+    quoted = [
+        (path, text)
+        for path, row in find_all(r"(?m)^\|.*", pages)
+        for text in re.findall(r"`([^`]+)`", row)
+        if text.count(" ") >= 3 and not text.startswith(("rpk ", "kubectl ", "helm ", "--"))
+    ]
+    assert [f"{path}: {text}" for path, text in quoted if not is_message(text)] == []
+
+
+def is_message(text: str) -> bool:
+    # A pattern that starts with `.*` would take quadratic time, and matches the same messages.
+    pattern = ".*".join(re.escape(part) for part in text.split("…") if part)
+    return re.search(pattern, messages()) is not None
 
 
 @cache
