@@ -345,7 +345,7 @@ def _errors(body: object) -> list[str]:
             for field in _ERROR_FIELDS:
                 code = part.get(field, 0)
                 if isinstance(code, int) and code:
-                    names[ErrorCode(code).name] = None  # type: ignore[call-arg]  # looks a member up, makes none
+                    names[ErrorCode.of(code).name] = None
             pending += [value for value in part.values() if isinstance(value, Mapping | list | tuple)]
         elif isinstance(part, Sequence):
             pending += [item for item in part if isinstance(item, Mapping)]

@@ -349,7 +349,7 @@ class Consumer:
 
     def _check(self, number: int, action: str) -> None:
         if number:
-            code = ErrorCode(number)  # type: ignore[call-arg]  # looks a member up, makes none
+            code = ErrorCode.of(number)
             raise kafka_error(code, f"{self.client.name} cannot {action} the group {self.group}")
 
     async def _send_to_coordinator(self, key: ApiKey, version: int, body: Mapping[str, object]) -> Any:  # noqa: ANN401  # a decoded response

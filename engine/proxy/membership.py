@@ -280,4 +280,4 @@ class Membership:
 
 
 def _code(number: int) -> ErrorCode:
-    return ErrorCode(number)  # type: ignore[call-arg]  # looks a member up, makes none
+    return ErrorCode.of(number)

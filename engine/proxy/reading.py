@@ -198,7 +198,7 @@ async def offset_at(cluster: Cluster, client: Client, tp: TopicPartition, time_m
         response = await cluster.send_to_leader(client, *tp, request, timeout_ms=READ_TIMEOUT_MS)
         listed = response.topics[0].partitions[0]
         if listed.error_code:
-            code = ErrorCode(listed.error_code)  # type: ignore[call-arg]  # looks a member up, makes none
+            code = ErrorCode.of(listed.error_code)
             raise kafka_error(code, f"{client.name} cannot list offsets of {tp[0]}-{tp[1]}")
         if listed.offset >= 0:
             return int(listed.offset)

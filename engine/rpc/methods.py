@@ -94,7 +94,7 @@ def _committed_range(code: int, start_offset: int, end_offset: int) -> Committed
 
 
 def _error_code(code: int) -> ErrorCode:
-    return ErrorCode(code)  # type: ignore[call-arg]  # looks a member up, makes none
+    return ErrorCode.of(code)
 
 
 FRAMES: Codec[Payload] = Codec(lambda parts: parts, lambda payload: (payload,))

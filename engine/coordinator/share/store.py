@@ -37,13 +37,13 @@ class ShareStateStore:
         """Return the stored state, and fence leaders of earlier epochs. Raises `CoordinatorError`."""
         response = await self._send(self._request(key, leader_epoch, None))
         if response.code or response.progress is None:
-            raise CoordinatorError(ErrorCode(response.code or ErrorCode.UNKNOWN_SERVER_ERROR))  # type: ignore[call-arg]  # looks a member up, makes none
+            raise CoordinatorError(ErrorCode.of(response.code or ErrorCode.UNKNOWN_SERVER_ERROR))
         return _state(response.progress)
 
     async def store(self, key: StateKey, state: ShareState) -> ErrorCode:
         """Store the state. After any error other than fencing, it is unknown whether it was stored."""
         response = await self._send(self._request(key, state.leader_epoch, _progress(state)))
-        return ErrorCode(response.code)  # type: ignore[call-arg]  # looks a member up, makes none
+        return ErrorCode.of(response.code)
 
     def _request(
         self, key: StateKey, leader_epoch: int, progress: ShareProgress | None

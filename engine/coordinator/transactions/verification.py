@@ -86,10 +86,7 @@ class VerificationService:
             return dict.fromkeys(partitions, ErrorCode.NETWORK_EXCEPTION)
         if len(codes) != len(partitions):
             return dict.fromkeys(partitions, ErrorCode.NETWORK_EXCEPTION)
-        return {
-            partition: ErrorCode(code)  # type: ignore[call-arg]  # looks a member up, makes none
-            for partition, code in zip(partitions, codes, strict=True)
-        }
+        return {partition: ErrorCode.of(code) for partition, code in zip(partitions, codes, strict=True)}
 
     async def _serve_request(self, _sender: int, query: VerifyTransaction) -> list[int]:
         partitions = [TopicPartition(*entry) for entry in query.partitions]
