@@ -27,9 +27,7 @@ class StoredBroker(BrokerProcess):
 
     def __init__(self, directory: Path, cluster=None, *, checkout: Path = ROOT, sasl: bool = True) -> None:
         environment = {"PYTHONPATH": f"{checkout.resolve()}{os.pathsep}{directory / 'site'}"}
-        super().__init__(
-            directory, cluster=cluster, environment=environment, registry={}, node={"developer_mode": True}
-        )
+        super().__init__(directory, cluster=cluster, environment=environment, registry={})
         self.checkout = checkout
         self.bucket = directory / "bucket"
         self.bucket.mkdir(exist_ok=True)
