@@ -38,7 +38,10 @@ def build_rust(directory, replaced=()):
     (directory / ".cargo" / "config.toml").write_bytes(vendored.stdout)
     (directory / "Cargo.lock").unlink()
     return build_project(
-        directory, {"PATH": "/usr/bin:/bin", "HOME": str(directory), "PYTHONPATH": str(HERE.parents[1])}
+        directory,
+        {"PATH": "/usr/bin:/bin", "HOME": str(directory), "PYTHONPATH": str(HERE.parents[1])},
+        "--",
+        "--ignore-rust-version",
     )
 
 
@@ -113,10 +116,10 @@ def write_project(directory, language, replaced):
         (directory / name).write_text(text)
 
 
-def build_project(directory, environment=None):
+def build_project(directory, environment=None, *flags):
     """Build a project with the CLI, and return its module."""
     subprocess.run(
-        [sys.executable, "-m", "rpk.cli.main", "transform", "build"],
+        [sys.executable, "-m", "rpk.cli.main", "transform", "build", *flags],
         cwd=directory,
         env=environment,
         check=True,
