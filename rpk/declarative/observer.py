@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any, TypeVar
 
+from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client import admin, registry, registry_acls
 from rpk.client.deadline import Deadline
 from rpk.client.kafka import client as kafka
@@ -168,6 +169,7 @@ class Observer:
                     values = {each.name: each.value for each in configs if each.value is not None}
                     # The metadata of a partition that is moving lists both its old and its new replicas.
                     factor = values.pop("replication.factor", None)
+                    values.pop(IMPORT_SOURCE, None)  # only a cutover may end an import
                     self.observed.can_change_replicas = factor is not None
                     own = {
                         each.name

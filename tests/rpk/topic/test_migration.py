@@ -98,6 +98,7 @@ def test_offsets_survive_transactions_trims_and_new_partitions(move):
     fill(move.old, move.topic)
     move.rpk("topic trim-prefix TOPIC -o 3 -p 0 --no-confirm")
     move.copy()
+    assert "import.source" not in move.rpk("cluster export --only topics", at="new")
     assert move.produce(move.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
     move.rpk("topic trim-prefix TOPIC -o 5 -p 1 --no-confirm")
     move.rpk("topic add-partitions TOPIC -n 1")
