@@ -13,7 +13,7 @@ from contextvars import Context
 from typing import TYPE_CHECKING
 
 from engine.controller.tables.topics import READ_REPLICA
-from engine.objectstore.bucket_check import TIMEOUT_S, check_bucket
+from engine.objectstore.bucket_check import KEYS, TIMEOUT_S, check_bucket
 from engine.objectstore.errors import ObjectMissing, StoreError
 from engine.objectstore.names import ManifestName
 from engine.objectstore.settings import store_settings
@@ -154,6 +154,14 @@ class StorageHealth:
             logger.info("broker %d did not report its object storage status: %s", node, error)
             return None
 
+    def _only_reads(self) -> bool:
+        """Return whether the cluster uses object storage for read replicas alone, which need no write access."""
+        topics = self._controller.topics.values()
+        others = (self._controller.topic_config(each) for each in topics if READ_REPLICA not in each.configs)
+        return any(READ_REPLICA in each.configs for each in topics) and not any(
+            each.remote_write or each.has_table for each in others
+        )
+
     async def _check_cluster(self) -> Sequence[Mapping[str, object]]:
         nodes = [node for node in sorted(self._controller.brokers) if self._controller.alive(node)]
         responses = await asyncio.gather(*(self._request_from(node) for node in nodes))
@@ -162,6 +170,8 @@ class StorageHealth:
         }
         results: list[Mapping[str, object]] = []
         for kind in dict.fromkeys(report.fault for report in reports.values() if report.fault):
+            if kind == KEYS and self._only_reads():
+                continue  # credentials that cannot even read raise read_replica_stale
             affected = {node: report for node, report in reports.items() if report.fault == kind}
             results.append(_problem(kind, affected, next(iter(affected.values())).reason))
         store, own = self._bucket.store(), reports.get(self._controller.node_id)
