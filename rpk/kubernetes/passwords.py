@@ -10,6 +10,11 @@ from lightkube.resources.core_v1 import Secret
 
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 
+NOT_PRUNED = {
+    "argocd.argoproj.io/sync-options": "Prune=false",
+    "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+}
+"""Argo CD would otherwise delete a Secret that has the release's label but is not in its manifests."""
 KEY = "password"
 _NAME_CHARS_MAX = 253
 
@@ -47,7 +52,8 @@ def generate(client: Client, name: str, release: str, user: str) -> str:
     try:
         client.create(
             Secret(
-                metadata=ObjectMeta(name=name, labels=labels), stringData={"username": user, KEY: password}
+                metadata=ObjectMeta(name=name, labels=labels, annotations=NOT_PRUNED),
+                stringData={"username": user, KEY: password},
             )
         )
     except ApiError as error:

@@ -16,6 +16,7 @@ from lightkube.types import PatchType
 from rpk.client.admin import AdminClient
 from rpk.config.run import Run
 from rpk.config.settings import MECHANISMS, Settings, Value
+from rpk.kubernetes.passwords import NOT_PRUNED
 from rpk.out.errors import AuthError, ConfigError, RpkError
 
 logger = logging.getLogger(__name__)
@@ -90,7 +91,9 @@ def _record(client: Client, release: str, entries: dict[str, str]) -> None:
     name = f"{release}-applied-password"
     if secret_data(client, name) is None:
         labels = {"app.kubernetes.io/name": "rpk", "app.kubernetes.io/instance": release}
-        client.create(Secret(metadata=ObjectMeta(name=name, labels=labels), stringData=entries))
+        client.create(
+            Secret(metadata=ObjectMeta(name=name, labels=labels, annotations=NOT_PRUNED), stringData=entries)
+        )
     else:
         client.patch(Secret, name, {"stringData": entries}, patch_type=PatchType.MERGE)
 
