@@ -81,7 +81,7 @@ class BrokerProcess:
             "redpanda": {
                 "data_directory": str(self.data_directory),
                 "node_id": 0,
-                "crash_loop_limit": None,  # tests kill brokers on purpose
+                "crash_loop_limit": 1_000_000,  # tests kill brokers on purpose
                 "kafka_api": [{"address": address, "port": self.kafka_port}],
                 "admin": [{"address": address, "port": self.admin_port}],
                 "rpc_server": {"address": address, "port": self.rpc_port},
