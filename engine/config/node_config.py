@@ -380,7 +380,9 @@ def node_config(
         developer_mode=section.boolean("developer_mode", default=False),
         recovery_mode_enabled=section.boolean("recovery_mode_enabled", default=False),
         emergency_disable_data_transforms=section.boolean("emergency_disable_data_transforms", default=False),
-        crash_loop_limit=section.integer("crash_loop_limit", 5, minimum=0, maximum=1_000_000),
+        crash_loop_limit=section.integer(  # null disables the limit
+            "crash_loop_limit", None if "crash_loop_limit" in section else 5, minimum=0, maximum=1_000_000
+        ),
         verbose_logging_timeout_sec_max=section.integer(
             "verbose_logging_timeout_sec_max", None, minimum=1, maximum=2**31
         ),

@@ -49,6 +49,9 @@ class Section:
         self._remarks = warnings
         self._read_keys: set[str] = set()
 
+    def __contains__(self, name: str) -> bool:
+        return name in self._values
+
     def key(self, name: str) -> str:
         """Return the dotted path of `name`."""
         return f"{self._path}.{name}" if self._path else name

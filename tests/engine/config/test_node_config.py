@@ -30,6 +30,10 @@ def test_defaults():
     assert config.warnings == ()
 
 
+def test_a_null_crash_loop_limit_means_no_limit():
+    assert read(crash_loop_limit=None).crash_loop_limit is None
+
+
 def test_one_listener_or_a_list_of_named_ones():
     assert str(read(kafka_api={"address": "127.0.0.1", "port": 1}).kafka_api[0].address) == "127.0.0.1:1"
     config = read(
