@@ -4,6 +4,7 @@ unauthenticated peers.
 
 import json
 import shutil
+import signal
 import socket
 import stat
 
@@ -78,7 +79,11 @@ def test_a_copy_of_a_running_brokers_data_directory_is_refused(cluster, tmp_path
     cluster.wait_healthy(brokers=len(cluster.brokers))
     original = cluster.brokers[1]
     written = len(original.log_path.read_text())
-    shutil.copytree(original.data_directory, tmp_path / "data")
+    original.signal(signal.SIGSTOP)  # as in a disk snapshot, no file is renamed during the copy
+    try:
+        shutil.copytree(original.data_directory, tmp_path / "data")
+    finally:
+        original.signal(signal.SIGCONT)
     document = yaml.safe_load(original.config_path.read_text())
     copy = BrokerProcess(tmp_path, node={"node_id": 1, "seed_servers": document["redpanda"]["seed_servers"]})
     with pytest.raises(BrokerFailed, match="broker 1 is already running on"):
