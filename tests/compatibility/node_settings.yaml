@@ -9,6 +9,7 @@ redpanda:
   coproc_supervisor_server: null
   crash_loop_limit: 5
   dashboard_dir: dashboard
+  developer_mode: false
   emergency_disable_data_transforms: false
   empty_seed_starts_cluster: false
   enable_central_config: true
