@@ -106,11 +106,6 @@ def test_a_page_follows_a_topic(tmp_path, playwright_home, page_url):
         first = ["0:0", '"<b>tea</b>"', '{"count": 1}']
         assert browser("rows", 1) == [first]
 
-        rpk("cluster", "config", "set", "kafka_enable_authorization=true", "superusers=[me,ANONYMOUS]")
-        browser("login", {"user": "me", "password": "wrong"})
-        browser("state", "wrong password")
-        browser("login", {"user": "me", "password": "se:cret"})
-        assert browser("rows", 1) == [first]
         browser("listen", f"{broker.proxy_url}/topics/orders/stream?offset=beginning")
         assert browser("heard", 1) == [0]
 
@@ -119,6 +114,12 @@ def test_a_page_follows_a_topic(tmp_path, playwright_home, page_url):
         proxy.produce("orders", {"value": 2})
         assert browser("rows", 2) == [["0:1", "", "2"], first]
         assert browser("heard", 2) == [0, 1]
+
+        rpk("cluster", "config", "set", "enable_sasl=true", "superusers=[me]")
+        browser("login", {"user": "me", "password": "wrong"})
+        browser("state", "wrong password")
+        browser("login", {"user": "me", "password": "se:cret"})
+        assert browser("rows", 2) == [["0:1", "", "2"], first]
         browser("stop")
         browser("state", "Stopped")
     finally:

@@ -11,15 +11,17 @@ from engine.config.node_config import INERT_KEYS, node_config
 from engine.controller.decisions.topic_configs import check_config
 from engine.kafka.broker_defaults import BROKER_CONFIGS
 from engine.model.topic_config import TOPIC_PROPERTIES, format_topic_config
+from engine.model.topic_properties import IMPORT_SOURCE
+
 
 ENGINE = Path(__file__).parents[3] / "engine"
 TABLES = (ENGINE / "config" / "properties", ENGINE / "model" / "topic_properties.py")
 SOURCES = {
-    path: path.read_text()
+    path: path.read_text().replace("IMPORT_SOURCE", repr(IMPORT_SOURCE))
     for path in ENGINE.rglob("*.py")
     if not any(path.is_relative_to(table) for table in TABLES)
 }
-"""Everything but the tables themselves."""
+"""Everything but the tables themselves, with the constant that a table defines spelled out."""
 SHOWN_ONLY = {
     ENGINE / "kafka" / "broker_defaults.py",
     ENGINE / "config" / "first_start.py",

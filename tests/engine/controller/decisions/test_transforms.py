@@ -118,7 +118,7 @@ def test_transform_is_deployed_changed_and_deleted(topics):
         ({"output_topics": ("_schemas",)}, "may not write topic _schemas"),
         ({"output_topics": ("bad",)}, "may not write topic bad"),
         ({"output_topics": ("c",)}, "topic c is disabled"),
-        ({"output_topics": ("users",)}, "a cycle"),
+        ({"output_topics": ("users", "clean")}, "a cycle"),
         ({"environment": (("A=B", "1"),)}, "equals sign"),
         ({"environment": (("", "1"),)}, "0 bytes"),
         ({"environment": (("A", ""),)}, "0 bytes"),
