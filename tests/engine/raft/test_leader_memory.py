@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from engine.model.ids import NodeId
 from engine.raft.config import RaftConfig
 from engine.raft.entries import ORIGIN, Position, Run
+from engine.raft.leading import SMALL_RUN_BYTES
 from engine.raft.messages import AppendRequest, VoteRequest
 from engine.raft.progress import Progress, ProgressState
 from engine.raft.quorum import is_quorum, majority, reached
@@ -82,8 +83,15 @@ def pipelined(config, proposals):
 
 def test_the_window_bounds_messages():
     config = RaftConfig(election_ticks=10, heartbeat_ticks=2, inflight_messages_max=3)
-    group, sent = pipelined(config, [1] * 10)
-    assert [message.run.next_offset for message in sent] == [1, 2, 3]
+    group, sent = pipelined(config, [SMALL_RUN_BYTES] * 10)
+    assert [message.run.next_offset / SMALL_RUN_BYTES for message in sent] == [1, 2, 3]
+    group.deliver()
+    assert group[2].log.end == Position(10 * SMALL_RUN_BYTES, 1)
+
+
+def test_small_writes_wait_while_two_requests_are_in_flight():
+    group, sent = pipelined(RaftConfig(election_ticks=10, heartbeat_ticks=2), [1] * 10)
+    assert [message.run.next_offset for message in sent] == [1, 2]
     group.deliver()
     assert group[2].log.end == Position(10, 1)
 
