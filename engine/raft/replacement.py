@@ -54,6 +54,9 @@ class Replacements:
             self._kept_bytes += group.log.size_bytes if keep else 0
             self.requested[group] = reason.value if keep else None
             waiver = group.core.waived_for
+            if reason is Replacement.DIVERGED and group.leader is not None:
+                # This leader's election already broke the replica's promises, and it may have no majority without it.
+                waiver = frozenset({group.leader})
             group.core.lose_log()
             group.core.waive(waiver)
             for listener in self.on_request:

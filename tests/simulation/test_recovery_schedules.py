@@ -271,3 +271,25 @@ async def test_an_unreplicated_partition_that_lost_its_term_is_advertised(cluste
     await cluster.start(0)
     await cluster.until(lambda: leaders.get(log_id).node_id == 0)
     assert leaders.get(log_id).term == 8
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_a_diverged_replica_counts_for_the_leader_that_it_elected(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(3)
+    await cluster.settle()
+    cluster.lose_files(4, "checkpoint")
+    await cluster.transfer(3)  # commits a mark that only node 2 will keep
+    await asyncio.sleep(1)
+    cluster.cut([2], [3, 4])
+    cluster.kill(3)
+    cluster.lose_files(3, "log")
+    await cluster.start(3, 4)
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(3, 4)
+    await cluster.produce(1)
+    cluster.kill(3)
+    await asyncio.sleep(5)
+    cluster.reconnect()
+    await cluster.produce(1)
+    assert len(await cluster.consume()) == 5
