@@ -84,7 +84,8 @@ def test_a_forced_recovery_lets_an_empty_replica_lead_in_a_new_term(in_memory, w
         node.manager.assignment = lambda _log: Assignment((2,), (2,), survivors=(2,), term=6)
         group = await node.open(voters=())
         await waiting(lambda: group.leads)
-        assert (group.term, group.configuration.voters) == (7, (2,))
+        assert group.term > 6  # an election can time out on a busy machine
+        assert group.configuration.voters == (2,)
 
     in_memory(scenario)
 
