@@ -100,7 +100,7 @@ SAMPLE := tests/test_main_uses.py tests/rpk/tune/test_commands.py tests/rpk/tune
 	tests/engine/coordinator/groups/test_consumer_groups.py
 
 check: $(STAMP)
-	@$(LOCKED) $(PIP) install --quiet pytest pytest-timeout hypothesis
+	@$(LOCKED) $(PIP) install --quiet pytest pytest-timeout hypothesis aiokafka
 	CI= $(BIN)/python -m pytest --hypothesis-profile check -q $(SAMPLE)
 
 test: $(DEV)
