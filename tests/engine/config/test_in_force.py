@@ -13,7 +13,6 @@ from engine.kafka.broker_defaults import BROKER_CONFIGS
 from engine.model.topic_config import TOPIC_PROPERTIES, format_topic_config
 from engine.model.topic_properties import IMPORT_SOURCE
 
-
 ENGINE = Path(__file__).parents[3] / "engine"
 TABLES = (ENGINE / "config" / "properties", ENGINE / "model" / "topic_properties.py")
 SOURCES = {
