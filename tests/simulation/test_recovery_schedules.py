@@ -281,15 +281,62 @@ async def test_a_diverged_replica_counts_for_the_leader_that_it_elected(cluster)
     cluster.lose_files(4, "checkpoint")
     await cluster.transfer(3)  # commits a mark that only node 2 will keep
     await asyncio.sleep(1)
-    cluster.cut([2], [3, 4])
     cluster.kill(3)
     cluster.lose_files(3, "log")
     await cluster.start(3, 4)
     await asyncio.sleep(5)
     await cluster.unsafe_recover(3, 4)
+    cluster.cut([2], [3, 4])
     await cluster.produce(1)
     cluster.kill(3)
     await asyncio.sleep(5)
     cluster.reconnect()
     await cluster.produce(1)
     assert len(await cluster.consume()) == 5
+
+
+async def leave_the_only_copy_on_node_2(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(3)
+    await cluster.settle()
+    cluster.kill(3, 4)
+    for node in (3, 4):
+        cluster.lose_files(node, "log")
+    await cluster.start(3, 4)
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_unsafe_recovery_is_refused_while_the_link_to_a_survivor_is_broken(cluster):
+    await leave_the_only_copy_on_node_2(cluster)
+    cluster.cut([2], [3, 4])
+    await asyncio.sleep(10)
+    assert not await cluster.admin.unsafe_recover(cluster.history, (3, 4))
+    await asyncio.sleep(20)
+    cluster.reconnect()
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(3, 4)
+    assert len(await cluster.consume()) == 3
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_unsafe_recovery_is_refused_while_a_survivor_is_down(cluster):
+    await leave_the_only_copy_on_node_2(cluster)
+    cluster.kill(2)
+    await asyncio.sleep(10)
+    assert not await cluster.admin.unsafe_recover(cluster.history, (3, 4))
+    await asyncio.sleep(20)
+    await cluster.start(2)
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(3, 4)
+    assert len(await cluster.consume()) == 3
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_unsafe_recovery_continues_without_a_survivor_that_is_declared_lost(cluster):
+    await leave_the_only_copy_on_node_2(cluster)
+    cluster.kill(2)
+    cluster.lose_files(2, "log")
+    await asyncio.sleep(10)
+    await cluster.unsafe_recover(2, 3, 4)
+    await cluster.produce(1)
+    assert len(await cluster.consume()) == 1

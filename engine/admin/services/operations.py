@@ -334,7 +334,12 @@ class ClusterOperations:
                 raise ChangeRefused(
                     400, f"broker {node} is alive: only a permanently lost broker can be declared dead"
                 )
-        planned = {(view.namespace, view.topic, view.partition) for view in self.majority_lost(dead)}
+        planned = {(view.namespace, view.topic, view.partition): view for view in self.majority_lost(dead)}
+        for entry in filter(planned.__contains__, partitions):
+            if reason := self._absent_survivor(planned[entry], dead):
+                results.append(MoveResult(*entry, reason))
+        refused = {(result.namespace, result.topic, result.partition) for result in results}
+        partitions = [entry for entry in partitions if entry not in refused]
         dead = [node for node in dead if node not in alive]
         forced = {
             (entry.topic.name, entry.partition.index) for entry in lost_majority(self.controller.state, dead)
@@ -363,6 +368,17 @@ class ClusterOperations:
             outcomes = await self.controller.force_recovery(others, dead=dead, timeout_ms=TIMEOUT_MS)
             results += [_result(entry) for entry in outcomes]
         return results
+
+    def _absent_survivor(self, view: LostMajorityView, named: Collection[int]) -> str | None:
+        """Return an error if replicas that lost their logs could elect a leader while a survivor is down."""
+        is_running = self.controller.is_running
+        down = [node for node in view.replicas if node not in named and not is_running(node)]
+        if not down or not any(is_running(node) for node in view.replicas if node in named):
+            return None
+        return (
+            f"broker {down[0]} is down, and may have the only complete replica: start that broker, or add it to "
+            "--from-nodes if it is permanently lost"
+        )
 
     def _lost_logs(self, node: int) -> set[int]:
         """Return the ids of the logs that the broker lost and has not yet copied from other replicas."""

@@ -12,7 +12,8 @@ from engine.controller.runtime import Controller
 from engine.model.ids import NodeId
 from engine.raft.driver import GroupManager
 from engine.raft.errors import RaftRefusal
-from engine.rpc.errors import RpcError
+from engine.raft.ports import Assignment
+from engine.rpc.errors import PeerUnreachable, RpcError
 from engine.rpc.methods import Method
 from engine.rpc.network import RpcNetwork
 
@@ -87,25 +88,36 @@ class UnsafeRecovery:
         """Let these replicas of broker `node` vote although they lost their logs. Return the reason for a
         failure, or None.
         """
-        if node == self._controller.node_id:
-            self._accept_here(log_ids)
-            return None
         try:
-            await Method.ACCEPT_DATA_LOSS.call(
-                self._network, node, tuple(log_ids), timeout_ms=REQUEST_TIMEOUT_MS
-            )
+            if node == self._controller.node_id:
+                await self._accept_here(log_ids)
+            else:
+                await Method.ACCEPT_DATA_LOSS.call(
+                    self._network, node, tuple(log_ids), timeout_ms=REQUEST_TIMEOUT_MS
+                )
         except RpcError as error:
             return f"broker {node}: {error}"
         return None
 
-    def _accept_here(self, log_ids: Collection[int]) -> None:
-        for log_id in log_ids:
-            group = self._groups.groups.get(log_id)
-            if group is not None:
-                group.accept_loss()
+    async def _accept_here(self, log_ids: Collection[int]) -> None:
+        """Raises `PeerUnreachable` if a running replica, which may be complete, could not take part in the election."""
+        groups = [group for log_id in log_ids if (group := self._groups.groups.get(log_id)) is not None]
+        holders: set[int] = set()
+        for group in groups:
+            assignment = self._groups.assignment(group.log) or Assignment(group.configuration.voters)
+            holders.update(assignment.replicas, assignment.previous)
+        peers = sorted(filter(self._controller.is_running, holders - {self._controller.node_id}))
+        reached = await asyncio.gather(*map(self._network.reach, peers))
+        if not all(reached):
+            raise PeerUnreachable(
+                f"it cannot reach broker {peers[reached.index(False)]}, which may have the only complete replica: "
+                "repair the network between them, and repeat the command"
+            )
+        for group in groups:
+            group.accept_loss()
 
     async def _handle_accept_loss(self, _sender: int, log_ids: tuple[int, ...]) -> None:
-        self._accept_here(log_ids)
+        await self._accept_here(log_ids)
 
     async def _handle_force(self, _sender: int, survivors: tuple[int, ...]) -> str:
         return self._force_here(survivors) or ""

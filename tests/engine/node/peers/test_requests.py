@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from engine.controller.peers.balancer_requests import BalancerRequests
 from engine.controller.peers.requests import PeerRequests
 from engine.controller.peers.unsafe_recovery import UnsafeRecovery
+from engine.raft.ports import Assignment
 from tests.support.fakes.memory_network import MemoryHub
 
 
@@ -14,7 +15,7 @@ class Broker:
 
     def __init__(self, hub, node_id):
         network = hub.node(node_id)
-        controller = SimpleNamespace(node_id=node_id, controller_id=0)
+        controller = SimpleNamespace(node_id=node_id, controller_id=0, is_running=lambda _node: True)
         self.muted, self.transferred, self.accepted = asyncio.Queue(), [], []
         self.leader_tasks = SimpleNamespace(
             mute_leader_balancer=self.muted.put_nowait, rebalance_requested=False
@@ -27,7 +28,8 @@ class Broker:
             leads=node_id == 0,
         )
         groups = SimpleNamespace(
-            groups={7: SimpleNamespace(accept_loss=lambda: self.accepted.append(node_id))}
+            groups={7: SimpleNamespace(log=None, accept_loss=lambda: self.accepted.append(node_id))},
+            assignment=lambda _log: Assignment((0, 1)),
         )
         self.requests = PeerRequests(
             network, None, controller, log, [partition], SimpleNamespace(transfer=self._transfer)
