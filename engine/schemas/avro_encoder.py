@@ -11,11 +11,10 @@ from typing import Any, NamedTuple
 
 from avro.schema import Schema
 
+from engine.schemas.avro_binary import RECORDS, UNIONS
 from engine.schemas.avro_scalars import Encoded, SchemaMismatch, encode_scalar, encode_string, varint
 from engine.schemas.avro_times import is_temporal, parse_temporal
 
-UNIONS = ("union", "error_union")
-RECORDS = ("record", "error")
 REASONS_CHARS_MAX = 1_000
 _OBJECTS = frozenset({*RECORDS, "map"})
 _STRINGS = frozenset({"string", "bytes", "fixed", "enum", "float", "double"})

@@ -9,15 +9,15 @@ ISO 8601 text.
 from __future__ import annotations
 
 import json
-import struct
-from collections.abc import Iterator
 from functools import cached_property
 from typing import Any
 
 from avro.schema import Schema
 
+from engine.schemas import avro_binary
+from engine.schemas.avro_binary import PRIMITIVES, RECORDS, UNIONS, Input, MalformedAvro, items
 from engine.schemas.avro_display import display_bytes, display_decimal, display_float, display_number
-from engine.schemas.avro_encoder import RECORDS, UNIONS, Encoder
+from engine.schemas.avro_encoder import Encoder
 from engine.schemas.avro_scalars import (
     INT,
     LOGICAL_TYPE,
@@ -32,9 +32,6 @@ from engine.schemas.avro_times import is_temporal
 from engine.schemas.cell_types import WHOLE, ColumnTypes
 from engine.schemas.json_text import read_record, write_record
 from engine.schemas.source import Reference, Source
-
-EMPTY_ITEMS_MAX = 1_000
-"""Maximum number of zero-length array items, such as nulls, in one record."""
 
 
 class AvroRecords:
@@ -89,111 +86,60 @@ class AvroRecords:
             decoded = decoder.value(self._schema, "")
         except RecursionError:
             raise SchemaMismatch("it is nested too deeply") from None
-        if left := decoder.bytes_left():
+        if left := len(decoder.data) - decoder.at:
             raise SchemaMismatch(f"{left} bytes remain after the last field")
         return decoded
 
 
-class _Decoder:
+class _Decoder(Input):
     """A decoding cursor over one record."""
 
     def __init__(self, data: bytes, encoder: Encoder | None) -> None:
         """With an `encoder`, values are returned as JSON that it would encode to the same record."""
-        self._data = data
+        super().__init__(data)
         self._encoder = encoder
-        self._items_left = len(data) + EMPTY_ITEMS_MAX
-        self.at = 0
-
-    def bytes_left(self) -> int:
-        return len(self._data) - self.at
 
     def value(self, schema: Schema, path: str) -> Any:  # noqa: ANN401 - any JSON
         """Decode the next value. Raises `SchemaMismatch`."""
         kind = schema.type
-        if kind in RECORDS:
-            return {
-                field.name: self.value(field.type, f"{path}.{field.name}".lstrip("."))
-                for field in schema.fields
-            }
-        if kind in UNIONS:
-            number = self._read_choice(range(len(schema.schemas)), path, "union")
-            decoded = self.value(schema.schemas[number], path)
-            return (
-                decoded if self._encoder is None else self._encoder.unambiguous(schema, number, decoded, path)
-            )
-        if kind == "enum":
-            return self._read_choice(schema.symbols, path, f"enum {schema.fullname}")
-        if kind == "array":
-            return [self.value(schema.items, f"{path}[{at}]") for at in self._items(path)]
-        if kind == "map":
-            return {self._text(path): self.value(schema.values, f"{path}[{at}]") for at in self._items(path)}
-        if kind in ("bytes", "fixed"):
-            data = self._bytes(schema.size if kind == "fixed" else self._varint(path), path)
-            return data.decode("latin-1") if self._encoder is None else binary_as_json(schema, data)
-        return self._primitive(kind, path)
-
-    def _primitive(self, kind: str, path: str) -> Any:  # noqa: ANN401 - any JSON
-        if kind == "null":
-            return None
-        if kind == "boolean":
-            byte = self._bytes(1, path)[0]
-            if byte > 1:
-                raise SchemaMismatch.at(path, f"the byte {byte} is not a boolean")
-            return byte == 1
-        if kind in ("int", "long"):
-            number = self._varint(path)
-            if not -(limit := INT if kind == "int" else LONG) <= number < limit:
-                raise SchemaMismatch.at(path, f"the number is out of the range of {kind}")
-            return number
-        if kind in ("float", "double"):
-            layout = "<f" if kind == "float" else "<d"
-            return struct.unpack(layout, self._bytes(struct.calcsize(layout), path))[0]
-        return self._text(path)
-
-    def _read_choice(self, choices: Any, path: str, description: str) -> Any:  # noqa: ANN401 - branches or symbols
-        number = self._varint(path)
-        if not 0 <= number < len(choices):
-            raise SchemaMismatch.at(path, f"the {description} has no number {number}")
-        return choices[number]
-
-    def _items(self, path: str) -> Iterator[int]:
-        """Yield the item indexes of an array or map, across blocks. The caller must read each item before the next."""
-        at = 0
-        while count := self._varint(path):
-            if count < 0:  # the block's size in bytes follows
-                count = -count
-                self._varint(path)
-            self._items_left -= count
-            if self._items_left < 0:  # bounds the count of zero-length items
-                raise SchemaMismatch.at(path, f"{count} items in {len(self._data)} bytes")
-            for _ in range(count):
-                yield at
-                at += 1
-
-    def _text(self, path: str) -> str:
-        data = self._bytes(self._varint(path), path)
         try:
-            return data.decode()
+            if kind in RECORDS:
+                return {
+                    field.name: self.value(field.type, f"{path}.{field.name}".lstrip("."))
+                    for field in schema.fields
+                }
+            if kind in UNIONS:
+                number = avro_binary.read_branch(self, len(schema.schemas))
+                decoded = self.value(schema.schemas[number], path)
+                return (
+                    decoded
+                    if self._encoder is None
+                    else self._encoder.unambiguous(schema, number, decoded, path)
+                )
+            if kind == "array":
+                return [self.value(schema.items, f"{path}[{at}]") for at in items(self)]
+            if kind == "map":
+                return {
+                    avro_binary.read_string(self): self.value(schema.values, f"{path}[{at}]")
+                    for at in items(self)
+                }
+            return self._scalar(schema, kind, path)
+        except MalformedAvro as error:
+            raise SchemaMismatch.at(path, str(error)) from None
         except UnicodeDecodeError:
             raise SchemaMismatch.at(path, "the string is not UTF-8") from None
 
-    def _bytes(self, size: int, path: str) -> bytes:
-        end = self.at + size
-        if size < 0 or end > len(self._data):
-            raise SchemaMismatch.at(path, f"{size} bytes expected, but {len(self._data) - self.at} remain")
-        chunk, self.at = self._data[self.at : end], end
-        return chunk
-
-    def _varint(self, path: str) -> int:
-        value = shift = 0
-        while True:
-            byte = self._bytes(1, path)[0]
-            value |= (byte & 0x7F) << shift
-            if byte < 0x80:
-                return (value >> 1) ^ -(value & 1)
-            shift += 7
-            if shift > 63:
-                raise SchemaMismatch.at(path, "a number has more than ten bytes")
+    def _scalar(self, schema: Schema, kind: str, path: str) -> object:
+        if kind == "enum":
+            return avro_binary.read_symbol(self, schema.symbols, schema.fullname)
+        value: Any = avro_binary.take(self, schema.size) if kind == "fixed" else PRIMITIVES[kind](self)
+        if kind in ("bytes", "fixed"):
+            return value.decode("latin-1") if self._encoder is None else binary_as_json(schema, value)
+        if kind == "boolean" and (byte := self.data[self.at - 1]) > 1:
+            raise SchemaMismatch.at(path, f"the byte {byte} is not a boolean")
+        if kind in ("int", "long") and not -(limit := INT if kind == "int" else LONG) <= value < limit:
+            raise SchemaMismatch.at(path, f"the number is out of the range of {kind}")
+        return value
 
 
 class _DisplayDecoder(_Decoder):
@@ -209,8 +155,8 @@ class _DisplayDecoder(_Decoder):
             return value
         data = value.encode("latin-1")
         if schema.get_prop(LOGICAL_TYPE) == "big-decimal" and is_big_decimal(data):
-            parts = _Decoder(data, None)
-            return display_decimal(parts._bytes(parts._varint(path), path), parts._varint(path))
+            parts = Input(data)
+            return display_decimal(avro_binary.read_bytes(parts), avro_binary.read_long(parts))
         return display_bytes(schema, data)
 
 

@@ -23,19 +23,6 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from engine.lakehouse.errors import InvalidRecordError
-from engine.lakehouse.worker.avro_binary import (
-    PRIMITIVES,
-    RECORDS,
-    UNIONS,
-    Input,
-    Read,
-    read_array,
-    read_index,
-    read_json,
-    read_long,
-    read_map,
-    take,
-)
 from engine.lakehouse.worker.nesting import Nesting, expanded
 from engine.lakehouse.worker.values import (
     BRANCH,
@@ -50,6 +37,21 @@ from engine.lakehouse.worker.values import (
     Fields,
     check_time_range,
     json_text,
+)
+from engine.schemas.avro_binary import (
+    PRIMITIVES,
+    RECORDS,
+    UNIONS,
+    Input,
+    MalformedAvro,
+    Read,
+    read_array,
+    read_branch,
+    read_json,
+    read_long,
+    read_map,
+    read_symbol,
+    take,
 )
 from engine.schemas.avro_schemas import load
 from engine.schemas.source import Source
@@ -116,7 +118,7 @@ def _with_branch_names(fields: list[tuple[str, _Column]]) -> Iterator[tuple[str,
 
 def _peek_branch(names: tuple[str | None, ...], source: Input) -> str | None:
     start = source.at
-    name = names[read_index(source, len(names), "a union's branch")]
+    name = names[read_branch(source, len(names))]
     source.at = start
     return name
 
@@ -146,7 +148,7 @@ def _union(schema: Any, nesting: Nesting) -> _Column:  # noqa: ANN401
         visible = with_values
 
     def chosen(source: Input) -> int:
-        return read_index(source, len(columns), "a union's branch")
+        return read_branch(source, len(columns))
 
     def read_plain(source: Input) -> object:
         at = chosen(source)
@@ -208,8 +210,8 @@ def _map(schema: Any, nesting: Nesting) -> _Column:  # noqa: ANN401
 
 
 def _enum(schema: Any, _nesting: Nesting) -> _Column:  # noqa: ANN401
-    symbols, description = list(schema.symbols), f"a symbol of {schema.fullname}"
-    return _Column(pa.string(), lambda source: symbols[read_index(source, len(symbols), description)])
+    symbols, name = list(schema.symbols), schema.fullname
+    return _Column(pa.string(), lambda source: read_symbol(source, symbols, name))
 
 
 def _fixed(schema: Any, _nesting: Nesting) -> _Column:  # noqa: ANN401
@@ -269,8 +271,8 @@ class AvroValues:
         source = Input(data)
         try:
             value = self._read(source)
-        except IndexError:
-            raise InvalidRecordError("the value is truncated") from None
+        except MalformedAvro as error:
+            raise InvalidRecordError(error.summary) from None
         if source.at < len(data):
             raise InvalidRecordError(f"{len(data) - source.at} trailing bytes follow the last field")
         return Fields(self.type, value if self._name is None else {self._name: value})
