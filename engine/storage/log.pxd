@@ -71,14 +71,14 @@ cdef class Log:
                    end="long long", start="long long", stop="long long", slices="list", head="bytes")
     cpdef read_plan.LogRead read(self, long long offset, long long max_bytes, long long upto)
 
-    cpdef Py_ssize_t _segment_number(self, long long offset) except -1
+    cpdef Py_ssize_t segment_number(self, long long offset) except -1
 
     cpdef long long written_bytes(self, segment_room.Segment segment) except -1
 
     @cython.locals(written="long long")
     cdef long long _end_position(self, segment_room.Segment segment, long long limit) except -1
 
-    cpdef tuple _read_start(self, segment_room.Segment segment, long long offset, long long end)
+    cpdef tuple position_of(self, segment_room.Segment segment, long long offset, long long end)
 
     @cython.locals(index=index_room.SegmentIndex, entry="Py_ssize_t")
     cdef tuple _read_stop(self, segment_room.Segment segment, file, long long start, long long end, long long remaining_bytes, bint first)

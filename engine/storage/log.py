@@ -26,10 +26,10 @@ from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange,
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.read_plan import batch_at, locate
-from engine.storage.scan import checked_batches, largest_timestamp
+from engine.storage.read_plan import locate
+from engine.storage.scan import checked_batches
 from engine.storage.segment import Segment
-from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
+from engine.storage.segment_index import SegmentIndex
 from engine.storage.snapshot_writer import SnapshotWriter
 from engine.storage.snapshots import Snapshot, read_newest
 from engine.storage.space import Space
@@ -366,10 +366,10 @@ class Log:
         self.snapshot = read_newest(self.context.disk, self.directory, self.end_offset)
 
     def segment_of(self, offset: int) -> Segment:
-        return self.segments[self._segment_number(offset)]
+        return self.segments[self.segment_number(offset)]
 
     def segment_at(self, base_offset: int) -> Segment | None:
-        number = self._segment_number(base_offset)
+        number = self.segment_number(base_offset)
         segment = self.segments[number]
         return segment if segment.base_offset == base_offset else None
 
@@ -377,6 +377,10 @@ class Log:
         first = self.segments.index(old[0])
         self.segments[first : first + len(old)] = [new]
         self.bases = [segment.base_offset for segment in self.segments]
+        self.segments_changed()
+
+    def segments_changed(self) -> None:
+        """Discard what was derived from the segments, after bytes were removed or replaced."""
         self.forget_cursors()
         self.segments_version += 1
         self.damage_changed()
@@ -394,69 +398,10 @@ class Log:
             if self.on_damage is not None:
                 self.on_damage(self)
 
-    def roll_back(self) -> None:
-        """Forget all appends that are not durable."""
-        self._cut_to(self.durable_segment, self.durable_position, self.durable_offset)
-
-    def cut(self, offset: int) -> None:
-        """Drop every batch that ends after `offset` from the in-memory state. No append may be in flight."""
-        number = self._segment_number(offset)
-        segment = self.segments[number]
-        position, _ = self._read_start(segment, offset, segment.size)
-        if offset <= segment.base_offset and number > 0:
-            segment = self.segments[number - 1]
-            position = segment.size
-        end_offset = offset
-        damage = segment.damage_at(offset)
-        if damage is not None and damage.start < offset:
-            position = damage.position  # batch boundaries inside are unknown
-        elif position < segment.size and damage is None:
-            end_offset = min(offset, batch_at(self.context.files.get(segment.path), position).base_offset)
-        end_offset = max(end_offset, self.local_start_offset)  # the start may lie within the first batch
-        self._cut_to(segment, position, end_offset)
-        self.durable_segment, self.durable_position, self.durable_offset = segment, position, end_offset
-        if (segment.base_offset, position) < (self.recovery_base, self.recovery_position):
-            self.recovery_base, self.recovery_position = segment.base_offset, position
-        self.recovery_offset = min(self.recovery_offset, end_offset)
-        self.cleaned_offset = min(self.cleaned_offset, end_offset)
-        self.context.snapshots.forget(self.directory)
-        if self.snapshot is not None and self.snapshot.offset > end_offset:
-            self.snapshot = None
-
-    def begin_at(self, offset: int) -> None:
-        """Restart the empty log at `offset` with a new segment. No append may be in flight."""
-        segment = Segment(
-            self.directory,
-            offset,
-            SegmentIndex(self._interval_bytes),
-            stamp_ms(self.context.clock),
-        )
-        for dropped in self.segments:
-            self.context.indexes.forget(dropped)
-            segment.on_disk |= dropped.base_offset == offset and dropped.on_disk
-        self.segments, self.bases = [segment], [offset]
-        self.active = self.durable_segment = segment
-        self.local_start_offset = offset
-        self.start_offset = self._first_offset()
-        self.context.start_moved()
-        self.end_offset = self.durable_offset = self.recovery_offset = offset
-        self.recovery_base, self.durable_position, self.recovery_position = offset, 0, 0
-        self.cleaned_offset = offset
-        self.epochs = EpochCache()
-        self.snapshot = None
-        self.forget_cursors()
-        self.generation += 1
-        self.segments_version += 1
-        self.damage_changed()
-
-    def skip_to(self, offset: int) -> None:
-        """Advance the log end offset to `offset`, leaving a gap. No append may be in flight."""
-        self.end_offset = self.durable_offset = self.active.next_offset = offset
-
     def drop_before(self, offset: int) -> None:
         """Advance the local start offset. Archived records below it remain readable."""
         self.local_start_offset = offset
-        self.start_offset = self._first_offset()
+        self.start_offset = self.first_readable_offset()
         self._start_moved()
 
     def delete_before(self, offset: int) -> None:
@@ -479,13 +424,13 @@ class Log:
         """Whether anything is in object storage."""
         return self.archive_start < self.archived_offset
 
-    def _first_offset(self) -> int:
+    def first_readable_offset(self) -> int:
         if self.config.remote_read and self.has_archive:
             return min(self.archive_start, self.local_start_offset)
         return self.local_start_offset
 
     def _update_start_offset(self) -> None:
-        start = self._first_offset()
+        start = self.first_readable_offset()
         if start != self.start_offset:
             self.start_offset = start
             self._start_moved()
@@ -498,35 +443,6 @@ class Log:
             self.damage_changed()
         if self.on_start_moved is not None:
             self.on_start_moved(self)
-
-    def _cut_to(self, segment: Segment, position: int, end_offset: int) -> None:
-        index = self.context.indexes.index_of(segment)
-        while self.segments[-1] is not segment:
-            dropped = self.segments.pop()
-            self.bases.pop()
-            self.context.indexes.forget(dropped)
-        index.cut(position)
-        segment.size = position
-        segment.synced_bytes = min(segment.synced_bytes, position)
-        segment.next_offset = max(end_offset, segment.base_offset)
-        if segment.max_timestamp_offset >= end_offset or not position:
-            segment.max_timestamp, segment.max_timestamp_offset = NO_TIMESTAMP, segment.base_offset
-            if position:
-                file = self.context.files.get(segment.path)
-                segment.max_timestamp, segment.max_timestamp_offset = largest_timestamp(file, index, position)
-        segment.index_saved = False
-        segment.damage = tuple(
-            damage._replace(end=min(damage.end, end_offset), stop=min(damage.stop, position))
-            for damage in segment.damage
-            if damage.start < end_offset
-        )
-        self.active = segment
-        self.end_offset = end_offset
-        self.epochs.truncate_from_end(end_offset)
-        self.forget_cursors()
-        self.generation += 1
-        self.segments_version += 1
-        self.damage_changed()
 
     # --- reading ---
 
@@ -551,11 +467,11 @@ class Log:
         data = None
         total = 0
         first_base_offset = -1
-        number = self._segment_number(offset)
+        number = self.segment_number(offset)
         while True:
             segment = self.segments[number]
             end = self._end_position(segment, limit)
-            start, base_offset = self._read_start(segment, offset, end)
+            start, base_offset = self.position_of(segment, offset, end)
             if start < end:
                 file = self.context.files.get(segment.path)
                 stop, offset, head = self._read_stop(segment, file, start, end, max_bytes - total, not slices)
@@ -608,12 +524,12 @@ class Log:
         yield from self.batches(max(offset, start), self.end_offset)
 
     def _batches(self, offset: int, limit: int) -> Iterator[tuple[BatchHeader, memoryview]]:
-        for segment in self.segments[self._segment_number(offset) :]:
+        for segment in self.segments[self.segment_number(offset) :]:
             if segment.base_offset >= limit or not segment.size:
                 continue
             file = self.context.files.get(segment.path)
             end = self._end_position(segment, limit) if segment.damage else self.written_bytes(segment)
-            start, _ = self._read_start(segment, max(offset, segment.base_offset), end)
+            start, _ = self.position_of(segment, max(offset, segment.base_offset), end)
             verified = checked_batches(
                 file,
                 start,
@@ -632,7 +548,7 @@ class Log:
 
         The scrubber then verifies the whole segment in the background, so that later reads need not.
         """
-        for segment in self.segments[self._segment_number(offset) :]:
+        for segment in self.segments[self.segment_number(offset) :]:
             if segment.base_offset >= read.next_offset:
                 return
             if segment in self.unread:
@@ -645,12 +561,12 @@ class Log:
         their checksums match.
         """
         segment = self.segment_of(start)
-        position, _ = self._read_start(segment, start, segment.size)
+        position, _ = self.position_of(segment, start, segment.size)
         self.context.scrubber.note(self, Damage(start, end, position, position + size))
 
     def check_soon(self, offset: int) -> None:
         """Have the scrubber verify the segment at `offset` and the next one, after a failed read."""
-        for segment in self.segments[self._segment_number(offset) :][:2]:
+        for segment in self.segments[self.segment_number(offset) :][:2]:
             self.context.scrubber.check_soon(self, segment)
 
     def _intact_limit(self, offset: int, limit: int) -> int:
@@ -664,7 +580,7 @@ class Log:
                 return min(limit, damage.start)
         return limit
 
-    def _segment_number(self, offset: int) -> int:
+    def segment_number(self, offset: int) -> int:
         return max(bisect_right(self.bases, offset) - 1, 0)
 
     def written_bytes(self, segment: Segment) -> int:
@@ -691,7 +607,7 @@ class Log:
             limit,
         ).position
 
-    def _read_start(self, segment: Segment, offset: int, end: int) -> tuple[int, int]:
+    def position_of(self, segment: Segment, offset: int, end: int) -> tuple[int, int]:
         """Return the position and base offset of the batch that contains or follows `offset`, before position `end`."""
         if offset <= segment.base_offset:
             position = 0

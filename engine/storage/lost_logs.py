@@ -8,6 +8,7 @@ import logging
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from engine.storage import log_end
 from engine.wire.batch_header import HEADER_BYTES, BatchHeader, parse_header
 
 if TYPE_CHECKING:
@@ -108,7 +109,7 @@ class LostLogs:
         elif log.end_offset < end:
             message = f"files in {log.directory} were missing, and there is no other replica: "
             message += f"records from offset {log.end_offset} to {end - 1} are lost"
-            log.skip_to(end)
+            log_end.skip_to(log, end)
             self.records_gone[str(log.partition)] = message
             logger.error("%s: %s", log.partition, message)
         self.mark_complete(log.log_id)

@@ -21,7 +21,7 @@ from engine.base.pace import paced
 from engine.metrics.histogram import LatencyHistogram
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
-from engine.storage import layout
+from engine.storage import layout, log_end
 from engine.storage.background import Background
 from engine.storage.cached_sync import CachedSync
 from engine.storage.checked_file import replace_file
@@ -735,7 +735,7 @@ class Storage:
         self.drop_queued(log)
         self.changes.add(log)
         try:
-            log.roll_back()
+            log_end.roll_back(log)
         except (OSError, StorageError) as unreadable:
             log.end_offset = log.durable_offset
             if isinstance(error, StorageFull):

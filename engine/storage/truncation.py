@@ -8,7 +8,7 @@ import asyncio
 import errno
 
 from engine.base.errors import invariant
-from engine.storage import layout
+from engine.storage import layout, log_end
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
 from engine.storage.errors import OffsetOutOfRange, StorageFailed, StorageFull
@@ -97,7 +97,7 @@ class Truncator:
                 await self._checkpoint_before(log)
                 if log.failed is not None:
                     raise type(log.failed)(*log.failed.args)
-                log.cut(offset)
+                log_end.cut(log, offset)
                 log.floor_lsn = self._context.flushed_lsn
                 await self._checkpointer.run()
                 await self.truncate_files(log)
@@ -120,7 +120,7 @@ class Truncator:
             await asyncio.sleep(0)
             async with self._context.files_lock:
                 await self._checkpoint_before(log)
-                log.begin_at(offset)
+                log_end.begin_at(log, offset)
                 log.floor_lsn = self._context.flushed_lsn
                 await self._checkpointer.run()
                 await self.truncate_files(log)

@@ -10,7 +10,7 @@ from engine.wire.batch_header import parse_header
 def flip(node, offset, at):
     """Flip one bit in byte `at` of the batch at `offset`."""
     log = node.group().log
-    segment = log.segments[log._segment_number(offset)]
+    segment = log.segments[log.segment_number(offset)]
     with open(segment.path, "r+b") as file:
         data = file.read()
         position = 0

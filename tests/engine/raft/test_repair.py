@@ -81,7 +81,7 @@ def test_fields_outside_the_checksum_are_repaired(in_memory, waiting, at):
         leader, *_ = await filled(world, waiting)
         expected = leader.values()
         group = leader.group()
-        position = group.log._read_start(group.log.segments[0], 20, group.log.segments[0].size)[0]
+        position = group.log.position_of(group.log.segments[0], 20, group.log.segments[0].size)[0]
         flip(Path(group.log.segments[0].path), position + at)
         wrong = group.find_mismatch(memoryview(group.log.read(0, 1 << 20, 100).read()), 0, 100)
         assert wrong[:2] == (20, 21)
