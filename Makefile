@@ -29,7 +29,7 @@ help:
 	@echo "make release   add the image, the Helm chart and checksums to dist/"
 	@echo "make lock      update $(LOCK) to the newest allowed versions; PACKAGES=... updates only those"
 	@echo "make man       regenerate man/ from the command tree"
-	@echo "make reference regenerate docs/reference/ and the console's types from the code"
+	@echo "make reference regenerate docs/reference/ and the type declarations from the code"
 	@echo "make bench     benchmark against Apache Kafka and kcat; ARGS=--help lists the benchmarks"
 	@echo "make soak      run the long tests that make test skips; PARTS=... selects some"
 	@echo "make soak-summary  list the parts, and which passed at which commit"
@@ -134,6 +134,7 @@ man: $(STAMP)
 reference: $(STAMP)
 	@$(BIN)/python tools/reference.py
 	@$(BIN)/python tools/console_types.py
+	@$(BIN)/python tools/request_types.py
 
 clean:
 	rm -rf $(VENV) build dist *.egg-info

@@ -32,6 +32,8 @@ def main() -> None:
     finder.scavenge([ROOT / name for name in SOURCES])
     entries, applied, problems = allowed(), set(), []
     for item in finder.get_unused_code(min_confidence=60):
+        if item.typ == "import":
+            continue  # ruff checks imports, and also sees their use in quoted annotations
         path = Path(item.filename).resolve().relative_to(ROOT).as_posix()
         matches = {
             pattern

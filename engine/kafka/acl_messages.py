@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 from engine.security.acls import Acl, AclFilter
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DeleteAclsRequest, DescribeAclsRequest
 
 
-def acl_filter(message: "Message") -> AclFilter:
+def acl_filter(message: "DescribeAclsRequest | DeleteAclsRequest.Filters") -> AclFilter:
     return AclFilter(
         resource_type=message.resource_type_filter,
         resource_name=message.resource_name_filter,

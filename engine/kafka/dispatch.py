@@ -7,11 +7,13 @@ A **cold** handler (most APIs) is a coroutine. It receives the request decoded b
 field names of Kafka's schemas in snake case. It returns the response body, including error codes, as nested
 mappings and sequences, with times as plain ints. Fields that the version lacks are ignored::
 
-    async def handle(request: Message, context: RequestContext) -> Mapping[str, object]:
+    async def handle(request: "CreateTopicsRequest", context: RequestContext) -> Mapping[str, object]:
         created = await context.services.controller.create_topics(...)
         return {"throttle_time_ms": 0, "topics": [...]}
 
     API = ColdApi(key=ApiKey.CREATE_TOPICS, versions=(2, 7), handle=handle, kips=(464, 599))
+
+`make reference` generates the request's type in `engine.wire.request_types`, for type checking only.
 
 Raising `CloseConnection` or `DecodeError` closes the connection and logs one line. Any other exception is a
 bug: it also closes the connection, and is logged with its traceback.

@@ -16,7 +16,11 @@ if TYPE_CHECKING:
     from enum import Enum
 
     from engine.coordinator.groups.modern.partitions import Partitions
-    from engine.wire.cold import Message
+    from engine.wire.request_types import (
+        ConsumerGroupDescribeRequest,
+        ShareGroupDescribeRequest,
+        StreamsGroupDescribeRequest,
+    )
 
 
 class GroupDescriptionFields(Protocol):
@@ -50,7 +54,7 @@ def assignment(partitions: "Partitions", context: RequestContext) -> dict[str, o
 
 
 async def describe_groups(
-    request: "Message",
+    request: "ConsumerGroupDescribeRequest | ShareGroupDescribeRequest | StreamsGroupDescribeRequest",
     context: RequestContext,
     describe: Callable[[str], _D],
     topics: Callable[[_D], Iterable[str]],

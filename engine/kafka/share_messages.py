@@ -1,13 +1,14 @@
 """Shared request parsing and response building for ShareFetch and ShareAcknowledge."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from engine.controller.tables.versions import SHARE_GROUPS
 from engine.coordinator.share.delivery import AcknowledgementBatch
 from engine.coordinator.share.messages import TopicIdPartition
 from engine.kafka import leader_hints
 from engine.kafka.dispatch import CloseConnection
+from engine.model.ids import NO_TOPIC_ID
 from engine.security.acls import Operation, Resource
 from engine.wire.error_codes import ErrorCode
 
@@ -16,12 +17,14 @@ if TYPE_CHECKING:
     from engine.coordinator.share.messages import SharePartitionResponse, ShareResponse
     from engine.kafka.connection import KafkaConnection
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ShareAcknowledgeRequest, ShareFetchRequest
 
 Topic = Mapping[str, object]
 
 
-def refusal(request: "Message", context: "RequestContext") -> dict[str, object] | None:
+def refusal(
+    request: "ShareFetchRequest | ShareAcknowledgeRequest", context: "RequestContext"
+) -> dict[str, object] | None:
     """Return the error response if the request is unsupported or lacks required ids, or None."""
     if not context.services.controller.state.features.has(SHARE_GROUPS) or not context.services.share_groups:
         return {"error_code": ErrorCode.UNSUPPORTED_VERSION}
@@ -46,10 +49,12 @@ def may_read(context: "RequestContext") -> Callable[[str], bool]:
     return lambda name: context.permissions.may(Operation.READ, Resource.TOPIC, name)
 
 
-def parse_acknowledgements(topics: Iterable[Any]) -> dict[TopicIdPartition, Sequence[AcknowledgementBatch]]:
+def parse_acknowledgements(
+    topics: "Iterable[ShareFetchRequest.Topics | ShareAcknowledgeRequest.Topics]",
+) -> dict[TopicIdPartition, Sequence[AcknowledgementBatch]]:
     """Return the request's acknowledgements by partition, omitting partitions that have none."""
     return {
-        TopicIdPartition(topic.topic_id, partition.partition_index): [
+        TopicIdPartition(topic.topic_id or NO_TOPIC_ID, partition.partition_index): [
             AcknowledgementBatch(batch.first_offset, batch.last_offset, batch.acknowledge_types)
             for batch in partition.acknowledgement_batches
         ]

@@ -15,6 +15,7 @@ ProducerId = NewType("ProducerId", int)
 TopicId = NewType("TopicId", UUID)
 """A topic's identity, which a topic recreated under the same name does not share."""
 
+NO_TOPIC_ID = TopicId(UUID(int=0))
 NO_NODE = NodeId(-1)
 NO_EPOCH = LeaderEpoch(-1)
 NO_PRODUCER = ProducerId(-1)

@@ -13,12 +13,12 @@ from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AddOffsetsToTxnRequest
 
 FENCED_FROM = 2
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "AddOffsetsToTxnRequest", context: RequestContext) -> Mapping[str, object]:
     """Add the group's offsets partition to the transaction, and respond once that is stored. The group need
     not exist.
     """

@@ -17,12 +17,12 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AddPartitionsToTxnRequest
 
 FENCED_FROM = 2
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "AddPartitionsToTxnRequest", context: RequestContext) -> Mapping[str, object]:
     """Add all partitions to the transaction, or none if any is invalid. Respond once they are stored."""
     controller = context.services.controller
     errors = {

@@ -10,10 +10,10 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterClientQuotasRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "AlterClientQuotasRequest", context: "RequestContext") -> Mapping[str, object]:
     """Apply the changes and, once they are in effect, return one result per entity in request order."""
     changes = [
         QuotaChange(

@@ -10,10 +10,10 @@ from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterConfigsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "AlterConfigsRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one response per resource, in request order. A null or omitted config is unset."""
     resources = [
         (

@@ -12,10 +12,12 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterPartitionReassignmentsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(
+    request: "AlterPartitionReassignmentsRequest", context: RequestContext
+) -> Mapping[str, object]:
     """Return one result per partition once the reassignments have started."""
     controller: Controller = context.services.controller
     keep_replication_factor = context.api_version >= 1 and not request.allow_replication_factor_change
@@ -27,7 +29,8 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
             if (
                 keep_replication_factor
                 and replicas is not None
-                and _replication_factor(controller, topic.name, requested) != len(replicas)
+                and _replication_factor(controller, topic.name, requested.partition_index)
+                not in (None, len(replicas))
             ):
                 refused[topic.name, requested.partition_index] = (
                     ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -67,11 +70,10 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     }
 
 
-def _replication_factor(controller: "Controller", topic: str, requested: "Message") -> int:
+def _replication_factor(controller: "Controller", topic: str, index: int) -> int | None:
     metadata = controller.topics.get(topic)
-    index = requested.partition_index
     if metadata is None or not 0 <= index < len(metadata.partitions):
-        return len(requested.replicas)  # the controller reports the unknown partition
+        return None  # the controller reports the unknown partition
     return len(metadata.partitions[index].replicas)
 
 

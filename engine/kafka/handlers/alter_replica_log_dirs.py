@@ -10,10 +10,10 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.partition.manager import PartitionManager
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterReplicaLogDirsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "AlterReplicaLogDirsRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one result per partition. If a partition is listed under several directories, the last one applies."""
     destinations: dict[str, dict[int, str]] = {}
     for directory in request.dirs:

@@ -11,10 +11,10 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterShareGroupOffsetsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "AlterShareGroupOffsetsRequest", context: RequestContext) -> Mapping[str, object]:
     """Set the offsets of existing partitions and respond once they are stored. Unknown partitions get an error."""
     if not context.services.controller.state.features.has(SHARE_GROUPS):
         return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "responses": []}

@@ -13,24 +13,28 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import AlterUserScramCredentialsRequest
 
 _MECHANISM_NAMES = {code: name for name, code in MECHANISM_CODES.items()}
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(
+    request: "AlterUserScramCredentialsRequest", context: "RequestContext"
+) -> Mapping[str, object]:
     """Apply the changes and return one result per user."""
     changes = []
     unknown = []
-    for item in (*request.deletions, *request.upsertions):
-        mechanism = _MECHANISM_NAMES.get(item.mechanism)
-        if mechanism is None:
-            unknown.append(item.name)
-        elif hasattr(item, "salted_password"):
+    for deletion in request.deletions:
+        if mechanism := _MECHANISM_NAMES.get(deletion.mechanism):
+            changes.append(UserChange(user=deletion.name, mechanism=mechanism))
+        else:
+            unknown.append(deletion.name)
+    for item in request.upsertions:
+        if mechanism := _MECHANISM_NAMES.get(item.mechanism):
             credential = derive_credential(mechanism, item.salted_password, item.salt, item.iterations)
             changes.append(UserChange(user=item.name, credential=credential))
         else:
-            changes.append(UserChange(user=item.name, mechanism=mechanism))
+            unknown.append(item.name)
     refused = [
         UserOutcome(user=name, error=ErrorCode.UNSUPPORTED_SASL_MECHANISM, message="unknown SCRAM mechanism")
         for name in dict.fromkeys(unknown)

@@ -10,7 +10,7 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.coordinator.groups.consumer.messages import ConsumerGroupDescription
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ConsumerGroupDescribeRequest
 
 CLASSIC_MEMBER, CONSUMER_MEMBER = 0, 1
 """Values of `member_type`, which identifies the member's group protocol."""
@@ -39,7 +39,7 @@ def _details(group: "ConsumerGroupDescription", context: RequestContext) -> dict
     }
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ConsumerGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
     describe = context.services.coordinator.describe_consumer_group
     return await group_descriptions.describe_groups(
         request, context, describe, lambda group: group.topics, lambda group: _details(group, context)

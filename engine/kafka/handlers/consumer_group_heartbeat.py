@@ -14,17 +14,18 @@ from engine.coordinator.topic_patterns import BadPattern, check_pattern
 from engine.kafka.conditions.rejection import describe_client
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.model.ids import NO_TOPIC_ID
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ConsumerGroupHeartbeatRequest
 
 CLIENT_GENERATED_MEMBER_ID_FROM = 1
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ConsumerGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     if not context.services.controller.state.features.has(CONSUMER_GROUPS):
         message = f"requires cluster version {FEATURES[CONSUMER_GROUPS]}: upgrade all brokers first"
@@ -58,7 +59,7 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
             topics=frozenset(names) if names is not None else None,
             regex=request.subscribed_topic_regex,
             assignor=request.server_assignor,
-            owned=from_topics((topic.topic_id, topic.partitions) for topic in owned)
+            owned=from_topics((topic.topic_id or NO_TOPIC_ID, topic.partitions) for topic in owned)
             if owned is not None
             else None,
             client_id=context.client_id or "",

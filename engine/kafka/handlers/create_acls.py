@@ -10,10 +10,10 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import CreateAclsRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "CreateAclsRequest", context: "RequestContext") -> Mapping[str, object]:
     """Create the ACLs and, once they are in effect, return one result per ACL in request order."""
     acls = [
         Acl(

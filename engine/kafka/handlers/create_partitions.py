@@ -13,10 +13,10 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import CreatePartitionsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "CreatePartitionsRequest", context: RequestContext) -> Mapping[str, object]:
     """Add the partitions and return one result per topic name."""
     controller: Controller = context.services.controller
     topics = [

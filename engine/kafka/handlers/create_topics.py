@@ -21,13 +21,13 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
     from engine.controller.tables.topics import TopicMetadata
-    from engine.wire.cold import Message
+    from engine.wire.request_types import CreateTopicsRequest
 
 RESULTS_PER_ITERATION = 20
 """Number of topic results, including their configs, built per event loop iteration."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "CreateTopicsRequest", context: RequestContext) -> Mapping[str, object]:
     """Create the topics and return one result per topic name."""
     controller: Controller = context.services.controller
     topics = [

@@ -5,7 +5,7 @@ Versions 0-2. KIP-107.
 
 import asyncio
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from engine.kafka.dispatch import ColdApi
 from engine.model.topic_name import OWN_TOPICS
@@ -15,7 +15,7 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DeleteRecordsRequest
 
 CONCURRENT_PARTITIONS = 64
 """Partitions trimmed concurrently. Each waits for a checkpoint and, with tiered storage, for the controller
@@ -23,7 +23,7 @@ and the bucket.
 """
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "DeleteRecordsRequest", context: "RequestContext") -> Mapping[str, object]:
     """Trim each requested partition, and return its low watermark or error."""
     topics: list[Mapping[str, object]] = []
     for topic in request.topics:
@@ -37,7 +37,9 @@ async def handle(request: "Message", context: "RequestContext") -> Mapping[str, 
     return {"topics": topics}
 
 
-async def _delete(topic: str, requested: Any, context: "RequestContext") -> dict[str, object]:  # noqa: ANN401  # a decoded struct
+async def _delete(
+    topic: str, requested: "DeleteRecordsRequest.Topics.Partitions", context: "RequestContext"
+) -> dict[str, object]:
     index = requested.partition_index
     if topic in OWN_TOPICS:
         return _result(index, -1, ErrorCode.INVALID_TOPIC_EXCEPTION)

@@ -9,10 +9,10 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DeleteShareGroupOffsetsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DeleteShareGroupOffsetsRequest", context: RequestContext) -> Mapping[str, object]:
     """Delete the offsets and respond once the deletion is stored."""
     topics = context.services.controller.topics
     by_name = {requested.topic_name: topics.get(requested.topic_name) for requested in request.topics}

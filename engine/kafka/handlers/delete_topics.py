@@ -15,17 +15,18 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DeleteTopicsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DeleteTopicsRequest", context: RequestContext) -> Mapping[str, object]:
     """Delete the topics and return one result per topic."""
     controller: Controller = context.services.controller
     targets: list[str | UUID] = []
     malformed: list[TopicOutcome] = []
     if context.api_version >= 6:
         for topic in request.topics:
-            if (topic.name is None) == (topic.topic_id is None):
+            given = [each for each in (topic.name, topic.topic_id) if each is not None]
+            if len(given) != 1:
                 malformed.append(
                     TopicOutcome(
                         name=topic.name,
@@ -35,7 +36,7 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
                     )
                 )
             else:
-                targets.append(topic.topic_id if topic.name is None else topic.name)
+                targets += given
     else:
         targets.extend(request.topic_names)
     quota = MutationQuota(context, rejects_from_version=5)

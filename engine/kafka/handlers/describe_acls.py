@@ -9,10 +9,10 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeAclsRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "DescribeAclsRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return the matching ACLs from this broker's copy of the metadata."""
     request_filter = acl_filter(request)
     entries: dict[tuple[int, str, int], list[Mapping[str, object]]] = {}

@@ -10,14 +10,14 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeClientQuotasRequest
 
 EXACT, DEFAULT, ANY = range(3)
 """Match types: an exact name, the default entity, or any name including the default."""
 _KNOWN = frozenset({USER, CLIENT_ID, PREFIX, ADDRESS})
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "DescribeClientQuotasRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return the matching quotas from this broker's copy of the metadata.
 
     A filter without components matches all entities. `strict` excludes entities that have additional entity
@@ -42,7 +42,7 @@ async def handle(request: "Message", context: "RequestContext") -> Mapping[str, 
     }
 
 
-def _matches(request: "Message", entity: Entity) -> bool:
+def _matches(request: "DescribeClientQuotasRequest", entity: Entity) -> bool:
     if request.strict and len(entity) != len(request.components):
         return False
     names = dict(entity)
@@ -53,7 +53,7 @@ def _matches(request: "Message", entity: Entity) -> bool:
     )
 
 
-def _error(request: "Message") -> tuple[ErrorCode, str] | None:
+def _error(request: "DescribeClientQuotasRequest") -> tuple[ErrorCode, str] | None:
     """Return the error for an invalid filter, or None."""
     kinds = [component.entity_type for component in request.components]
     unknown = next((kind for kind in kinds if kind not in _KNOWN), None)

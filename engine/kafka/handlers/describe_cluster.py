@@ -12,12 +12,12 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeClusterRequest
 
 BROKERS, CONTROLLERS = 1, 2
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeClusterRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the live brokers, and fenced ones if requested. As in Kafka, a request for controller endpoints
     is rejected.
     """

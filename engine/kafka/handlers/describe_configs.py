@@ -13,7 +13,7 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeConfigsRequest
 
 RESOURCES_PER_ITERATION = 20
 """Number of resources described per event loop iteration; each has dozens of configs."""
@@ -27,7 +27,7 @@ class ConfigsUnavailable(Exception):
         self.code = code
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeConfigsRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one result per resource, in request order."""
     results: list[Mapping[str, object]] = []
     async for resource in paced(request.resources, RESOURCES_PER_ITERATION):

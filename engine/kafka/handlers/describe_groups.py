@@ -17,7 +17,7 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.coordinator.groups.messages import GroupDescription
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeGroupsRequest
 
 NOT_FOUND_FROM = 6
 
@@ -53,7 +53,7 @@ def _group(description: "GroupDescription", operations: int, version: int) -> di
     }
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeGroupsRequest", context: RequestContext) -> Mapping[str, object]:
     def operations(group_id: str) -> int:
         if not request.include_authorized_operations:
             return OPERATIONS_NOT_REQUESTED

@@ -7,7 +7,7 @@ import asyncio
 import shutil
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from engine.base.pace import paced
 from engine.kafka.context import RequestContext
@@ -19,10 +19,10 @@ from engine.wire.api_keys import ApiKey
 if TYPE_CHECKING:
     from engine.partition.manager import PartitionManager
     from engine.partition.partition import Partition
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeLogDirsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> Mapping[str, object]:
     """Describe the data directory and the buckets. Partitions without a replica on this broker are omitted."""
     partitions = context.services.partitions
     directory: Path = context.services.node_config.data_directory
@@ -46,7 +46,9 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     }
 
 
-def _requested_partitions(request_topics: Any, partitions: "PartitionManager") -> "list[Partition]":  # noqa: ANN401 - a wire message
+def _requested_partitions(
+    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", partitions: "PartitionManager"
+) -> "list[Partition]":
     if request_topics is None:
         return list(partitions)
     requested = {(topic.topic, index) for topic in request_topics for index in topic.partitions}
@@ -63,7 +65,9 @@ async def _topics(sizes: "Iterable[tuple[Partition, int]]") -> list[Mapping[str,
     return [{"name": name, "partitions": entries} for name, entries in grouped.items()]
 
 
-async def _buckets(request_topics: Any, partitions: "PartitionManager") -> list[Mapping[str, object]]:  # noqa: ANN401 - a wire message
+async def _buckets(
+    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", partitions: "PartitionManager"
+) -> list[Mapping[str, object]]:
     """Return one log directory per bucket. Partitions whose archived size is unavailable are omitted."""
     reads = partitions.archived
     if reads is None:

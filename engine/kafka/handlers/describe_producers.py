@@ -11,10 +11,10 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
     from engine.partition.partition import Partition
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeProducersRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "DescribeProducersRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return the active producers, or an error, for each requested partition."""
     return {
         "throttle_time_ms": 0,

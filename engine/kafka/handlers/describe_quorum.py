@@ -11,13 +11,13 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.rpc.messages import QuorumMember
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeQuorumRequest
 
 METADATA_TOPIC = "__cluster_metadata"
 """Kafka's name for the controller log."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeQuorumRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the quorum state as seen by the controller leader."""
     services = context.services
     listener = (context.session.listener or "kafka").upper()  # Java clients require upper case

@@ -14,21 +14,25 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.tables.topics import TopicMetadata
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeShareGroupOffsetsRequest
 
 LAG_FROM = 1
 """First version whose response includes the lag."""
 UNKNOWN_LAG = -1
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(
+    request: "DescribeShareGroupOffsetsRequest", context: RequestContext
+) -> Mapping[str, object]:
     """Return one result per group, in request order."""
     groups = [await _group(requested.group_id, requested.topics, context) for requested in request.groups]
     return {"throttle_time_ms": 0, "groups": groups}
 
 
 async def _group(
-    group_id: str, requested: "Iterable[Message] | None", context: RequestContext
+    group_id: str,
+    requested: "Iterable[DescribeShareGroupOffsetsRequest.Groups.Topics] | None",
+    context: RequestContext,
 ) -> dict[str, object]:
     offsets = context.services.coordinator.share_offsets(group_id)
     if offsets.error is not ErrorCode.NONE:

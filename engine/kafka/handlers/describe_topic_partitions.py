@@ -14,13 +14,13 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeTopicPartitionsRequest
 
 PARTITIONS_MAX = 2_000
 """Maximum partitions per response, regardless of the requested limit (Kafka's max.request.partition.size.limit)."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "DescribeTopicPartitionsRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one page of partitions starting at the request's cursor, and the cursor of the next page."""
     controller: Controller = context.services.controller
     start_topic, start_index = "", 0

@@ -11,10 +11,10 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.coordinator.transactions.messages import TransactionView
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeTransactionsRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "DescribeTransactionsRequest", context: "RequestContext") -> Mapping[str, object]:
     """Describe each distinct transactional id."""
     ids = dict.fromkeys(request.transactional_ids)
     return {

@@ -11,12 +11,14 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
     from engine.security.scram import ScramCredential
-    from engine.wire.cold import Message
+    from engine.wire.request_types import DescribeUserScramCredentialsRequest
 
 MECHANISM_CODES = {"SCRAM-SHA-256": 1, "SCRAM-SHA-512": 2}
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(
+    request: "DescribeUserScramCredentialsRequest", context: "RequestContext"
+) -> Mapping[str, object]:
     """Describe the requested users, or all users if the request lists none."""
     users = context.services.controller.users.by_name
     requested = Counter(user.name for user in request.users or ()) or Counter(list(users))

@@ -12,7 +12,7 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.controller.tables.topics import PartitionMetadata
     from engine.kafka.context import Services
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ElectLeadersRequest
 
 PREFERRED = 0
 TIMEOUT_MS_MAX = 60_000
@@ -21,7 +21,7 @@ POLL_S = 0.02
 Result = tuple[ErrorCode, str | None]
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ElectLeadersRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one result per partition once the preferred replicas lead or the timeout expires."""
     services = context.services
     requested = _requested_partitions(request, services)
@@ -59,7 +59,7 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     }
 
 
-def _requested_partitions(request: "Message", services: "Services") -> dict[str, list[int]]:
+def _requested_partitions(request: "ElectLeadersRequest", services: "Services") -> dict[str, list[int]]:
     if request.topic_partitions is None:
         return {
             name: list(range(len(topic.partitions))) for name, topic in services.controller.topics.items()

@@ -13,13 +13,13 @@ from engine.kafka.transaction_check import producer_error
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import EndTxnRequest
 
 FENCED_FROM = 2
 BUMPS_EPOCH_FROM = 5
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "EndTxnRequest", context: RequestContext) -> Mapping[str, object]:
     """Respond once the commit or abort decision is stored. The markers are written afterwards."""
     response = await context.services.transaction_coordinator.end(
         EndRequest(

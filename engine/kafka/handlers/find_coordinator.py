@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from engine.controller.tables.topics import PartitionMetadata
     from engine.coordinator.groups.coordinator import GroupCoordinator
     from engine.coordinator.transactions.coordinator import TransactionCoordinator
-    from engine.wire.cold import Message
+    from engine.wire.request_types import FindCoordinatorRequest
 
 KEY_GROUP = 0
 KEY_TRANSACTION = 1
@@ -124,7 +124,7 @@ async def _current_leader(
     return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "FindCoordinatorRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the coordinator of each distinct key, in request order."""
     body: dict[str, Any] = {"throttle_time_ms": 0}
     deadline = asyncio.get_running_loop().time() + LEADER_WAIT_S_MAX

@@ -9,10 +9,10 @@ from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire import request_types
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "request_types.HeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
     error = await context.services.coordinator.heartbeat(
         HeartbeatRequest(
             group_id=request.group_id,

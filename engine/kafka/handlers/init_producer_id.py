@@ -23,14 +23,14 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import InitProducerIdRequest
 
 
 NO_EPOCH = -1
 FENCED_FROM = 4
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "InitProducerIdRequest", context: RequestContext) -> Mapping[str, object]:
     """Allocate a new producer id."""
     controller: Controller = context.services.controller
     if request.transactional_id == "":
@@ -38,7 +38,7 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     if (request.producer_id == NO_PRODUCER) != (request.producer_epoch == NO_EPOCH):
         return _response(ErrorCode.INVALID_REQUEST)
     if request.transactional_id is not None:
-        return await _transactional(request, context)
+        return await _transactional(request.transactional_id, request, context)
     if context.services.cluster_config.get("enable_idempotence") is False:
         IDEMPOTENCE_DISABLED.report(
             "", f"{describe_client(context.session, context.client_id)} requested a producer id"
@@ -53,7 +53,9 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     return _response(ErrorCode.NONE, producer_id, 0)
 
 
-async def _transactional(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def _transactional(
+    transactional_id: str, request: "InitProducerIdRequest", context: RequestContext
+) -> Mapping[str, object]:
     coordinator = context.services.transaction_coordinator
     if (reason := coordinator.refusal()) is not None:
         TRANSACTIONS_UNAVAILABLE.report(
@@ -62,7 +64,7 @@ async def _transactional(request: "Message", context: RequestContext) -> Mapping
         return _response(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     result = await coordinator.init(
         InitRequest(
-            transactional_id=request.transactional_id,
+            transactional_id=transactional_id,
             timeout_ms=request.transaction_timeout_ms,
             producer_id=request.producer_id,
             producer_epoch=request.producer_epoch,

@@ -11,14 +11,14 @@ from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import JoinGroupRequest
 
 REBALANCE_TIMEOUT_FROM = 1
 MEMBER_ID_REQUIRED_FROM = 4
 SKIP_ASSIGNMENT_FROM = 9
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "JoinGroupRequest", context: RequestContext) -> Mapping[str, object]:
     """Join the group, and respond once the new generation starts."""
     has_rebalance_timeout = context.api_version >= REBALANCE_TIMEOUT_FROM
     response: JoinResponse = await context.services.coordinator.join(

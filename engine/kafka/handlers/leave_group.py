@@ -10,12 +10,12 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import LeaveGroupRequest
 
 BATCH_FROM = 3
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "LeaveGroupRequest", context: RequestContext) -> Mapping[str, object]:
     """Remove the members. Before version 3, the single member's error is the top-level error."""
     is_batch = context.api_version >= BATCH_FROM
     if is_batch:

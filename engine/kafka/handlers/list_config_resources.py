@@ -11,7 +11,7 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ListConfigResourcesRequest
 
 TYPES = (
     config_entries.TOPIC,
@@ -22,7 +22,7 @@ TYPES = (
 )
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ListConfigResourcesRequest", context: RequestContext) -> Mapping[str, object]:
     """List resources of the requested types, or of all types if none is given. Version 0 covers only client metrics."""
     resource_types_requested = frozenset(request.resource_types or TYPES)
     if context.api_version == 0:

@@ -12,10 +12,10 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ListGroupsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ListGroupsRequest", context: RequestContext) -> Mapping[str, object]:
     """List the matching groups. Filters are case-insensitive, and unknown values match nothing."""
     runtime = context.services.coordinator.runtime
     groups = shard_by_shard(runtime.serving(), lambda shard: shard.list())

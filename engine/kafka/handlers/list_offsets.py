@@ -18,13 +18,13 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
     from engine.partition.partition import Partition
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ListOffsetsRequest
 
 _FIRST_VERSION = {-3: 7, -4: 8, -5: 9, -6: 11}
 """The first version that supports each special timestamp."""
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "ListOffsetsRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return an offset or an error for each requested partition."""
     partitions, isolation = context.services.partitions, request.isolation_level
     duplicates = _duplicates(request)
@@ -52,7 +52,7 @@ async def handle(request: "Message", context: "RequestContext") -> Mapping[str, 
     return {"topics": topics}
 
 
-def _duplicates(request: "Message") -> set[tuple[str, int]]:
+def _duplicates(request: "ListOffsetsRequest") -> set[tuple[str, int]]:
     """Return the (topic, partition) pairs that the request lists more than once."""
     seen: set[tuple[str, int]] = set()
     duplicates = set()

@@ -9,10 +9,12 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ListPartitionReassignmentsRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(
+    request: "ListPartitionReassignmentsRequest", context: RequestContext
+) -> Mapping[str, object]:
     """List the reassignments of the requested partitions, or of all if the topic list is null."""
     controller: Controller = context.services.controller
     requested: dict[str, set[int]] | None = None

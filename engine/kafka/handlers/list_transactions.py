@@ -14,10 +14,10 @@ from engine.wire.error_codes import ErrorCode
 if TYPE_CHECKING:
     from engine.coordinator.transactions.messages import TransactionView
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ListTransactionsRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "ListTransactionsRequest", context: "RequestContext") -> Mapping[str, object]:
     """List the matching transactions. Unknown state filters match nothing and are reported in the response."""
     runtime = context.services.transaction_coordinator.runtime
     views = shard_by_shard(runtime.serving(), lambda shard: shard.views())

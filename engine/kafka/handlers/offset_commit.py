@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 from engine.coordinator.groups.messages import OffsetCommitRequest, OffsetToCommit
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
-from engine.model.ids import TopicPartition
+from engine.model.ids import NO_TOPIC_ID, TopicPartition
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire import request_types
 
 GROUP_ID_NOT_FOUND_FROM = 9
 TOPIC_IDS_FROM = 10
@@ -23,7 +23,9 @@ _new_tuple = tuple.__new__
 """Creates a named tuple in half the time of its constructor, which is a Python function."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(
+    request: "request_types.OffsetCommitRequest", context: RequestContext
+) -> Mapping[str, object]:
     """Commit the offsets of existing partitions, and respond once they are stored. `retention_time_ms` is ignored."""
     controller = context.services.controller
     has_topic_ids = context.api_version >= TOPIC_IDS_FROM
@@ -33,7 +35,9 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     has_rejections = False
     for topic in request.topics:
         metadata = (
-            controller.topic_by_id.get(topic.topic_id) if has_topic_ids else controller.topics.get(topic.name)
+            controller.topic_by_id.get(topic.topic_id or NO_TOPIC_ID)
+            if has_topic_ids
+            else controller.topics.get(topic.name)
         )
         rows: list[dict[str, int]] = []
         topics.append({"name": topic.name, "topic_id": topic.topic_id, "partitions": rows})

@@ -11,10 +11,10 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import OffsetDeleteRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "OffsetDeleteRequest", context: RequestContext) -> Mapping[str, object]:
     """Delete the offsets and respond once the tombstones are stored. A group error is reported only at the
     top level.
     """

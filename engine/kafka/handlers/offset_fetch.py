@@ -5,7 +5,7 @@ Supports require_stable (KIP-447), batched groups from version 8 (KIP-709), and 
 
 from collections.abc import Container, Iterable, Mapping, Sized
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, cast
 from uuid import UUID
 
 from engine.base.pace import Pacer
@@ -13,12 +13,12 @@ from engine.coordinator.groups.messages import CommittedOffset, FetchedOffsets
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import CloseConnection, ColdApi
 from engine.kafka.large_messages import Rows
-from engine.model.ids import TopicPartition
+from engine.model.ids import NO_TOPIC_ID, TopicPartition
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import OffsetFetchRequest
 
 Topic: TypeAlias = dict[str, Any]
 
@@ -82,7 +82,7 @@ def _all_topics(fetched: FetchedOffsets, *, require_stable: bool, context: Reque
 
 def _fetch(
     group_id: str,
-    topics: "Iterable[Message] | None",
+    topics: "Iterable[OffsetFetchRequest.Topics | OffsetFetchRequest.Groups.Topics] | None",
     *,
     require_stable: bool,
     context: RequestContext,
@@ -102,21 +102,23 @@ def _fetch(
     requested_partitions: list[TopicPartition] = []
     for topic in topics:
         name: str | None = topic.name
+        topic_id = None
         if version >= TOPIC_IDS_FROM:
-            metadata = services.controller.topic_by_id.get(topic.topic_id)
+            topic_id = cast("OffsetFetchRequest.Groups.Topics", topic).topic_id or NO_TOPIC_ID
+            metadata = services.controller.topic_by_id.get(topic_id)
             name = metadata.name if metadata is not None else None
         keys = []
         if name is not None:
             for index in topic.partition_indexes:
                 keys.append(_new_tuple(TopicPartition, (name, index)))
-        requested_topics.append((topic, keys))
+        requested_topics.append((topic, topic_id, keys))
         requested_partitions += keys
     fetched = services.coordinator.fetch_offsets(
         group_id, requested_partitions, member_id=member_id, member_epoch=member_epoch
     )
     offsets, unstable = fetched.offsets, fetched.unstable if require_stable else ()
     results = []
-    for topic, keys in requested_topics:
+    for topic, topic_id, keys in requested_topics:
         partitions: list[object] = []
         if keys and not fetched.error:
             for key in keys:
@@ -124,9 +126,7 @@ def _fetch(
         else:
             for index in topic.partition_indexes:
                 partitions.append(_partition_error(index, fetched.error or ErrorCode.UNKNOWN_TOPIC_ID))
-        results.append(
-            _topic(topic.name, topic.topic_id if version >= BATCH_FROM else None, partitions, version)
-        )
+        results.append(_topic(topic.name, topic_id, partitions, version))
     return fetched.error, results
 
 
@@ -141,7 +141,7 @@ def _close_on_coordinator_error(error: ErrorCode, group_id: str, *, stable: bool
         raise CloseConnection(f"group {group_id!r} has another coordinator: the client must look it up again")
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "OffsetFetchRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the stored offsets, with -1 for unknown groups and for partitions without a commit."""
     stable = bool(request.require_stable)
     if context.api_version < BATCH_FROM:

@@ -4,7 +4,7 @@ Versions 2-4. KIP-101, KIP-279, KIP-320.
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from engine.kafka.dispatch import ColdApi
 from engine.partition.errors import PartitionError
@@ -12,10 +12,10 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import OffsetForLeaderEpochRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "OffsetForLeaderEpochRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return the epoch's end offset, or an error, for each requested partition."""
     return {
         "topics": [
@@ -30,7 +30,9 @@ async def handle(request: "Message", context: "RequestContext") -> Mapping[str, 
     }
 
 
-async def _look_up(topic: str, requested: Any, context: "RequestContext") -> dict[str, object]:  # noqa: ANN401  # a decoded struct
+async def _look_up(
+    topic: str, requested: "OffsetForLeaderEpochRequest.Topics.Partitions", context: "RequestContext"
+) -> dict[str, object]:
     index = requested.partition
     partition = context.services.partitions.get(topic, index)
     if partition is None:

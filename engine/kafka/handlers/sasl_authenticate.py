@@ -10,7 +10,7 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import SaslAuthenticateRequest
 
 REFUSED = "authentication failed: wrong user name, password, token or mechanism"
 """The message for every authentication failure. Only the broker's log has the actual reason."""
@@ -20,7 +20,7 @@ def _refused(code: ErrorCode, message: str) -> Mapping[str, object]:
     return {"error_code": code, "error_message": message, "auth_bytes": b"", "session_lifetime_ms": 0}
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "SaslAuthenticateRequest", context: "RequestContext") -> Mapping[str, object]:
     """Process the next SASL message. If authentication fails, the client gets an error and the connection is closed."""
     login = context.login
     if login is None:

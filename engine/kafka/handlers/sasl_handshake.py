@@ -10,10 +10,10 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
-    from engine.wire.cold import Message
+    from engine.wire.request_types import SaslHandshakeRequest
 
 
-async def handle(request: "Message", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: "SaslHandshakeRequest", context: "RequestContext") -> Mapping[str, object]:
     """Start SASL authentication. With version 0, the SASL messages that follow have no Kafka request header."""
     login = context.login
     if login is None:  # no SASL on this listener; disconnecting would look like a broker outage

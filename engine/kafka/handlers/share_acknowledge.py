@@ -10,10 +10,10 @@ from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ShareAcknowledgeRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ShareAcknowledgeRequest", context: RequestContext) -> Mapping[str, object]:
     """Apply the acknowledgements and respond once they are stored."""
     refused = share_messages.refusal(request, context)
     if refused is not None:
@@ -21,8 +21,8 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     leader, connection = share_messages.leader_of(context)
     response = await leader.acknowledge(
         ShareRequest(
-            group_id=request.group_id,
-            member_id=request.member_id,
+            group_id=request.group_id or "",
+            member_id=request.member_id or "",
             epoch=request.share_session_epoch,
             acknowledged=share_messages.parse_acknowledgements(request.topics),
             is_renewing=request.is_renew_ack,

@@ -7,12 +7,13 @@ from engine.coordinator.share.messages import ShareFetch, TopicIdPartition
 from engine.kafka import share_messages
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.model.ids import NO_TOPIC_ID
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.coordinator.share.messages import SharePartitionResponse
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ShareFetchRequest
 
 RECORD_LIMIT = 1
 """The acquire mode in which `max_records` is a strict limit (KIP-1206)."""
@@ -20,7 +21,7 @@ RECORDS_DEFAULT = 500
 """The record limit for requests that specify none."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ShareFetchRequest", context: RequestContext) -> Mapping[str, object]:
     """Respond once records are available or `max_wait_ms` has passed."""
     refused = share_messages.refusal(request, context)
     if refused is not None:
@@ -31,20 +32,20 @@ async def handle(request: "Message", context: RequestContext) -> Mapping[str, ob
     leader, connection = share_messages.leader_of(context)
     response = await leader.fetch(
         ShareFetch(
-            group_id=request.group_id,
-            member_id=request.member_id,
+            group_id=request.group_id or "",
+            member_id=request.member_id or "",
             epoch=request.share_session_epoch,
             acknowledged=share_messages.parse_acknowledgements(request.topics),
             is_renewing=request.is_renew_ack,
             on_lost=connection.on_lost,
             may_read=share_messages.may_read(context),
             topic_partitions=[
-                TopicIdPartition(topic.topic_id, partition.partition_index)
+                TopicIdPartition(topic.topic_id or NO_TOPIC_ID, partition.partition_index)
                 for topic in request.topics
                 for partition in topic.partitions
             ],
             forgotten=[
-                TopicIdPartition(topic.topic_id, index)
+                TopicIdPartition(topic.topic_id or NO_TOPIC_ID, index)
                 for topic in request.forgotten_topics_data
                 for index in topic.partitions
             ],

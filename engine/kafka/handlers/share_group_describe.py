@@ -11,7 +11,7 @@ from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from engine.coordinator.groups.share.messages import ShareGroupDescription
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ShareGroupDescribeRequest
 
 
 def _details(group: "ShareGroupDescription", context: RequestContext) -> dict[str, object]:
@@ -33,7 +33,7 @@ def _details(group: "ShareGroupDescription", context: RequestContext) -> dict[st
     }
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ShareGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
     describe = context.services.coordinator.describe_share_group
     return await group_descriptions.describe_groups(
         request, context, describe, lambda group: group.topics, lambda group: _details(group, context)

@@ -12,10 +12,10 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import ShareGroupHeartbeatRequest
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "ShareGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     if not context.services.controller.state.features.has(SHARE_GROUPS):
         message = f"requires cluster version {FEATURES[SHARE_GROUPS]}: upgrade all brokers first"

@@ -14,7 +14,7 @@ from engine.wire.api_keys import ApiKey
 if TYPE_CHECKING:
     from engine.coordinator.groups.streams.messages import StreamsGroupDescription, StreamsMemberDescription
     from engine.coordinator.groups.streams.topology import Topology
-    from engine.wire.cold import Message
+    from engine.wire.request_types import StreamsGroupDescribeRequest
 
 
 def _member(description: "StreamsMemberDescription") -> dict[str, object]:
@@ -57,7 +57,7 @@ def _details(group: "StreamsGroupDescription") -> dict[str, object]:
     }
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "StreamsGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
     describe = context.services.coordinator.describe_streams_group
     return await group_descriptions.describe_groups(request, context, describe, _topics, _details)
 

@@ -15,14 +15,14 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.model.ids import TopicPartition
-    from engine.wire.cold import Message
+    from engine.wire.request_types import StreamsGroupHeartbeatRequest
 
 RECOVERY_LAG = 10_000
 """The lag in records up to which clients consider a task's state caught up."""
 OFFSETS_INTERVAL_MS = 60_000
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     if not context.services.controller.state.features.has(STREAMS_GROUPS):
         message = f"requires cluster version {FEATURES[STREAMS_GROUPS]}: upgrade all brokers first"

@@ -11,13 +11,13 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.wire.cold import Message
+    from engine.wire.request_types import SyncGroupRequest
 
 PROTOCOL_FROM = 5
 """First version that requires the protocol type and name (KIP-559)."""
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "SyncGroupRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the member's assignment once it is stored."""
     if context.api_version >= PROTOCOL_FROM and (
         request.protocol_type is None or request.protocol_name is None

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 from engine.coordinator.groups.messages import OffsetToCommit, PartitionErrors, TransactionalCommitRequest
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
-from engine.model.ids import TopicPartition
+from engine.model.ids import NO_TOPIC_ID, TopicPartition
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.tables.topics import TopicMetadata
-    from engine.wire.cold import Message
+    from engine.wire.request_types import TxnOffsetCommitRequest
 
 ABORTABLE_FROM = 4
 """First version whose clients know TRANSACTION_ABORTABLE."""
@@ -36,13 +36,18 @@ def for_client(code: ErrorCode, version: int) -> ErrorCode:
     return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if code.retriable else code
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "TxnOffsetCommitRequest", context: RequestContext) -> Mapping[str, object]:
     """Add the offsets of existing partitions to the transaction, and respond once they are stored."""
     services, version = context.services, context.api_version
     offsets: dict[TopicPartition, OffsetToCommit] = {}
     by_id, controller = version >= TOPIC_IDS_FROM, services.controller
     topics = [
-        (topic, controller.topic_by_id.get(topic.topic_id) if by_id else controller.topics.get(topic.name))
+        (
+            topic,
+            controller.topic_by_id.get(topic.topic_id or NO_TOPIC_ID)
+            if by_id
+            else controller.topics.get(topic.name),
+        )
         for topic in request.topics
     ]
     for topic, topic_metadata in topics:

@@ -15,13 +15,13 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
-    from engine.wire.cold import Message
+    from engine.wire.request_types import WriteTxnMarkersRequest
 
 TRANSACTION_VERSION_FROM = 2
 NO_COORDINATOR = -1
 
 
-async def handle(request: "Message", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: "WriteTxnMarkersRequest", context: RequestContext) -> Mapping[str, object]:
     """Write the markers and respond once all are committed."""
     partitions = context.services.partitions
     codes: dict[tuple[int, str, int], ErrorCode] = {}
