@@ -38,6 +38,10 @@ class Guard:
         client = scope.get("client") or ("unknown",)
         HOST_REFUSED.report(self._name, f"refused {scope['method']} from {client[0]}: {refusal}")
         body = json.dumps({"message": refusal, "code": 403}).encode()
-        headers = [(b"content-type", b"application/json"), (b"content-length", str(len(body)).encode())]
+        headers = [
+            (b"content-type", b"application/json"),
+            (b"content-length", str(len(body)).encode()),
+            (b"x-error-reason", b"HOST_NOT_ALLOWED"),
+        ]
         await send({"type": "http.response.start", "status": 403, "headers": headers})
         await send({"type": "http.response.body", "body": body})

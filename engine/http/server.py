@@ -32,8 +32,11 @@ CONNECTIONS_MAX = 256
 """The default connection limit."""
 PRELOAD_AFTER_S = 2.0
 KEEP_ALIVE_S = 60
-# rpk matches "requires TLS".
-TLS_REQUIRED_RESPONSE = b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 32\r\n\r\nthis port requires TLS: https://"
+# Released versions of rpk match "requires TLS".
+TLS_REQUIRED_RESPONSE = (
+    b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nX-Error-Reason: TLS_REQUIRED\r\nContent-Length: 32\r\n\r\n"
+    b"this port requires TLS: https://"
+)
 """The response to a plaintext request on a TLS-only port."""
 
 

@@ -103,8 +103,13 @@ def _connect_error(address: str, dial_timeout_s: float, error: Exception) -> Rpk
 def status_error(action: str, address: str, response: Response, user: str) -> RpkError:
     """Return the error for a response with a status of 300 or more. `user` is the user who sent the request."""
     error = _status_error(action, address, response, user)
-    error.reason = response.headers.get("x-error-reason") or _legacy_reason(_message(response.body))
+    error.reason = reason_of(response)
     return error
+
+
+def reason_of(response: Response) -> str:
+    """Return the stable name of an error response, or "" if it has none."""
+    return response.headers.get("x-error-reason") or _legacy_reason(_message(response.body))
 
 
 def _legacy_reason(message: str) -> str:
@@ -114,6 +119,8 @@ def _legacy_reason(message: str) -> str:
         "data_transforms_enabled": "TRANSFORMS_DISABLED",
         "still being planned": "STILL_PLANNING",
         "Nothing here needs a license": "NO_LICENSE_NEEDED",
+        "requires TLS": "TLS_REQUIRED",
+        "http_allowed_hosts": "HOST_NOT_ALLOWED",
     }
     return next((reason for phrase, reason in phrases.items() if phrase in message), "")
 
@@ -132,7 +139,7 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
             name="NOT_ADMIN_API",
         )
     message = _message(response.body)
-    if status == 400 and "requires TLS" in message:
+    if status == 400 and reason_of(response) == "TLS_REQUIRED":
         return ConfigError(
             f"{address} requires TLS, but TLS is disabled",
             cause=f"HTTP 400: {message}",
@@ -143,7 +150,7 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
         return OperationFailed(message, name=f"HTTP_{status}", code=status)
     kind: type[RpkError] = OperationFailed
     hint = None
-    if status == 403 and "http_allowed_hosts" in message:
+    if status == 403 and reason_of(response) == "HOST_NOT_ALLOWED":
         host, port = split_address(address)
         return ConfigError(
             f"{address} refused {action}: {host} is not an allowed host name for this broker",

@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import Any
 from urllib.parse import quote
 
+from rpk.client.admin_errors import reason_of
 from rpk.client.deadline import Deadline
 from rpk.client.http.client import HttpApi, gateway_error, start_deadline
 from rpk.client.http.messages import NoResponse, Response
@@ -460,7 +461,7 @@ def _status_error(action: str, address: str, http_response: Response, decoded: J
         message = "HTTP 401"
     elif http_response.is_html:
         return _not_a_registry_error(address, text)
-    if status == 400 and "requires TLS" in message:
+    if status == 400 and reason_of(http_response) == "TLS_REQUIRED":
         return ConfigError(
             f"{address} requires TLS, but TLS is disabled",
             cause=f"HTTP 400: {message}",
