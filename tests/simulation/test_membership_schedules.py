@@ -134,3 +134,14 @@ async def test_a_leader_that_may_be_deposed_does_not_end_a_move(cluster):
     cluster.cut([3], [4])
     await asyncio.sleep(2)
     assert cluster.history.metadata.previous
+
+
+@schedule(shards=(1, 2, 2))
+async def test_the_controller_does_not_promote_a_shard_of_a_host_that_just_failed(cluster):
+    await cluster.create_topic((0, 1))
+    await cluster.settle()
+    await asyncio.sleep(2)
+    cluster.lose_host(2)
+    await cluster.world.shards[0].operations.set_decommission(2, enabled=True)
+    await asyncio.sleep(10)
+    assert cluster.world.shards[0].cluster.groups.groups[0].configuration.voters == (0, 1)

@@ -89,8 +89,8 @@ class LeaderTasks:
         self._leaders_balanced_at = 0.0
         self._removed_at = 0.0
         self._muted: dict[int, float] = {}
-        self._committed: int | None = None
-        """The high watermark of the controller log at the last pass."""
+        self._committed: dict[frozenset[int], int] = {}
+        """The high watermark of the controller log at the last pass, keyed by that pass's target voters."""
         self.rebalance_requested = False
         """Whether to spread replicas and preferred leaders: an operator requested it, or a new broker joined."""
         self._broker_started = False
@@ -199,7 +199,9 @@ class LeaderTasks:
         learners = [node for node in (*staying, *leaving) if node not in voters]
         if not voters:
             return
-        committed, self._committed = self._committed, group.high_watermark
+        # A new voter must have the record that changed the target: its host may have failed just before.
+        target = frozenset(voters)
+        committed, self._committed = self._committed.get(target), {target: group.high_watermark}
         reconfiguration.step(group, voters, learners, committed=committed)
 
     async def _raise_version(self, alive: frozenset[int]) -> None:
