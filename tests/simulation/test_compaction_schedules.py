@@ -104,3 +104,19 @@ def test_trimmed_records_of_an_aborted_transaction_stay_aborted_after_a_lost_che
         assert 0 not in await cluster.consume()
 
     run_script(body, storage=OFTEN)
+
+
+@schedule(shards=(1, 1, 1, 1), seeds=[0], storage=OFTEN)
+async def test_a_replica_that_is_added_again_in_the_same_term_drops_a_deleted_key(cluster):
+    await cluster.create_topic((0, 1, 3), COMPACTED)
+    await write(cluster, (b"a", b"1"))
+    await cluster.settle()
+    cluster.cut([3], [0, 1])
+    await write(cluster, (b"a", None), (b"b", b"1"))
+    await cluster.move(0, 1)
+    await asyncio.sleep(6)
+    await cluster.move(0, 1, 3)
+    cluster.reconnect()
+    await cluster.settle()
+    await cluster.transfer(3)
+    assert list((await cluster.consume()).values()) == [(b"b", b"1")]

@@ -44,6 +44,8 @@ class Moves:
         """The moving groups that this broker led at the last pass, with their high watermarks."""
         self._current_terms: dict[Group, int] = {}
         """The terms in which this broker led those groups when it last caught up with the controller."""
+        self._purged: dict[tuple[int, int], dict[int, int]] = {}
+        """By group id and term, this leader's purged offset when each node was last seen as a member."""
         self._catch_up = BackgroundTask(self._catch_up_with_controller, "metadata for moves")
         self._reporting: set[Group] = set()
         self._reports = TaskSet()
@@ -61,6 +63,11 @@ class Moves:
         ]
         if not self._moving:
             self._current_terms = {}
+            self._purged = {
+                (group_id, term): offsets
+                for (group_id, term), offsets in self._purged.items()
+                if (group := self._groups.groups.get(group_id)) is not None and group.term == term
+            }
 
     def advance(self) -> None:
         """Take the next step of each move."""
@@ -85,6 +92,8 @@ class Moves:
     ) -> None:
         if self._current_terms.get(group) != group.term:
             self._catch_up.start()
+        elif self._adds_outdated_replica(assignment, group):
+            group.campaign_after(group.term)
         elif (
             reconfiguration.step(group, assignment.replicas, committed=committed)
             and group not in self._reporting
@@ -92,6 +101,16 @@ class Moves:
         ):
             self._reporting.add(group)
             self._reports.spawn(self._report_finished(topic, assignment, group))
+
+    def _adds_outdated_replica(self, assignment: PartitionMetadata, group: Group) -> bool:
+        """Return whether the move adds a replica that was removed in this term, before tombstones were purged.
+
+        It may still have its log, and checks for missed tombstones only once per term (`raft.tombstone_guard`).
+        """
+        purged = group.store.purged_offset
+        offsets = self._purged.setdefault((group.group_id, group.term), {})
+        offsets.update(dict.fromkeys(group.configuration.members, purged))
+        return any(offsets.get(node, purged) < purged for node in assignment.replicas)
 
     async def _catch_up_with_controller(self) -> None:
         terms = {group: group.term for group in self._committed if group.leads}
