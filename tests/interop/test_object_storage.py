@@ -19,6 +19,7 @@ from confluent_kafka.admin import (
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.data.folder_bucket import FolderBucket
 from tests.support.external import apache_kafka
+from tests.support.file_sizes import total_size
 from tests.support.waiting import wait_until
 
 pytest.importorskip("obstore")
@@ -90,10 +91,7 @@ def test_the_java_client_reads_old_records(cluster):
         assert producer.flush(60) == 0
 
     def sizes():
-        return [
-            sum(path.stat().st_size for path in broker.data_directory.glob("kafka/old/0_*/*.log"))
-            for broker in cluster.brokers
-        ]
+        return [total_size(broker.data_directory.glob("kafka/old/0_*/*.log")) for broker in cluster.brokers]
 
     wait_until(lambda: cluster.bucket.end("old") == COUNT, "all are uploaded")
     wait_until(lambda: max(sizes()) < 800_000, "old ones leave all disks")

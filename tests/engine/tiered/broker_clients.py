@@ -9,6 +9,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
+from tests.support.file_sizes import total_size
 from tests.support.waiting import wait_until
 
 
@@ -80,7 +81,7 @@ def run_rpk(broker, *line):
 
 
 def local_bytes(broker, topic):
-    return sum(path.stat().st_size for path in broker.data_directory.glob(f"kafka/{topic}/0_*/*.log"))
+    return total_size(broker.data_directory.glob(f"kafka/{topic}/0_*/*.log"))
 
 
 def migration(broker, number):

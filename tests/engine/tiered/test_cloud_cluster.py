@@ -5,6 +5,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.data.folder_bucket import FolderBucket
+from tests.support.file_sizes import total_size
 from tests.support.waiting import wait_until
 
 pytest.importorskip("obstore")
@@ -84,7 +85,7 @@ def leader(cluster, at):
 
 
 def log_bytes(broker):
-    return sum(path.stat().st_size for path in broker.data_directory.glob("kafka/t/*/*.log"))
+    return total_size(broker.data_directory.glob("kafka/t/*/*.log"))
 
 
 @pytest.mark.timeout(400)  # starts three brokers and restarts one

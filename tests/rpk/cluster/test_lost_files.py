@@ -5,6 +5,8 @@ import shutil
 
 import pytest
 
+from tests.support.file_sizes import total_size
+
 pytestmark = [
     pytest.mark.xdist_group("lost-files"),
     pytest.mark.timeout(240),
@@ -31,9 +33,7 @@ def health(cluster):
 
 def sizes(cluster, topic):
     """Bytes of the topic's segments on each broker."""
-    return {
-        sum(path.stat().st_size for path in data(cluster, node, topic).rglob("*.log")) for node in range(3)
-    }
+    return {total_size(data(cluster, node, topic).rglob("*.log")) for node in range(3)}
 
 
 def wait_until_replicated(cluster, topic):
