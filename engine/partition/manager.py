@@ -257,7 +257,7 @@ class PartitionManager:
         is_only_replica: bool = False,
     ) -> Partition:
         topic, index = name = log.partition
-        log.delete_limit = log.compaction_limit = None  # a group sets its own
+        log.delete_limit = log.compaction_limit = log.copies = None  # a group sets its own
         kind = CloudPartition if config.in_cloud else Partition
         partition = kind(
             name,

@@ -390,7 +390,8 @@ class Group:
     async def close(self) -> None:
         """Leave the group; the log stays."""
         self._closed = True
-        self.log.on_start_moved = self.log.on_damage = self.log.copies = None
+        # `log.copies` stays: without it, compaction would purge tombstones as if there were no other replicas.
+        self.log.on_start_moved = self.log.on_damage = None
         self.recent.clear()
         if self.leads:
             self._stop_leading()

@@ -120,3 +120,21 @@ async def test_a_replica_that_is_added_again_in_the_same_term_drops_a_deleted_ke
     await cluster.settle()
     await cluster.transfer(3)
     assert list((await cluster.consume()).values()) == [(b"b", b"1")]
+
+
+@schedule(seeds=[0], storage=OFTEN)
+async def test_a_closed_replica_keeps_the_tombstones_that_another_one_lacks(cluster):
+    await cluster.create_topic((0, 1, 2), COMPACTED)
+    await write(cluster, (b"a", b"1"))
+    await cluster.settle()
+    await cluster.stop(2)
+    await write(cluster, (b"a", None), (b"b", b"1"))
+    await asyncio.sleep(1)
+    for node in (0, 1):  # as in a slow shutdown, in which the storage outlives the groups
+        await cluster.world.shards[node].cluster.groups.close_group(cluster.history.log_id)
+    await asyncio.sleep(4)
+    await cluster.stop(0, 1)
+    await cluster.start(0, 1, 2)
+    await cluster.settle()
+    await cluster.transfer(2)
+    assert dict((await cluster.consume()).values()).get(b"a") is None
