@@ -43,7 +43,7 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
     "partitions": partitions.many_partitions,
     "transforms": transforms.transformed,
     "on_write": on_write.masked,
-    "migration": migration.beside_mirror_maker,
+    "migration": migration.compare_with_mirror_maker,
     "object_storage": object_storage.object_storage,
 }
 GROUPS = {

@@ -1,4 +1,4 @@
-"""`rpk topic copy --keep-offsets` beside MirrorMaker 2, from one Apache Kafka to one bundled broker."""
+"""`rpk topic copy --keep-offsets` compared with MirrorMaker 2, from one Apache Kafka to one bundled broker."""
 
 import os
 import subprocess
@@ -31,7 +31,7 @@ _FACTORS = (
 )
 
 
-def beside_mirror_maker(_rounds: int) -> Iterator[Cell]:
+def compare_with_mirror_maker(_rounds: int) -> Iterator[Cell]:
     """Copy about 650 MB once with each tool. The time counts from the first copied record."""
     cell = Cell("migration: 1 KiB records (targets: MirrorMaker's rate, 200 MiB, a pause of 10 s)")
     with (

@@ -1,4 +1,4 @@
-"""The cost of an on-write transform that masks a JSON field, beside a plain topic of the same shard."""
+"""The cost of an on-write transform that masks a JSON field, compared with a plain topic on the same shard."""
 
 import json
 import statistics

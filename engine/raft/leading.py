@@ -27,9 +27,10 @@ from engine.raft.ready import MissingEntries, ReadRequest
 from engine.raft.replica import Replica
 from engine.raft.tail import Tail
 
-# Looking a member up on its enum class is slow.
 SMALL_RUN_BYTES, SMALL_RUNS_MAX = 16 * 1024, 2
 """A follower syncs one request while the next waits, so a third small one would cost CPU and gain no time."""
+
+# Looking a member up on its enum class is slow.
 _PROBE = ProgressState.PROBE
 _REPLICATE = ProgressState.REPLICATE
 _RESET = ProgressState.RESET

@@ -107,7 +107,7 @@ def command(
         raise Unhealthy(
             "the cutover is blocked",
             cause=f"{len(blockers)} obstacle(s)",
-            hint="remove them, or stop the clients when the cutover asks",
+            hint="remove them, or stop the clients when prompted during the cutover",
         )
 
 

@@ -161,7 +161,7 @@ def test_a_recreated_source_stops_only_its_topic(move):
     move.copy()
     move.rpk("topic delete TOPIC")
     move.rpk("topic create TOPIC")
-    words = (
+    arguments = (
         "topic",
         "copy",
         f"{move.topic},{move.topic}-2",
@@ -171,7 +171,7 @@ def test_a_recreated_source_stops_only_its_topic(move):
         "--to-profile",
         "new",
     )
-    result = move.invoke(*words, "--format", "json")
+    result = move.invoke(*arguments, "--format", "json")
     assert [each["state"] for each in json.loads(result.stdout)] == ["stopped", "importing"]
     assert result.status
     assert "recreated" in result.stderr

@@ -64,7 +64,7 @@ async def _recover(world: "World", history: History) -> None:
     }
     lost = gone | (history.lost_logs & reported)
     if history.metadata.forced and history.lost_page_cache:
-        lost |= reported  # a crash interrupted the recovery: the manual says to repeat it
+        lost |= reported  # a crash interrupted the recovery, so the operator must repeat it
     impaired, voters = len(history.impaired()), min(map(len, history.replica_sets))
     is_one_of_two = (impaired, voters) == (1, 2) and not (gone or history.metadata.previous)
     if not lost or ((2 * impaired < voters or is_one_of_two) and not history.was_caching):

@@ -132,7 +132,7 @@ class World:
         self.writes = []
         self.full_heartbeats = Counter()
         self.excused = set()
-        """Members that missed so many responses in a row that exclusive ownership is not promised (ADR 37)."""
+        """Members exempt from the exclusive ownership check after consecutive lost heartbeat responses (ADR 37)."""
         self.waiting = {}
 
     # --- events ----------------------------------------------------------------------------------------------
