@@ -115,8 +115,8 @@ def plan_log(
     for scan, following in pairwise(scans):
         if scan.segment.next_offset > following.segment.base_offset:
             warnings.append(f"{scan.segment.path}: overlaps the next segment")
-    if segments and segments[-1].next_offset < state.recovery_offset:
-        missing = f"{segments[-1].next_offset} to {state.recovery_offset}"
+    if segments and (first := max(segments[-1].next_offset, state.start_offset)) < state.recovery_offset:
+        missing = f"{first} to {state.recovery_offset}"
         warnings.append(f"{log.partition}: records {missing} were synced and are missing now")
     return LogPlan(
         files=log,

@@ -122,3 +122,11 @@ def test_a_log_is_lost_if_it_is_missing_short_or_in_doubt():
             elif (fate == "missing" and state.recovery_offset) or (fate == "intact" and cause):
                 expected[log_id] = state.recovery_offset
         assert plan.plan_lost_logs("/data", checkpoint, replayed, plans, cause)[0] == expected, seed
+
+
+def test_only_records_from_the_log_start_on_are_reported_as_missing():
+    for seed in SEEDS:
+        files, state, scans = random_log(seed)
+        planned = plan_crash(files, state, scans)
+        missing = set(range(planned.segments[-1].next_offset, state.recovery_offset))
+        assert bool(planned.warnings) == any(offset >= state.start_offset for offset in missing), seed
