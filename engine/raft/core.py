@@ -183,7 +183,7 @@ class RaftCore(Replica):
     def force_configuration(self, new: Configuration) -> None:
         """Continue with the voters of `new` only: the other members are permanently lost. Raises `ChangeRefused`.
 
-        Unsafe: entries that only the removed members had are lost, even committed ones. The remaining voters hold an ordinary
+        Unsafe: entries that only the removed members had are lost, even committed ones. All remaining voters must take part in the
         election, so the most complete log wins, and the winner writes the new configuration after its term mark. Until then
         it is kept in memory only: repeat the call after a crash.
         """
@@ -196,7 +196,7 @@ class RaftCore(Replica):
                 f"node {self.leader} is an active leader: forced reconfiguration is not needed"
             )
         self.log.force(new)
-        self.configuration_changed = True
+        self.configuration_changed = self.is_survivor = True
         self.is_removed = False
         self.become_follower(self.term, None)
         self._drop_stale_role_state()

@@ -14,13 +14,14 @@ CANDIDATE_ELECTIONS = 5
 class Votes:
     """The votes, or pre-votes, of one election in which this replica is the candidate."""
 
-    __slots__ = ("_granted", "_led_last_term", "_refused", "_replica", "prevote")
+    __slots__ = ("_granted", "_is_forced", "_led_last_term", "_refused", "_replica", "prevote")
 
     def __init__(self, replica: Replica, *, prevote: bool) -> None:
         self._replica = replica
         self.prevote = prevote
         self._granted: dict[NodeId, Integrity] = {}
         self._refused: set[NodeId] = set()
+        self._is_forced = replica.is_survivor and replica.log.forced is not None
         self._led_last_term = replica.led_term == (replica.term if prevote else replica.term - 1)
 
     def count(self, voter: NodeId, *, granted: bool, trust: Integrity = Integrity.COMPLETE) -> None:
@@ -29,6 +30,9 @@ class Votes:
             return
         if not granted:
             self._refused.add(voter)
+        elif self._is_forced:
+            # A majority of the survivors need not overlap one that committed an entry, so no log vouches for another.
+            self._granted[voter] = Integrity.UNVERIFIED if trust is Integrity.COMPLETE else trust
         elif trust is Integrity.UNVERIFIED and self._led_last_term:
             # The leader of the previous term has every committed entry, whatever the voter lost in its crash.
             self._granted[voter] = Integrity.COMPLETE

@@ -22,6 +22,7 @@ cdef class Replica:
     cdef public object integrity
     cdef public bint is_quiet
     cdef public bint is_removed
+    cdef public bint is_survivor
     cdef public object leader
     cdef public object led_term
     cdef public LogView log

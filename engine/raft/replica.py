@@ -39,6 +39,7 @@ class Replica:
         "integrity",
         "is_quiet",
         "is_removed",
+        "is_survivor",
         "last_contact_tick",
         "leader",
         "led_term",
@@ -95,6 +96,8 @@ class Replica:
         """The group is idle and no timer runs: the driver reports when the leader's node is down."""
         self.is_removed = False
         """A voter reported that this replica was removed from the group. It does not campaign until a leader contacts it."""
+        self.is_survivor = False
+        """The latest recovery removed the lost members, so its election can wait for all voters (ADR 12)."""
         self.integrity = integrity
         """Changed only by `transition`."""
         self.waived_for = NO_NODES
@@ -144,7 +147,9 @@ class Replica:
 
     def integrity_for(self, candidate: NodeId) -> Integrity:
         """Return how far `candidate` can rely on this replica's vote."""
-        return _COMPLETE if candidate in self.waived_for else self.integrity
+        if candidate not in self.waived_for:
+            return self.integrity
+        return Integrity.UNVERIFIED if self.is_survivor else _COMPLETE
 
     def counts_for(self, node: NodeId) -> bool:
         """Return whether this replica counts towards the majorities of `node` as the leader."""

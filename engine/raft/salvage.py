@@ -48,6 +48,7 @@ def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None
     logger.warning(
         "%s: accepting the data loss of this replica by request of an operator", group.log.partition
     )
+    group.core.is_survivor = assignment is not None and bool(assignment.survivors)
     if assignment is None:
         group.core.accept_loss(group.configuration, group.term)
     else:

@@ -340,3 +340,60 @@ async def test_unsafe_recovery_continues_without_a_survivor_that_is_declared_los
     await cluster.unsafe_recover(2, 3, 4)
     await cluster.produce(1)
     assert len(await cluster.consume()) == 1
+
+
+async def recover_through_node_0(cluster, lost):
+    """Run unsafe recovery on a broker that reaches both sides of a broken link, and so finds every survivor up."""
+    (result,) = await cluster.world.shards[0].process.run(
+        asyncio.create_task, cluster.world.shards[0].operations.force_recover([lost], [("kafka", "t", 0)])
+    )
+    assert not result.error
+
+
+@pytest.mark.parametrize("has_caught_up", [False, True], ids=["empty new replica", "stale new replica"])
+def test_unsafe_recovery_in_a_move_waits_for_the_survivor_with_the_longest_log(has_caught_up):
+    async def body(cluster):
+        await cluster.create_topic((4, 1, 2))
+        await cluster.produce(3)
+        await cluster.settle()
+        if not has_caught_up:
+            cluster.cut([4], [3])
+        await cluster.move(1, 2, 3)
+        while has_caught_up and not is_complete(cluster.replica(3)):  # noqa: ASYNC110  # virtual time
+            await asyncio.sleep(0.001)
+        cluster.cut([4, 2], [1, 3])
+        await cluster.produce(1)
+        cluster.lose_host(4)
+        await asyncio.sleep(10)
+        await recover_through_node_0(cluster, 4)
+        await asyncio.sleep(20)
+        assert cluster.history.leaders() == []
+        cluster.reconnect()
+        assert len(await cluster.consume()) == 4
+
+    def is_complete(replica):
+        return replica and replica.group and not replica.group.core.needs_refill
+
+    run_script(body, shards=FIVE_HOSTS)
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_a_survivor_that_lost_its_log_does_not_elect_a_lagging_one_in_unsafe_recovery(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(3)
+    await cluster.settle()
+    cluster.cut([2], [3])
+    await cluster.produce(1)
+    cluster.cut([2], [4])
+    cluster.kill(4)
+    cluster.lose_files(4, "log")
+    await cluster.start(4)
+    await asyncio.sleep(5)
+    await cluster.move(1, 3, 4)
+    cluster.lose_host(1)
+    await asyncio.sleep(10)
+    await recover_through_node_0(cluster, 1)
+    await asyncio.sleep(20)
+    assert cluster.history.leaders() == []
+    cluster.reconnect()
+    assert len(await cluster.consume()) == 4
