@@ -9,13 +9,22 @@ from engine.model.ids import NodeId
 
 
 class _Node:
-    __slots__ = ("alive", "incarnation", "last_contact_tick", "previous_incarnation", "restarts")
+    __slots__ = (
+        "alive",
+        "dropped_since",
+        "incarnation",
+        "last_contact_tick",
+        "previous_incarnation",
+        "restarts",
+    )
 
     def __init__(self, now: int) -> None:
         self.last_contact_tick = now
         self.alive = True
         self.incarnation: int | None = None
         self.previous_incarnation: int | None = None
+        self.dropped_since: int | None = None
+        """The tick since which all frames have come from `previous_incarnation`."""
         self.restarts = 0
 
 
@@ -96,13 +105,18 @@ class NodeLiveness:
         """Record a frame from this incarnation of `node`, and return whether to process it.
 
         Frames sent before the node restarted are dropped, because the entries that they acknowledge may be
-        lost.
+        lost. Incarnations have no order, so a late frame can pass for a restart: the incarnation that alone
+        keeps sending for a whole timeout is the current one.
         """
         state = self._nodes.get(node)
         if state is None:
             return True
         if incarnation == state.previous_incarnation:
-            return False
+            if state.dropped_since is None:
+                state.dropped_since = now
+            if now - state.dropped_since < self.silence_ticks:
+                return False
+        state.dropped_since = None
         state.last_contact_tick = now
         if state.incarnation not in (None, incarnation):
             self.lost(node)

@@ -397,3 +397,14 @@ async def test_a_survivor_that_lost_its_log_does_not_elect_a_lagging_one_in_unsa
     assert cluster.history.leaders() == []
     cluster.reconnect()
     assert len(await cluster.consume()) == 4
+
+
+@schedule()
+async def test_a_late_frame_of_an_unknown_earlier_process_does_not_silence_its_node(cluster):
+    await cluster.create_topic((0, 1, 2))
+    await cluster.produce(1)
+    await cluster.settle()
+    groups = cluster.world.shards[0].cluster.groups
+    groups.nodes.record_frame(2, groups.nodes.incarnation(2) ^ 1, groups.clock.now)
+    await asyncio.sleep(5)
+    assert groups.nodes.alive(2)

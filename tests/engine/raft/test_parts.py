@@ -169,6 +169,13 @@ class TestNodeWatch:
         watch.record_frame(2, 9, 3)
         assert self.events == [("down", 2), ("up", 2)]
 
+    def test_the_previous_incarnation_is_ignored_while_the_current_one_sends(self):
+        watch = self.make()
+        watch.record_frame(2, 1, 0)
+        for now in range(1, 20):
+            assert watch.record_frame(2, 9, now)
+            assert not watch.record_frame(2, 1, now)
+
     def test_broken_connection_is_reported_once(self):
         watch = self.make()
         watch.lost(2)
