@@ -69,6 +69,9 @@ class PartitionManager:
         self._storage = storage
         self._clock = clock
         self._groups = groups
+        for log in storage.logs.values():
+            if log.log_id != CONTROLLER_LOG_ID:
+                _pause_cleanup(log)  # a recovered log has the default retention, not its topic's
         self._topics: dict[str, dict[int, Partition]] = {}  # the partitions that this shard leads
         self._replicas: dict[str, dict[int, Partition]] = {}
         self._names: dict[UUID, str] = {}
@@ -257,7 +260,6 @@ class PartitionManager:
         is_only_replica: bool = False,
     ) -> Partition:
         topic, index = name = log.partition
-        log.delete_limit = log.compaction_limit = log.copies = None  # a group sets its own
         kind = CloudPartition if config.in_cloud else Partition
         partition = kind(
             name,
@@ -277,6 +279,7 @@ class PartitionManager:
         if config.in_cloud and self.cloud_opened is not None:
             self.cloud_opened()
         if voters is None:
+            log.delete_limit = log.compaction_limit = log.copies = None  # otherwise the group sets them
             if _lacks_records(partition):
                 self.incomplete.add(partition)
             else:
@@ -518,7 +521,7 @@ class PartitionManager:
             await self._storage.flusher.run(lambda: None)
         log = self._storage.logs.get(log_id)
         if log is not None:
-            log.delete_limit = log.compaction_limit = log.local_start_offset
+            _pause_cleanup(log)
 
     async def delete(self, topic: str, index: int, log_id: int) -> None:
         """Stop serving the partition and delete its log, if it exists."""
@@ -662,6 +665,11 @@ class PartitionManager:
         self._topics.clear()
         self._replicas.clear()
         self._names.clear()
+
+
+def _pause_cleanup(log: "Log") -> None:
+    """Stop retention and compaction of the log until a partition has opened on it."""
+    log.delete_limit = log.compaction_limit = log.local_start_offset
 
 
 def _lacks_records(partition: Partition) -> bool:
