@@ -112,7 +112,7 @@ class NodeLiveness:
         if state is None:
             return True
         if incarnation == state.previous_incarnation:
-            if state.dropped_since is None:
+            if state.dropped_since is None or self.vouched.get(node) == state.incarnation:
                 state.dropped_since = now
             if now - state.dropped_since < self.silence_ticks:
                 return False

@@ -176,6 +176,13 @@ class TestNodeWatch:
             assert watch.record_frame(2, 9, now)
             assert not watch.record_frame(2, 1, now)
 
+    def test_the_previous_incarnation_is_ignored_while_a_hub_vouches_for_the_current_one(self):
+        watch = self.make()
+        watch.record_frame(2, 1, 0)
+        watch.record_frame(2, 9, 1)
+        watch.vouch({2: 9}, 1)
+        assert not any(watch.record_frame(2, 1, now) for now in range(2, 20))
+
     def test_broken_connection_is_reported_once(self):
         watch = self.make()
         watch.lost(2)
