@@ -28,11 +28,12 @@ class Votes:
         """Record a voter's response; later ones are ignored."""
         if voter in self._granted or voter in self._refused:
             return
-        if not granted:
+        # A survivor that has not accepted its loss yet grants its vote without comparing the logs.
+        if not granted or (self._is_forced and trust in (Integrity.LEARNING, Integrity.UNTRUSTED)):
             self._refused.add(voter)
         elif self._is_forced:
             # A majority of the survivors need not overlap one that committed an entry, so no log vouches for another.
-            self._granted[voter] = Integrity.UNVERIFIED if trust is Integrity.COMPLETE else trust
+            self._granted[voter] = Integrity.UNVERIFIED
         elif trust is Integrity.UNVERIFIED and self._led_last_term:
             # The leader of the previous term has every committed entry, whatever the voter lost in its crash.
             self._granted[voter] = Integrity.COMPLETE

@@ -36,6 +36,8 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
     if group.node in assignment.survivors or settled == {group.node}:
         if core.waived_for.isdisjoint(assignment.survivors or settled):
             accept_loss(group, assignment)
+        elif core.is_survivor and core.leader is None:
+            core.waive(map(NodeId, assignment.survivors or settled))  # the first leader may not win again
     elif len(settled) == 2 and group.node in settled and not core.waived_for:
         # Each of two replicas has every committed entry, and took part in every election.
         core.waive(settled - {group.node})

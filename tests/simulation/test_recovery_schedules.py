@@ -350,31 +350,60 @@ async def recover_through_node_0(cluster, lost):
     assert not result.error
 
 
+async def lose_node_4_in_a_move(cluster, *, has_caught_up):
+    """Leave the last of four records on node 2 alone, which is cut off from node 1 and the new replica, node 3."""
+
+    def is_complete(replica):
+        return replica and replica.group and not replica.group.core.needs_refill
+
+    await cluster.create_topic((4, 1, 2))
+    await cluster.produce(3)
+    await cluster.settle()
+    if not has_caught_up:
+        cluster.cut([4], [3])
+    await cluster.move(1, 2, 3)
+    while has_caught_up and not is_complete(cluster.replica(3)):  # noqa: ASYNC110  # virtual time
+        await asyncio.sleep(0.001)
+    cluster.cut([4, 2], [1, 3])
+    await cluster.produce(1)
+    cluster.lose_host(4)
+    await asyncio.sleep(10)
+
+
 @pytest.mark.parametrize("has_caught_up", [False, True], ids=["empty new replica", "stale new replica"])
 def test_unsafe_recovery_in_a_move_waits_for_the_survivor_with_the_longest_log(has_caught_up):
     async def body(cluster):
-        await cluster.create_topic((4, 1, 2))
-        await cluster.produce(3)
-        await cluster.settle()
-        if not has_caught_up:
-            cluster.cut([4], [3])
-        await cluster.move(1, 2, 3)
-        while has_caught_up and not is_complete(cluster.replica(3)):  # noqa: ASYNC110  # virtual time
-            await asyncio.sleep(0.001)
-        cluster.cut([4, 2], [1, 3])
-        await cluster.produce(1)
-        cluster.lose_host(4)
-        await asyncio.sleep(10)
+        await lose_node_4_in_a_move(cluster, has_caught_up=has_caught_up)
         await recover_through_node_0(cluster, 4)
         await asyncio.sleep(20)
         assert cluster.history.leaders() == []
         cluster.reconnect()
         assert len(await cluster.consume()) == 4
 
-    def is_complete(replica):
-        return replica and replica.group and not replica.group.core.needs_refill
-
     run_script(body, shards=FIVE_HOSTS)
+
+
+@schedule(shards=FIVE_HOSTS, seeds=range(4))
+async def test_unsafe_recovery_in_a_move_elects_an_untrusted_survivor_with_the_longest_log(cluster):
+    await lose_node_4_in_a_move(cluster, has_caught_up=True)
+    cluster.lose_files(2, "checkpoint")
+    cluster.reconnect()
+    await cluster.start(2)
+    await asyncio.sleep(5)
+    await recover_through_node_0(cluster, 4)
+    assert len(await cluster.consume()) == 4
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_survivor_votes_for_another_one_after_its_first_leader_has_failed(cluster):
+    await lose_node_4_in_a_move(cluster, has_caught_up=False)
+    await recover_through_node_0(cluster, 4)
+    await asyncio.sleep(1)
+    cluster.replica(3).group.core.waive(
+        [1]
+    )  # as after a message from node 1, before a crash cut its log short
+    cluster.reconnect()
+    assert len(await cluster.consume()) == 4
 
 
 @schedule(shards=FIVE_HOSTS)
