@@ -51,6 +51,8 @@ class Controller(ControllerClient):
         """Called with the overrides and their version at startup and after each change, before topic defaults are refreshed."""
         self.on_records = self._applier.on_records
         """Called with records that were committed and replayed."""
+        self.save_age: Callable[[int], Awaitable[None]] | None = None
+        """Makes the age of a current data directory durable, before the cluster records it."""
         self.on_stale_copy: Callable[[int, Collection[int]], Awaitable[None]] | None = None
         """Awaited before partitions open if the data directory is a stale copy, with its new age and this broker's log ids."""
         self.on_leadership: list[Callable[[bool], None]] = []
@@ -79,6 +81,7 @@ class Controller(ControllerClient):
         self.writer.start()
         self._registration = registration
         try:
+            await self._save_age_if_current(registration)
             decision = await self._register(registration)
             if decision.refusal is not None:
                 raise RegistrationRefused(decision.refusal)
@@ -95,6 +98,13 @@ class Controller(ControllerClient):
         await self._applier.activate(self._effects)
         self._unavailable = None
         self._log_changed()
+
+    async def _save_age_if_current(self, registration: RegisterBroker) -> None:
+        """Count this start unless the directory is stale: failed starts would let it overtake the recorded age."""
+        if self.save_age is not None:
+            recorded = await self._register(replace(registration, age=0))
+            if recorded.refusal is None and recorded.age < registration.age:
+                await self.save_age(registration.age)
 
     async def _logs_at_registration(self, host_uuid: UUID, age: int) -> Collection[int]:
         """Return the ids of the logs assigned to this broker when it registered."""

@@ -184,6 +184,7 @@ class Cluster:
         partitions.known_name = self._topic_name
         partitions.is_disabled = self._is_disabled
         partitions.raise_archive_start = self.trims.record
+        controller.save_age = self._storage.set_age
         controller.on_stale_copy = self._on_older_directory_copy
         controller.route.remote = self._remote_controller
         controller.alive = self.gossip.alive
@@ -241,7 +242,7 @@ class Cluster:
         self.reconciler.start()
         self.leader_tasks.start()
         command = registration(self._local, self._identity, self._formation.known)
-        starting = asyncio.ensure_future(self.controller.start(command))
+        starting = asyncio.ensure_future(self.controller.start(replace(command, age=self._storage.age)))
         waiting = asyncio.ensure_future(self._log_missing_brokers())
         refused = asyncio.ensure_future(self._abort_if_rejected())
         ends: set[asyncio.Future[None] | asyncio.Future[OperatingError]] = {starting, self.expelled}

@@ -36,7 +36,7 @@ def rpc_address(local: LocalParts) -> HostPort:
 
 
 def registration(local: LocalParts, identity: BrokerIdentity, known: Membership | None) -> RegisterBroker:
-    """Build the command that registers this broker. `known` is its cluster membership, if any."""
+    """Build the command that registers this broker, without an age. `known` is its cluster membership, if any."""
     config = local.config
     return RegisterBroker(
         host_uuid=identity.host_uuid,
@@ -55,6 +55,5 @@ def registration(local: LocalParts, identity: BrokerIdentity, known: Membership 
         versions=identity.versions,
         founding_version=BASELINE if known is None else known.founding_version,
         founders=() if known is None or len(known.founders) < 2 else known.founders,
-        age=local.storage.age,
         process=identity.process,
     )

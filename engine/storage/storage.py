@@ -172,8 +172,9 @@ class Storage:
         recovered.checkpoint.others[CRASHES_KEY] = self.crashes
         # Without the write-ahead log, only the controller knows the logs created since the checkpoint. A reset age makes it list them.
         age = 0 if self.report.wal_lost else recovered.checkpoint.others.get(AGE_KEY)
-        self.age = recovered.checkpoint.others[AGE_KEY] = (age if isinstance(age, int) else 0) + 1
-        """A counter of starts and running hours (`set_age`). An older copy of the data directory has a lower value."""
+        recovered.checkpoint.others[AGE_KEY] = age = age if isinstance(age, int) else 0
+        self.age = age + 1
+        """A counter of starts and running hours, saved only by `set_age`. An older copy of the directory has a lower one."""
         self.flushes = 0
         """Group commits since the start, for metrics."""
         self.flushed_bytes = 0

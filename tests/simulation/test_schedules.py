@@ -98,3 +98,22 @@ def test_a_trim_writes_a_mark_only_from_cluster_version_23(monkeypatch, version,
     supported = VersionRange(earliest=BASELINE, latest=version)
     monkeypatch.setattr("tests.simulation.cluster.shard.SUPPORTED", supported)
     run_script(body)
+
+
+@schedule(shards=(1, 1, 1, 1, 1), seeds=[0])
+async def test_failed_starts_do_not_hide_that_a_log_was_lost_without_a_trace(cluster):
+    await cluster.create_topic((2, 3, 4))
+    cluster.cut([4])
+    await cluster.produce(3)
+    cluster.kill(2)
+    for kind in ("checkpoint", "wal", "log"):
+        cluster.lose_files(3, kind)
+    cluster.cut([3])
+    for _ in range(3):
+        cluster.world.shards[3].start()
+        await asyncio.sleep(1)
+        cluster.kill(3)
+    cluster.reconnect()
+    await cluster.start(3)
+    await asyncio.sleep(5)
+    assert cluster.history.leaders() == []

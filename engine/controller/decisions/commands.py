@@ -168,7 +168,7 @@ class RegisterBroker:
     founders: tuple[int, ...] = ()
     """The node ids of all bootstrap brokers, if there are several. They are never assigned to other brokers."""
     age: int = 0
-    """The data directory's age, a counter of its starts and running hours; 0 from releases that lack it."""
+    """The data directory's age, a counter of its starts and running hours; 0 keeps the recorded age."""
     process: str = ""
     """The id of this broker process, which distinguishes two copies of a data directory that have the same age."""
 

@@ -84,7 +84,7 @@ def _age(state: ClusterState, known: Broker | None, command: RegisterBroker) -> 
     A single-broker cluster has no second record to compare with, so it writes nothing on restart.
     """
     if known is None or command.age > known.age:
-        if known is not None and len(state.brokers.by_id) == 1:
+        if known is not None and known.age and len(state.brokers.by_id) == 1:
             return _Age(age=known.age, process=known.process)
         return _Age(age=command.age, process=command.process)
     if not command.age or command.process == known.process:

@@ -149,7 +149,7 @@ def test_a_lost_write_ahead_log_resets_the_age(simulated_disk):
     async def main(loop):
         disk = simulated_disk()
         await (await start(loop, disk)).close()
-        await start(loop, disk)
+        await (await start(loop, disk)).set_age(2)
         assert (await start(loop, disk.crash(kill_only=True))).age == 3
         recovered = await start(loop, crash_and_lose(disk, "/data/wal/"))
         assert (recovered.report.wal_lost, recovered.age) == (True, 1)

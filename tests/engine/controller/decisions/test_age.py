@@ -74,3 +74,9 @@ def test_age_round_trips_through_the_registration_record(state):
     broker = next(iter(state.brokers.by_id.values()))
     record = BrokerRegistered(broker=broker)
     assert BrokerRegistered.from_json(record.to_json()) == record
+
+
+def test_a_single_broker_records_its_first_age():
+    state = ClusterState()
+    register(state, replace(FIRST, age=0))
+    assert register(state, FIRST).age == 1
