@@ -736,12 +736,8 @@ class Partition:
             self.reload_producers()
 
     def become_replicated(self) -> None:
-        """Stop serving until elected, because the partition is gaining replicas."""
-        self.leads = False
-        self.verifications.clear()
-        self.waiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if self.on_leadership is not None:
-            self.on_leadership(self)
+        """Stop serving until elected, because the partition is gaining replicas. Writes in flight complete."""
+        self.group_stepped_down()
 
     def group_committed(self, high_watermark: int) -> None:
         if high_watermark <= self.high_watermark:

@@ -145,3 +145,18 @@ async def test_the_controller_does_not_promote_a_shard_of_a_host_that_just_faile
     await cluster.world.shards[0].operations.set_decommission(2, enabled=True)
     await asyncio.sleep(10)
     assert cluster.world.shards[0].cluster.groups.groups[0].configuration.voters == (0, 1)
+
+
+@schedule()
+async def test_a_write_in_flight_is_not_duplicated_when_its_partition_becomes_replicated(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce(1)
+
+    async def produce_until_moved():
+        while cluster.replica(0).group is None:
+            await cluster.history.producers.deliver(Batch(((b"key", b"value"),)))
+
+    producers = [cluster.world.spawn(produce_until_moved()) for _ in range(3)]
+    await cluster.move(0, 1, 2)
+    await cluster.until(lambda: all(task.done() for task in producers))
+    assert len(await cluster.consume()) == len(cluster.history.model.acknowledged)
