@@ -23,7 +23,7 @@ from engine.raft.heartbeat import NodeLiveness
 from engine.raft.hubs import Hubs
 from engine.raft.instability import InstabilityDetector
 from engine.raft.membership import Configuration
-from engine.raft.opening import needs_rewrite, restore, stored_integrity
+from engine.raft.opening import known_commit, needs_rewrite, restore, stored_integrity
 from engine.raft.outbox import Outbox
 from engine.raft.ports import CONTROLLER_GROUP, Assignment, DriverConfig, GroupOwner
 from engine.raft.recent import RecentBatches, RecentBudget
@@ -170,6 +170,7 @@ class GroupManager:
             log=view,
             term=stored.term,
             vote=stored.vote,
+            commit=known_commit(log, view),
             integrity=stored_integrity(self.storage, log, stored),
         )
         core.waive(self.replacements.take_waiver(log.log_id))

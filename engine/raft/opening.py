@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from engine.model.ids import NodeId
 from engine.raft import salvage
 from engine.raft.durable_records import ADDED, LEARNING, START_KEY, StoredGroup, load
+from engine.raft.entries import Position
 from engine.raft.integrity import Event, Integrity
 from engine.raft.log_start import first_batch_offset, initial_state
 from engine.raft.log_view import LogView
@@ -63,6 +64,13 @@ def stored_integrity(storage: "Storage", log: "Log", stored: StoredGroup) -> Int
     """Return a replica's integrity according to its disk."""
     integrity = stored.integrity(storage.crashes)
     return integrity.after(Event.LOSS_DETECTED) if log.log_id in storage.lost else integrity
+
+
+def known_commit(log: "Log", view: LogView) -> Position:
+    """Return the end of the compacted records. They are committed, and a truncation would lose the values they replaced."""
+    return (
+        view.position_at(log.cleaned_offset)[0] if log.cleaned_offset > log.local_start_offset else view.start
+    )
 
 
 def needs_rewrite(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:

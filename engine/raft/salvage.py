@@ -9,11 +9,13 @@
 
 import logging
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
 from engine.raft.durable_records import LEARNING, StoredGroup
 from engine.raft.entries import Mark
+from engine.raft.errors import ChangeRefused
 from engine.raft.log_start import initial_state
 from engine.raft.membership import Configuration
 from engine.raft.ports import Assignment
@@ -44,8 +46,12 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
 
 
 def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None:
-    """Let an incomplete replica vote, count and campaign with what it has."""
+    """Let an incomplete replica, or a learner, vote, count and campaign with what it has."""
     if not group.core.needs_refill:
+        if assignment and group.node in group.configuration.learners:
+            with suppress(ChangeRefused):  # it has a leader, or is not among the survivors
+                group.core.force_configuration(_remaining(assignment))
+            group.process_ready()
         return
     logger.warning(
         "%s: accepting the data loss of this replica by request of an operator", group.log.partition
@@ -54,9 +60,14 @@ def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None
     if assignment is None:
         group.core.accept_loss(group.configuration, group.term)
     else:
-        voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
-        group.core.accept_loss(Configuration(voters=tuple(sorted(map(NodeId, voters)))), assignment.term)
+        group.core.accept_loss(_remaining(assignment), assignment.term)
     group.process_ready()
+
+
+def _remaining(assignment: Assignment) -> Configuration:
+    """Return the replicas that take part in an unsafe recovery, all as voters."""
+    voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
+    return Configuration(voters=tuple(sorted(map(NodeId, voters))))
 
 
 async def continue_alone(storage: "Storage", log: "Log", stored: StoredGroup, node: NodeId) -> StoredGroup:
