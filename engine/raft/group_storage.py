@@ -192,8 +192,10 @@ class GroupStorage:
             else None
         )
         # A restart drops marks whose preceding data is missing, and must not undo a membership change or a trim.
+        # Nor may it undo a refill, whose records can be far older than `flush.ms`.
+        unchanged = (None,) if self.integrity is Integrity.LEARNING else (None, members)
         needs_sync = members is not None and any(
-            mark.trim_offset or mark.configuration not in (None, members) for mark in marks
+            mark.trim_offset or mark.configuration not in unchanged for mark in marks
         )
         self._stored.marks.extend(marks)
         self._storage.key_value.put(

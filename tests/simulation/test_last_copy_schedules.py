@@ -1,0 +1,60 @@
+"""Scripted schedules in which one replica has the last copy of some records."""
+
+import asyncio
+from dataclasses import replace
+
+from tests.simulation.cluster.script import schedule
+from tests.simulation.test_compaction_schedules import COMPACTED, OFTEN
+from tests.simulation.test_recovery_schedules import CACHED, FIVE_HOSTS, set_aside
+
+
+@schedule(shards=FIVE_HOSTS)
+async def test_unsafe_recovery_elects_a_learner_that_has_the_last_copy(cluster):
+    await cluster.create_topic((2,))
+    await cluster.produce(5)
+    await cluster.move(3, 4)
+    cluster.kill(4)
+    while not ((new := cluster.replica(3)) and new.group and not new.group.core.needs_refill):  # noqa: ASYNC110  # virtual time
+        await asyncio.sleep(0.001)
+    cluster.kill(2)
+    cluster.lose_files(2, "log")
+    await cluster.start(2, 4)
+    await asyncio.sleep(5)
+    assert 3 in new.group.configuration.learners
+    await cluster.unsafe_recover(2)
+    assert len(await cluster.consume()) == 5
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0], storage=OFTEN)
+async def test_a_restarted_replica_is_set_aside_rather_than_truncated_within_its_compacted_records(cluster):
+    await cluster.create_topic((2, 3, 4), COMPACTED)
+    await cluster.produce(5)
+    await asyncio.sleep(4)
+    cluster.kill(3, 4)
+    for node in (3, 4):
+        cluster.lose_files(node, "log")
+    await cluster.start(3, 4)
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(3, 4)
+    cluster.kill(2)
+    cluster.history.lost_logs.add(2)  # tells the checks that its records may leave the partition
+    assert await cluster.consume() == {}
+    await cluster.start(2)
+    await cluster.settle()
+    assert "t" in set_aside(cluster, 2)
+
+
+@schedule(shards=FIVE_HOSTS, storage=replace(OFTEN, checkpoint_interval_ms=600_000))
+async def test_a_refilled_write_cached_log_survives_a_power_cut(cluster):
+    await cluster.create_topic((2, 3, 4), CACHED)
+    await cluster.produce(1)
+    await cluster.trim(1)  # the refill then begins with the members, so its mark is no membership change
+    await cluster.produce(9)
+    cluster.kill(4)
+    cluster.lose_files(4, "log")
+    await cluster.start(4)
+    await cluster.until(lambda: cluster.replica(4).group and not cluster.replica(4).group.core.needs_refill)
+    cluster.cut([4], [2, 3])
+    cluster.power_cut(4)
+    await cluster.start(4)
+    assert cluster.replica(4).end_offset == 10
