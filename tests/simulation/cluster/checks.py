@@ -140,4 +140,8 @@ class Checks:
                 name, partition, log, max_bytes, compacted=history.was_compacted, lossy=history.is_lossy
             )
         else:
-            check_served(name, consume(partition, max_bytes)[0], log)
+            records, end = consume(partition, max_bytes)[0], partition.end_offset
+            # Compacted transactions were decided, but a restart can leave the high watermark below their markers.
+            cleaned = {at: records.pop(at) for at in list(records) if at < partition.log.cleaned_offset}
+            check_served(name, cleaned, history.model.prefix(_last_term(partition, end), end))
+            check_served(name, records, log)
