@@ -58,3 +58,18 @@ async def test_a_refilled_write_cached_log_survives_a_power_cut(cluster):
     cluster.power_cut(4)
     await cluster.start(4)
     assert cluster.replica(4).end_offset == 10
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_founder_that_missed_a_whole_move_is_recovered_like_a_lost_log(cluster):
+    cluster.kill(4)
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(5)
+    await cluster.move(2, 1, 4)
+    await cluster.until(lambda: not cluster.history.metadata.previous)
+    cluster.lose_host(2)
+    await cluster.start(4)
+    await asyncio.sleep(10)
+    assert cluster.history.leaders() == []
+    await cluster.unsafe_recover(2, 4)
+    assert len(await cluster.consume()) == 5

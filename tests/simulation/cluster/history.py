@@ -22,6 +22,8 @@ class History:
         self._world = world
         self.index, self.log_id = metadata.index, metadata.log_id
         self.metadata = metadata
+        self.founders = frozenset(metadata.replicas)
+        """The replicas that every assignment since the creation has had."""
         self.replica_sets: set[tuple[int, ...]] = set()
         """The replicas, and during a move every source and target since it began."""
         self.model = Model()
@@ -55,6 +57,7 @@ class History:
             self._world.counts["moved"] += bool(self.metadata.previous)
             self.replica_sets.clear()
         self.metadata = metadata
+        self.founders &= set(metadata.holders)
         self.replica_sets |= {metadata.replicas, metadata.previous, metadata.forced} - {()}
         self.is_lossy |= any((node,) in self.replica_sets for node in self.lost_while_running)
         policy = configs.get("cleanup.policy", "delete")

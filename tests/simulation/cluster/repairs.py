@@ -62,10 +62,16 @@ async def _recover(world: "World", history: History) -> None:
         for each in world.ready()
         if history.log_id in each.cluster.gossip.report_of(each.node).refilling
     }
-    lost = gone | (history.lost_logs & reported)
+    # A broker that was down from the partition's creation until the end of a move starts as an empty learner.
+    late = {
+        node
+        for node in history.founders & reported
+        if (group := world.shards[node].cluster.groups.groups.get(history.log_id)) and group.store.is_added
+    }
+    lost = gone | late | (history.lost_logs & reported)
     if history.metadata.forced and history.lost_page_cache:
         lost |= reported  # a crash interrupted the recovery, so the operator must repeat it
-    impaired, voters = len(history.impaired()), min(map(len, history.replica_sets))
+    impaired, voters = len(history.impaired() | late), min(map(len, history.replica_sets))
     is_one_of_two = (impaired, voters) == (1, 2) and not (gone or history.metadata.previous)
     if not lost or ((2 * impaired < voters or is_one_of_two) and not history.was_caching):
         return  # it must recover by itself (ADR 54)
