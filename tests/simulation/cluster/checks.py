@@ -136,8 +136,15 @@ class Checks:
         if partition.leads:
             self._check_trims(history, partition)
         if partition.leads or is_current:
+            lost = history.model.dropped if history.is_lossy else ()
             check_complete(
-                name, partition, log, max_bytes, compacted=history.was_compacted, lossy=history.is_lossy
+                name,
+                partition,
+                log,
+                max_bytes,
+                compacted=history.was_compacted,
+                lossy=history.is_lossy,
+                lost_keys={key for entry in lost for key, _ in entry.batch.records},
             )
         else:
             records, end = consume(partition, max_bytes)[0], partition.end_offset

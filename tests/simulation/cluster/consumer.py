@@ -1,6 +1,6 @@
 """Reads a replica as a read_committed consumer does, and compares the result with the model."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from engine.partition.partition import READ_COMMITTED, Partition
 from engine.wire.batch_header import iter_headers
@@ -33,11 +33,19 @@ def check_served(name: str, records: dict[int, KeyValue], log: Sequence[Entry]) 
 
 
 def check_complete(
-    name: str, partition: Partition, log: Sequence[Entry], max_bytes: int, *, compacted: bool, lossy: bool
+    name: str,
+    partition: Partition,
+    log: Sequence[Entry],
+    max_bytes: int,
+    *,
+    compacted: bool,
+    lossy: bool,
+    lost_keys: Collection[bytes] = (),
 ) -> None:
     """A replica that is up to date serves the model's state, and its consumer reaches the end.
 
-    `lossy`: the log may have lost the first records of open transactions.
+    `lossy`: the log may have lost the first records of open transactions. `lost_keys` had later records that
+    were lost, for which compaction may already have removed the earlier ones.
     """
     records, position = consume(partition, max_bytes)
     check_served(name, records, log)
@@ -52,7 +60,9 @@ def check_complete(
         if not start <= offset < end:
             continue
         is_latest = latest.setdefault(key, offset) == offset
-        if offset not in records and (not compacted or (is_latest and value is not None)):
+        if offset not in records and (
+            not compacted or (is_latest and value is not None and key not in lost_keys)
+        ):
             raise Violation(f"missing record: {name} does not serve {key} at {offset}")
         if offset in records and value is not None and latest[key] not in records:
             raise Violation(f"deleted key: {name} serves {key} at {offset}, deleted at {latest[key]}")
