@@ -380,7 +380,8 @@ class Cluster:
             return None
         partition = topic.partitions[index]
         term = max(self.controller.leaders.get(log.log_id).term, partition.leader_epoch - 1)
-        return Assignment(partition.replicas, partition.previous, partition.forced, term)
+        down = tuple(node for node in partition.holders if not self.controller.is_running(node))
+        return Assignment(partition.replicas, partition.previous, partition.forced, term, down)
 
     def _is_disabled(self, topic: str, index: int) -> bool:
         metadata = self.controller.topics.get(topic)

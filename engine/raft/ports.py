@@ -77,6 +77,8 @@ class Assignment(NamedTuple):
     """The replicas that continue in a forced recovery."""
     term: int = -1
     """The latest term that clients may know."""
+    down: tuple[int, ...] = ()
+    """The replicas whose brokers are not running."""
 
 
 MIB = 1 << 20

@@ -97,7 +97,7 @@ class Replica:
         self.is_removed = False
         """A voter reported that this replica was removed from the group. It does not campaign until a leader contacts it."""
         self.is_survivor = False
-        """The latest recovery removed the lost members, so its election can wait for all voters (ADR 12)."""
+        """The latest unsafe recovery left no lost broker among the voters, so its election waits for all (ADR 12)."""
         self.integrity = integrity
         """Changed only by `transition`."""
         self.waived_for = NO_NODES

@@ -4,7 +4,7 @@
 |---|---|---|
 | the partition's only replica | the controller's assignment | it continues in place |
 | the other replica of a pair | the controller's assignment | that one is elected, and refills this one |
-| anything else | the operator, with `unsafe-recover` | a complete log is elected, or else the longest |
+| anything else | the operator, with `unsafe-recover` | the longest log is elected |
 """
 
 import logging
@@ -46,28 +46,23 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
 
 
 def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None:
-    """Let an incomplete replica, or a learner, vote, count and campaign with what it has."""
-    if not group.core.needs_refill:
-        if assignment and group.node in group.configuration.learners:
-            with suppress(ChangeRefused):  # it has a leader, or is not among the survivors
-                group.core.force_configuration(_remaining(assignment))
-            group.process_ready()
-        return
-    logger.warning(
-        "%s: accepting the data loss of this replica by request of an operator", group.log.partition
-    )
-    group.core.is_survivor = assignment is not None and bool(assignment.survivors)
-    if assignment is None:
-        group.core.accept_loss(group.configuration, group.term)
-    else:
-        group.core.accept_loss(_remaining(assignment), assignment.term)
+    """Let a replica vote, count and campaign with what it has, in an election among all assigned replicas."""
+    core, members, term = group.core, group.configuration, group.term
+    if assignment is not None:
+        voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
+        members, term = Configuration(voters=tuple(sorted(map(NodeId, voters)))), assignment.term
+    # The controller removes lost brokers from a moving partition. Elsewhere, a lost minority stays a member.
+    core.is_survivor = assignment is not None and bool(assignment.previous or not assignment.down)
+    if core.needs_refill:
+        logger.warning(
+            "%s: accepting the data loss of this replica by request of an operator", group.log.partition
+        )
+        core.accept_loss(members, term)
+    if core.is_survivor:
+        # The longest log must be able to campaign, even as a learner or with outdated members.
+        with suppress(ChangeRefused):  # it has a leader, or is not among the survivors
+            core.force_configuration(members)
     group.process_ready()
-
-
-def _remaining(assignment: Assignment) -> Configuration:
-    """Return the replicas that take part in an unsafe recovery, all as voters."""
-    voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
-    return Configuration(voters=tuple(sorted(map(NodeId, voters))))
 
 
 async def continue_alone(storage: "Storage", log: "Log", stored: StoredGroup, node: NodeId) -> StoredGroup:

@@ -3,9 +3,16 @@
 import asyncio
 from dataclasses import replace
 
-from tests.simulation.cluster.script import schedule
+import pytest
+
+from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.test_compaction_schedules import COMPACTED, OFTEN
-from tests.simulation.test_recovery_schedules import CACHED, FIVE_HOSTS, set_aside
+from tests.simulation.test_recovery_schedules import (
+    CACHED,
+    FIVE_HOSTS,
+    leave_the_only_copy_on_node_2,
+    set_aside,
+)
 
 
 @schedule(shards=FIVE_HOSTS)
@@ -35,8 +42,9 @@ async def test_a_restarted_replica_is_set_aside_rather_than_truncated_within_its
         cluster.lose_files(node, "log")
     await cluster.start(3, 4)
     await asyncio.sleep(5)
-    await cluster.unsafe_recover(3, 4)
     cluster.kill(2)
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(2, 3, 4)
     cluster.history.lost_logs.add(2)  # tells the checks that its records may leave the partition
     assert await cluster.consume() == {}
     await cluster.start(2)
@@ -73,3 +81,34 @@ async def test_a_founder_that_missed_a_whole_move_is_recovered_like_a_lost_log(c
     assert cluster.history.leaders() == []
     await cluster.unsafe_recover(2, 4)
     assert len(await cluster.consume()) == 5
+
+
+@pytest.mark.parametrize("target", [(2, 3, 4), (2, 3, 1)], ids=["settled", "moving"])
+def test_unsafe_recovery_waits_for_a_survivor_that_fails_during_the_election(target):
+    async def body(cluster):
+        await leave_the_only_copy_on_node_2(cluster)
+        await cluster.move(*target)
+        await asyncio.sleep(5)
+        await cluster.unsafe_recover(3, 4)
+        cluster.kill(2)
+        await asyncio.sleep(20)
+        await cluster.start(2)
+        assert len(await cluster.consume()) == 3
+
+    run_script(body, shards=FIVE_HOSTS)
+
+
+@schedule(shards=FIVE_HOSTS, seeds=range(4))
+async def test_unsafe_recovery_elects_the_longer_of_two_untrusted_logs(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(3)
+    await cluster.settle()
+    cluster.lose_files(3, "checkpoint")
+    await cluster.produce(3)
+    cluster.lose_files(2, "checkpoint")
+    cluster.kill(4)
+    cluster.lose_files(4, "log")
+    await cluster.start(2, 3, 4)
+    await asyncio.sleep(5)
+    await cluster.unsafe_recover(2, 3, 4)
+    assert len(await cluster.consume()) == 6

@@ -285,8 +285,9 @@ async def test_a_diverged_replica_counts_for_the_leader_that_it_elected(cluster)
     cluster.lose_files(3, "log")
     await cluster.start(3, 4)
     await asyncio.sleep(5)
-    await cluster.unsafe_recover(3, 4)
-    cluster.cut([2], [3, 4])
+    cluster.cut([2])
+    await asyncio.sleep(5)
+    await recover_through_node_0(cluster, 2, 3, 4)
     await cluster.produce(1)
     cluster.kill(3)
     await asyncio.sleep(5)
@@ -342,12 +343,12 @@ async def test_unsafe_recovery_continues_without_a_survivor_that_is_declared_los
     assert len(await cluster.consume()) == 1
 
 
-async def recover_through_node_0(cluster, lost):
-    """Run unsafe recovery on a broker that reaches both sides of a broken link, and so finds every survivor up."""
-    (result,) = await cluster.world.shards[0].process.run(
-        asyncio.create_task, cluster.world.shards[0].operations.force_recover([lost], [("kafka", "t", 0)])
+async def recover_through_node_0(cluster, *lost):
+    """Run unsafe recovery on node 0, because brokers with broken links disagree on which ones are up."""
+    results = await cluster.world.shards[0].process.run(
+        asyncio.create_task, cluster.world.shards[0].operations.force_recover(lost, [("kafka", "t", 0)])
     )
-    assert not result.error
+    assert {result.error for result in results} == {None}
 
 
 async def lose_node_4_in_a_move(cluster, *, has_caught_up):

@@ -415,8 +415,9 @@ class ClusterOperations:
             elif topic is not None and 0 <= index < len(topic.partitions):
                 metadata = topic.partitions[index]
                 log_ids[partition_key] = metadata.log_id
-                # The replicas that a move adds are incomplete without being reported, and their votes may be needed.
-                for node in filter(self.gossip.alive, metadata.holders if metadata.previous else ()):
+                # These elections need every replica's vote; see `raft.salvage`.
+                running = list(filter(self.controller.is_running, metadata.holders))
+                for node in running if metadata.previous or len(running) == len(metadata.holders) else ():
                     incomplete.setdefault(node, set()).add(metadata.log_id)
         failures = {}
         for node, held in incomplete.items():
