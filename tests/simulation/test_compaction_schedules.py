@@ -138,3 +138,33 @@ async def test_a_closed_replica_keeps_the_tombstones_that_another_one_lacks(clus
     await cluster.settle()
     await cluster.transfer(2)
     assert dict((await cluster.consume()).values()).get(b"a") is None
+
+
+@schedule(seeds=[0], storage=replace(SMALL_FILES, checkpoint_interval_ms=600_000))
+async def test_a_write_cached_marker_is_synced_before_compaction_acts_on_it(cluster):
+    await cluster.create_topic((0,), COMPACTED | {"write.caching": True, "flush.ms": 600_000})
+    await cluster.produce(1)
+    compactor = cluster.world.shards[0].storage._housekeeper.compactor
+    compact, swap, resume = compactor._compact, compactor._swap_group, asyncio.Event()
+
+    async def compact_later(log):
+        await resume.wait()
+        return await compact(log)
+
+    async def swap_and_lose_power(*arguments):
+        await swap(*arguments)
+        cluster.world.loop.call_soon(cluster.power_cut, 0)
+        await asyncio.sleep(1)
+
+    compactor._compact, compactor._swap_group = compact_later, swap_and_lose_power
+    await asyncio.sleep(3)
+    await cluster.send(Batch(((b"a", b"aborted"),), 7, 0, transactional=True))
+    shard, log = cluster.world.shards[0], cluster.replica(0).log
+    shard.process.run(log.roll)
+    await cluster.produce(1)
+    await shard.process.run(asyncio.create_task, shard.storage.checkpointer.run())
+    await cluster.send(Batch(producer_id=7, commits=False))
+    resume.set()
+    await cluster.until(lambda: shard.cluster is None)
+    await cluster.start(0)
+    assert cluster.replica(0).end_offset == 4
