@@ -269,7 +269,7 @@ class SimulatedDisk:
             prefix = path + "/"
             entries = [
                 (p[len(prefix) :], True, 0)
-                for p in self.directories
+                for p in sorted(self.directories)
                 if p.startswith(prefix) and "/" not in p[len(prefix) :]
             ]
             entries += [
