@@ -1,5 +1,6 @@
 """The guarantees that hold at all times: checked at each election, and on reads while faults happen."""
 
+from collections import defaultdict
 from typing import TYPE_CHECKING
 
 from engine.partition.partition import Partition
@@ -37,6 +38,8 @@ class Checks:
 
     def __init__(self, world: "World") -> None:
         self._world = world
+        self._groups: dict[tuple[int, int], set[Group]] = defaultdict(set)
+        """The groups that each log id has had on each node, including those of ended processes."""
 
     def _history(self, log_id: int) -> History | None:
         history = self._world.histories.get(log_id)
@@ -45,6 +48,7 @@ class Checks:
     # Elections.
 
     def leader_changed(self, group: Group) -> None:
+        self._groups[group.group_id, group.node].add(group)
         if group.leader == group.node and not group.leads:
             end = group.core.end_offset
             self._world.trace(
@@ -147,8 +151,8 @@ class Checks:
                 lost_keys={key for entry in lost for key, _ in entry.batch.records},
             )
         else:
-            records, end = consume(partition, max_bytes)[0], partition.end_offset
-            # Compacted transactions were decided, but a restart can leave the high watermark below their markers.
-            cleaned = {at: records.pop(at) for at in list(records) if at < partition.log.cleaned_offset}
-            check_served(name, cleaned, history.model.prefix(_last_term(partition, end), end))
-            check_served(name, records, log)
+            # A restart lowers the high watermark, but the transactions that it had passed stay decided.
+            earlier = (group.high_watermark for group in self._groups[history.log_id, shard.node])
+            end = min(max((partition.high_watermark, *earlier)), partition.end_offset)
+            log = history.model.prefix(_last_term(partition, end), end)
+            check_served(name, consume(partition, max_bytes)[0], log)
