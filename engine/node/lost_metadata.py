@@ -31,7 +31,7 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     """Raise `StartFailed` if this broker would create a cluster on top of another cluster's data.
 
     A member of a multi-broker cluster continues, because the others send it the metadata. Returns True in
-    that case: it must then not create a cluster with other brokers that also lost their metadata.
+    that case: it must then neither vote, nor create a cluster with other brokers that also lost their metadata.
     """
     log = storage.logs.get(CONTROLLER_LOG_ID)
     if log is not None and log.end_offset > log.start_offset:
@@ -42,6 +42,9 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     recover = _command(config_file)
     lost = directory / layout.log_directory(CONTROLLER_PARTITION, CONTROLLER_LOG_ID)
     if membership.cluster_uuid is not None and membership.peers:
+        if (log is None or log.end_offset == 0) and local_metadata_state(storage) != LOST:
+            # Without its checkpoint, the storage cannot tell that it had this log.
+            storage.lost.mark_suspect([CONTROLLER_LOG_ID])
         logger.warning(
             "%s, the cluster's metadata, is missing: waiting for the brokers %s to send it; if they have "
             "all lost it, stop them and run on one of them: %s",

@@ -438,3 +438,44 @@ async def test_a_late_frame_of_an_unknown_earlier_process_does_not_silence_its_n
     groups.nodes.record_frame(2, groups.nodes.incarnation(2) ^ 1, groups.clock.now)
     await asyncio.sleep(5)
     assert groups.nodes.alive(2)
+
+
+@pytest.mark.parametrize("also", [(), ("wal",), ("checkpoint",), ("wal", "checkpoint")], ids="+".join)
+def test_a_broker_that_lost_its_metadata_does_not_elect_an_outdated_controller(also):
+    async def body(cluster):
+        shards = cluster.world.shards
+        await cluster.stop(0)
+        await cluster.create_topic((1, 2))
+        await cluster.produce(10)
+        await cluster.stop(2, 1)
+        for kind in ("metadata", *also):
+            cluster.lose_files(2, kind)
+        for _ in range(2):  # the second start finds the empty log of the first
+            cluster.kill(0, 2)
+            shards[0].start()
+            shards[2].start()
+            await asyncio.sleep(5)
+            assert cluster.world.ready() == []
+        await cluster.start(1)
+        assert len(await cluster.consume()) == 10
+
+    run_script(body)
+
+
+@pytest.mark.parametrize("also", [(), ("wal",), ("checkpoint",), ("wal", "checkpoint")], ids="+".join)
+def test_a_broker_that_lost_a_log_does_not_elect_an_outdated_replica(also):
+    async def body(cluster):
+        await cluster.create_topic((2, 3, 4))
+        await cluster.settle()
+        await cluster.stop(2)
+        await cluster.produce(10)
+        await cluster.stop(3, 4)
+        for kind in ("log", *also):
+            cluster.lose_files(3, kind)
+        await cluster.start(2, 3)
+        await asyncio.sleep(5)
+        assert cluster.history.leaders() == []
+        await cluster.start(4)
+        assert len(await cluster.consume()) == 10
+
+    run_script(body, shards=FIVE_HOSTS)
