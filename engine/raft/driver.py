@@ -437,6 +437,14 @@ class GroupManager:
         for node in members:
             self._by_node.setdefault(node, {})[group] = None
             self.nodes.add(node, self.clock.now)
+        self._report_down_followers(group)
+
+    def _report_down_followers(self, group: Group) -> None:
+        """Correct a leader, which assumes that each new follower is up and would keep waiting for it."""
+        if group.core.leading is not None:
+            for node in self._members.get(group, ()):
+                if not self.nodes.alive(node):
+                    group.core.peer_down(node)
 
     def _forget_member(self, group: Group, node: NodeId) -> None:
         groups = self._by_node.get(node)
@@ -450,11 +458,7 @@ class GroupManager:
         """Notify the listeners that the group's leader or term changed."""
         if group.group_id == CONTROLLER_GROUP:
             self.members_changed(group)
-        if group.core.leading is not None:
-            # A new leader assumes that every follower is up, and would wait for a dead one before it becomes quiet.
-            for node in self._members.get(group, ()):
-                if not self.nodes.alive(node):
-                    group.core.peer_down(node)
+        self._report_down_followers(group)
         self._instability.leader_changed(group)
         for listener in self.on_leader_changed:
             listener(group)

@@ -160,3 +160,14 @@ async def test_a_write_in_flight_is_not_duplicated_when_its_partition_becomes_re
     await cluster.move(0, 1, 2)
     await cluster.until(lambda: all(task.done() for task in producers))
     assert len(await cluster.consume()) == len(cluster.history.model.acknowledged)
+
+
+@schedule()
+async def test_a_replica_added_on_a_broker_that_is_down_is_not_reported_as_stalled(cluster):
+    await cluster.create_topic((0, 1))
+    await cluster.produce(1)
+    cluster.kill(2)
+    await asyncio.sleep(2)
+    await cluster.move(0, 1, 2)
+    await asyncio.sleep(30)
+    assert [shard.cluster.groups.stalls.total for shard in cluster.world.ready()] == [0, 0]
