@@ -372,10 +372,9 @@ class GroupStorage:
     async def _reset(self, reset: Reset, state: bytes) -> None:
         """Crash-safe order: empty the log, write the new start to the records, then to the log.
 
-        The snapshot is staged before that and installed afterwards; see `opening`.
+        The snapshot is staged before that, even if it is empty, and installed afterwards; see `opening`.
         """
-        if state:
-            await self._storage.stage_snapshot(self.log, reset.start.offset, state)
+        await self._storage.stage_snapshot(self.log, reset.start.offset, state)
         await self.log.truncate(self.log.local_start_offset)
         stored = self._stored
         stored.start, stored.start_term = reset.start, reset.start_term
@@ -384,8 +383,7 @@ class GroupStorage:
         await self._replace_records()
         if reset.start.offset > self.log.local_start_offset:
             await self.log.restart_at(reset.start.offset)
-        if state:
-            await self._storage.install_snapshot(self.log)
+        await self._storage.install_snapshot(self.log)
         self._events.log_reset(reset.start.offset, state)
         self.generation = reset.generation
         self.marks_durable = reset.start.marks

@@ -12,6 +12,7 @@ from engine.raft.log_start import first_batch_offset, initial_state
 from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
 from engine.raft.ports import GroupOwner
+from engine.storage.snapshots import has_staged_snapshot
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -33,7 +34,8 @@ async def restore(
     stored = await _load_or_create(storage, log, initial_members, term)
     if only_replica is not None:
         stored = await salvage.continue_alone(storage, log, stored, only_replica)
-    elif log.log_id in storage.lost:
+    elif log.log_id in storage.lost or await _lost_files_during_reset(storage, log, stored):
+        storage.lost.mark_suspect([log.log_id])
         stored = await salvage.match_records(log, stored)
     if log.end_offset <= stored.start.offset > 0:
         await _finish_reset(storage, log, stored.start.offset, owner)
@@ -95,6 +97,13 @@ async def _load_or_create(
         stored.configuration = initial_members
         stored.verified_at = stored.verified_at if initial_members.members else ADDED
     return stored
+
+
+async def _lost_files_during_reset(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:
+    """Return whether an interrupted reset lacks its snapshot. Recovery cannot detect that loss in an empty log."""
+    return log.end_offset < stored.start.offset and not await storage.in_background(
+        lambda: has_staged_snapshot(storage.disk, log.directory)
+    )
 
 
 async def _finish_reset(storage: "Storage", log: "Log", start_offset: int, owner: GroupOwner) -> None:

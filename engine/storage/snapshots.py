@@ -59,8 +59,12 @@ def stage_snapshot(disk: Disk, directory: str, snapshot: Snapshot) -> None:
     replace_file(disk, path, seal(MAGIC, VERSION, _OFFSET.pack(snapshot.offset) + snapshot.blob))
 
 
+def has_staged_snapshot(disk: Disk, directory: str) -> bool:
+    return read_whole(disk, f"{directory}/{layout.STAGED_SNAPSHOT}") is not None
+
+
 def install_snapshot(disk: Disk, directory: str, offset: int) -> Snapshot | None:
-    """Durably install the staged snapshot and return it. If it is not for `offset`, delete it and return None."""
+    """Durably install the staged snapshot and return it. If it is empty or not for `offset`, only delete it."""
     path = f"{directory}/{layout.STAGED_SNAPSHOT}"
     data = read_whole(disk, path)
     if data is None:
@@ -69,7 +73,7 @@ def install_snapshot(disk: Disk, directory: str, offset: int) -> Snapshot | None
         payload = unseal(MAGIC, VERSION, data, path)
     except CorruptFile:
         payload = memoryview(b"")
-    if len(payload) < _OFFSET.size or _OFFSET.unpack_from(payload)[0] != offset:
+    if len(payload) <= _OFFSET.size or _OFFSET.unpack_from(payload)[0] != offset:
         disk.unlink(path)
         return None
     disk.rename(path, f"{directory}/{layout.numbered(offset, 'snapshot')}")

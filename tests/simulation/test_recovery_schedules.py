@@ -7,7 +7,7 @@ import pytest
 
 from engine.controller.leaders import Leader
 from engine.model.ids import NO_NODE
-from engine.raft.durable_records import mark_key
+from engine.raft.durable_records import load, mark_key
 from engine.raft.integrity import Integrity
 from engine.raft.messages import AppendResponse, HeartbeatResponse, VoteResponse
 from tests.simulation.cluster.model import Batch
@@ -479,3 +479,22 @@ def test_a_broker_that_lost_a_log_does_not_elect_an_outdated_replica(also):
         assert len(await cluster.consume()) == 10
 
     run_script(body, shards=FIVE_HOSTS)
+
+
+@schedule()
+async def test_a_replica_that_lost_its_directory_during_a_reset_gets_the_producer_state(cluster):
+    await cluster.create_topic((0, 1))
+    await cluster.send(Batch(((b"key", b"value"),), producer_id=7, sequence=0))
+    await cluster.produce(5)
+    await cluster.trim(5)
+    storage = cluster.world.shards[2].storage
+    async with storage.context.files_lock:  # stops the reset after it has recorded the new start
+        await cluster.move(0, 1, 2)
+        await asyncio.sleep(1)
+        stored = load(storage.key_value.items(cluster.history.log_id))
+        assert (stored.start.offset, cluster.replica(2).end_offset) == (5, 0)
+        cluster.power_cut(2)
+    cluster.lose_files(2, "log")
+    await cluster.start(2)
+    await cluster.settle()
+    assert len(cluster.replica(2).producers) == 1

@@ -43,10 +43,11 @@ def test_reset_state_is_stored_as_the_log_snapshot(in_memory, waiting):
 
 
 @pytest.mark.parametrize("where", ["restart_at", "install_snapshot"])
-def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where):
+@pytest.mark.parametrize("expected_state", [b"producers", b""])
+def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where, expected_state):
     async def scenario(world):
         leader, _, offline = await left_behind(world, waiting)
-        expected_state = b"%d knows 70" % leader.owners[1].leads
+        leader.owners[1].group_state = lambda _offset: expected_state
         crashed = []
 
         async def crash(*_arguments):
@@ -62,8 +63,9 @@ def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where
         await offline.kill()
         await offline.start()
         await offline.open()
-        assert offline.owners[1].reset_state == expected_state
-        assert tuple(offline.group().log.snapshot) == (70, expected_state)
+        assert not offline.group().core.needs_refill
+        assert (offline.owners[1].reset_state or b"") == expected_state
+        assert offline.group().log.snapshot == ((70, expected_state) if expected_state else None)
         await waiting(lambda: offline.owners[1].high_watermark == 101, "catching up")
         assert offline.values() == leader.values()
 
