@@ -189,7 +189,7 @@ class RaftCore(Replica):
         """
         if self.node not in new.voters:
             raise ChangeRefused(f"node {self.node} is not among the remaining members")
-        if self.configuration == new:
+        if self.configuration == new and not self.is_removed:
             return
         if self.trusts_leader():
             raise ChangeRefused(

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from engine.raft.election import note_removed
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.test_compaction_schedules import COMPACTED, OFTEN
 from tests.simulation.test_recovery_schedules import (
@@ -112,3 +113,23 @@ async def test_unsafe_recovery_elects_the_longer_of_two_untrusted_logs(cluster):
     await asyncio.sleep(5)
     await cluster.unsafe_recover(2, 3, 4)
     assert len(await cluster.consume()) == 6
+
+
+@schedule(shards=(1, 1, 1, 1, 1))
+async def test_unsafe_recovery_elects_a_replica_whose_removal_was_lost(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.produce(10)
+    await cluster.settle()
+    cluster.kill(2, 3)
+    await cluster.move(2, 3)
+    core = cluster.replica(4).group.core
+    await cluster.until(lambda: core.leader is None)
+    note_removed(
+        core, core.log.end.marks + 1
+    )  # as a voter reports it before the move is recorded as finished
+    for node in (2, 3):
+        cluster.lose_files(node, "log")
+    await cluster.start(2, 3)
+    await asyncio.sleep(3)
+    await cluster.unsafe_recover(2, 3)
+    assert len(await cluster.consume()) == 10
