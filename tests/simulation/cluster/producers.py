@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import random
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -113,6 +114,8 @@ class Producers:
                 if not self._history.model.dropped:
                     raise Violation(f"sequence: producer {batch.producer_id} is out of order without a loss")
                 return False
+            if code is ErrorCode.REQUEST_TIMED_OUT and batch.producer_id < 0:
+                batch = replace(batch)  # without idempotence, the retry is a second write
             await asyncio.sleep(RETRY_S)
         return True
 
