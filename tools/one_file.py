@@ -224,6 +224,8 @@ def make_package(program: Path, version: str) -> Path:
     for name, text in (("postinst", POSTINST), ("postrm", POSTRM)):
         (top / "DEBIAN" / name).write_text(text)
         (top / "DEBIAN" / name).chmod(0o755)
+    for old in DIST.glob(f"rpk_*_{architecture}.deb"):
+        old.unlink()
     package = DIST / f"rpk_{version}_{architecture}.deb"
     run("dpkg-deb", "--build", "--root-owner-group", "-Zgzip", "-z1", top, package, stdout=subprocess.DEVNULL)
     return package
