@@ -33,8 +33,10 @@ def credentials(admin):
 
 
 def wait_healthy(admin, brokers):
-    admin.rpk("cluster", "health", "--exit-when-healthy", "--expect-brokers", str(brokers), "--timeout", "2m")
-    assert len(json.loads(admin.rpk("cluster", "health", "--format", "json").stdout)["all_nodes"]) == brokers
+    """Check the overview that ended the wait: by a second request, the balancer may have begun to move replicas."""
+    wait = ("--exit-when-healthy", "--expect-brokers", str(brokers), "--timeout", "2m")
+    overview = json.loads(admin.rpk("cluster", "health", *wait, "--format", "json").stdout.splitlines()[-1])
+    assert (overview["is_healthy"], len(overview["all_nodes"])) == (True, brokers)
 
 
 @contextmanager
