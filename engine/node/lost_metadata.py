@@ -19,6 +19,7 @@ from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.durable_records import LEARNING, load
 from engine.storage import layout
 from engine.storage.errors import CorruptFile
+from engine.storage.snapshots import has_staged_snapshot
 from engine.storage.storage import Storage
 
 logger = logging.getLogger(__name__)
@@ -42,7 +43,9 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     recover = _command(config_file)
     lost = directory / layout.log_directory(CONTROLLER_PARTITION, CONTROLLER_LOG_ID)
     if membership.cluster_uuid is not None and membership.peers:
-        if (log is None or log.end_offset == 0) and local_metadata_state(storage) != LOST:
+        # A reset empties an intact log too, but stages a snapshot first.
+        is_missing = log is None or not (log.end_offset or has_staged_snapshot(storage.disk, log.directory))
+        if is_missing and local_metadata_state(storage) != LOST:
             # Without its checkpoint, the storage cannot tell that it had this log.
             storage.lost.mark_suspect([CONTROLLER_LOG_ID])
         logger.warning(

@@ -498,3 +498,28 @@ async def test_a_replica_that_lost_its_directory_during_a_reset_gets_the_produce
     await cluster.start(2)
     await cluster.settle()
     assert len(cluster.replica(2).producers) == 1
+
+
+@schedule()
+async def test_a_controller_log_whose_reset_was_interrupted_still_votes(cluster):
+    await cluster.create_topic((0, 1, 2))
+    await cluster.produce(10)
+    await cluster.settle()
+    cluster.cut([2])
+    operations = cluster.world.admin
+    while (
+        not await operations.set_config("retention.ms", 600_000) or not await operations.snapshot_controller()
+    ):
+        pass  # the request went to the isolated broker
+    await asyncio.sleep(2)
+    shard = cluster.world.shards[2]
+    cluster.reconnect()
+    for _ in range(20_000):
+        await asyncio.sleep(0.0001)
+        if shard.storage.logs[0].end_offset == 0 < load(shard.storage.key_value.items(0)).start.offset:
+            break
+    assert shard.storage.logs[0].end_offset == 0
+    cluster.kill(2)
+    cluster.lose_host(0)
+    await cluster.start(2)
+    assert len(await cluster.consume()) == 10
