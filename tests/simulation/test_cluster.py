@@ -8,12 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.simulation.cluster.seeded import KINDS, simulate
+from tests.simulation.cluster.seeded import KINDS, SeededRun, simulate
 from tests.support.seeds import chunks
 
 SEEDS = range(100)
-FURTHER_SEEDS = range(100, 800)
+FURTHER_SEEDS = range(100, 2_000)
 """Run until every event has happened: the rarest needs about 130 seeds, and any change shifts the schedules."""
+RAREST = {"lost_host", "unsafe_recover"}
+"""The kinds that a further seed must enable, because an unsafe recovery needs a lost host."""
 SOAK_SEEDS = 2_000
 SOAK_CHUNK = 100
 EFFECTS = (
@@ -56,7 +58,7 @@ def replay(seed, hash_seed):
 def test_the_first_seeds_pass_and_draw_every_event():
     missing = {*KINDS, *EFFECTS} - run(SEEDS).keys()
     for seed in FURTHER_SEEDS:
-        if missing:
+        if missing and RAREST.issubset(SeededRun(seed).kinds):
             missing -= run([seed]).keys()
     assert missing == set()
 
