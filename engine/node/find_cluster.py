@@ -16,8 +16,8 @@ from engine.node.lost_metadata import (
     UNREPLICATED,
     check_lost_metadata,
     check_single_recovery,
-    join_as_new,
     local_metadata_state,
+    prepare_metadata_refill,
 )
 from engine.node.registration import BrokerIdentity, registration, rpc_address
 from engine.node.stop_stack import StopStack
@@ -117,7 +117,7 @@ async def find_cluster(local: LocalParts, identity: BrokerIdentity, stops: StopS
         check_single_recovery(known.node_id, await formation.metadata_of_others(), directory)
     metadata_lost = check_lost_metadata(local.storage, directory, known, config.file)
     if metadata_lost:
-        known = formation.known = join_as_new(local.storage, known)
+        known = formation.known = prepare_metadata_refill(local.storage, known)
     network.identity = Identity(
         node_id=known.node_id, cluster_uuid=known.cluster_uuid or NO_UUID, host_uuid=identity.host_uuid
     )

@@ -32,7 +32,7 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     """Raise `StartFailed` if this broker would create a cluster on top of another cluster's data.
 
     A member of a multi-broker cluster continues, because the others send it the metadata. Returns True in
-    that case: it must then neither vote, nor create a cluster with other brokers that also lost their metadata.
+    that case: it must then not create a cluster with other brokers that also lost their metadata.
     """
     log = storage.logs.get(CONTROLLER_LOG_ID)
     if log is not None and log.end_offset > log.start_offset:
@@ -43,11 +43,6 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     recover = _command(config_file)
     lost = directory / layout.log_directory(CONTROLLER_PARTITION, CONTROLLER_LOG_ID)
     if membership.cluster_uuid is not None and membership.peers:
-        # A reset empties an intact log too, but stages a snapshot first.
-        is_missing = log is None or not (log.end_offset or has_staged_snapshot(storage.disk, log.directory))
-        if is_missing and local_metadata_state(storage) != LOST:
-            # Without its checkpoint, the storage cannot tell that it had this log.
-            storage.lost.mark_suspect([CONTROLLER_LOG_ID])
         logger.warning(
             "%s, the cluster's metadata, is missing: waiting for the brokers %s to send it; if they have "
             "all lost it, stop them and run on one of them: %s",
@@ -71,6 +66,17 @@ def local_metadata_state(storage: Storage) -> str:
     if CONTROLLER_LOG_ID in storage.lost or (stored is not None and stored.verified_at in LEARNING):
         return LOST
     return UNREPLICATED if len(_members(storage)) == 1 else INTACT
+
+
+def prepare_metadata_refill(storage: Storage, membership: Membership) -> Membership:
+    """Keep a broker whose controller log is missing from voting, and return the membership that it joins with."""
+    log = storage.logs.get(CONTROLLER_LOG_ID)
+    # A reset empties an intact log too, but stages a snapshot first.
+    is_missing = log is None or not (log.end_offset or has_staged_snapshot(storage.disk, log.directory))
+    if is_missing and local_metadata_state(storage) != LOST:
+        # Without its checkpoint, the storage cannot tell that it had this log.
+        storage.lost.mark_suspect([CONTROLLER_LOG_ID])
+    return join_as_new(storage, membership)
 
 
 def join_as_new(storage: Storage, membership: Membership) -> Membership:

@@ -11,7 +11,7 @@ from engine.controller.members.membership import HostPort, Membership, Membershi
 from engine.controller.remote import decode_response
 from engine.node.find_cluster import DiscoveredCluster, RemovedBrokers
 from engine.node.local_parts import LocalParts
-from engine.node.lost_metadata import check_lost_metadata, join_as_new
+from engine.node.lost_metadata import check_lost_metadata, prepare_metadata_refill
 from engine.node.registration import BrokerIdentity, registration
 from engine.rpc.messages import CommandRequest
 from engine.rpc.methods import Method
@@ -45,7 +45,7 @@ async def discover(
         file.save(known)
     metadata_lost = check_lost_metadata(local.storage, directory, known, local.config.file)
     if metadata_lost:
-        known = join_as_new(local.storage, known)
+        known = prepare_metadata_refill(local.storage, known)
     formation = SimpleNamespace(
         known=known,
         save=file.save,
