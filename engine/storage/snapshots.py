@@ -60,7 +60,7 @@ def stage_snapshot(disk: Disk, directory: str, snapshot: Snapshot) -> None:
 
 
 def has_staged_snapshot(disk: Disk, directory: str) -> bool:
-    return read_whole(disk, f"{directory}/{layout.STAGED_SNAPSHOT}") is not None
+    return any(name == layout.STAGED_SNAPSHOT for name, _, _ in disk.list_directory(directory))
 
 
 def install_snapshot(disk: Disk, directory: str, offset: int) -> Snapshot | None:
