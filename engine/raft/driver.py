@@ -458,7 +458,8 @@ class GroupManager:
         """Notify the listeners that the group's leader or term changed."""
         if group.group_id == CONTROLLER_GROUP:
             self.members_changed(group)
-        self._report_down_followers(group)
+        else:
+            self._report_down_followers(group)
         self._instability.leader_changed(group)
         for listener in self.on_leader_changed:
             listener(group)
