@@ -115,7 +115,7 @@ async def test_unsafe_recovery_elects_the_longer_of_two_untrusted_logs(cluster):
     assert len(await cluster.consume()) == 6
 
 
-@schedule(shards=(1, 1, 1, 1, 1))
+@schedule(shards=FIVE_HOSTS)
 async def test_unsafe_recovery_elects_a_replica_whose_removal_was_lost(cluster):
     await cluster.create_topic((2, 3, 4))
     await cluster.produce(10)
@@ -124,9 +124,8 @@ async def test_unsafe_recovery_elects_a_replica_whose_removal_was_lost(cluster):
     await cluster.move(2, 3)
     core = cluster.replica(4).group.core
     await cluster.until(lambda: core.leader is None)
-    note_removed(
-        core, core.log.end.marks + 1
-    )  # as a voter reports it before the move is recorded as finished
+    # A voter reports the removal before the move is recorded as finished.
+    note_removed(core, core.log.end.marks + 1)
     for node in (2, 3):
         cluster.lose_files(node, "log")
     await cluster.start(2, 3)

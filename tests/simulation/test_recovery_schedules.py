@@ -507,10 +507,11 @@ async def test_a_controller_log_whose_reset_was_interrupted_still_votes(cluster)
     await cluster.settle()
     cluster.cut([2])
     operations = cluster.world.admin
-    while (
-        not await operations.set_config("retention.ms", 600_000) or not await operations.snapshot_controller()
-    ):
-        pass  # the request went to the isolated broker
+    for _ in range(20):  # a request may go to the isolated broker
+        if await operations.set_config("retention.ms", 600_000) and await operations.snapshot_controller():
+            break
+    else:
+        pytest.fail("no request reached the controller")
     await asyncio.sleep(2)
     shard = cluster.world.shards[2]
     cluster.reconnect()
