@@ -7,6 +7,7 @@ from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.interop.scenario import DEADLINE_SECONDS, PARTITIONS, check_all_arrived, records
+from tests.interop.topics import create_visible_topic
 
 pytestmark = [pytest.mark.interop, pytest.mark.timeout(180)]
 
@@ -38,7 +39,7 @@ def poll_until(consumers: list[Consumer], condition, sink: list[bytes]) -> None:
 @pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
 def test_produce_and_consume_in_a_rebalancing_group(bootstrap, topic, strategy):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
 
     producer = Producer(
         {"bootstrap.servers": bootstrap, "enable.idempotence": True, "compression.type": "zstd"}
@@ -78,7 +79,7 @@ def test_produce_and_consume_in_a_rebalancing_group(bootstrap, topic, strategy):
 
 def test_a_topic_that_exists_is_refused(bootstrap, topic):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, 1)
     with pytest.raises(KafkaException) as raised:
         admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(30)
     assert raised.value.args[0].name() == "TOPIC_ALREADY_EXISTS"

@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupType, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
+
+from tests.interop.topics import create_visible_topic
 
 PARTITIONS = 6
 DEADLINE_SECONDS = 60.0
@@ -48,7 +50,7 @@ def members(bootstrap, topic):
 
 
 def create(admin, name, partitions=PARTITIONS):
-    admin.create_topics([NewTopic(name, partitions, 1)])[name].result(30)
+    create_visible_topic(admin, name, partitions)
 
 
 def produce(bootstrap, topic, values):

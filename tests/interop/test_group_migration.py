@@ -10,7 +10,9 @@ from collections import Counter
 
 import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
+
+from tests.interop.topics import create_visible_topic
 
 PARTITIONS = 6
 TIMEOUT_SECONDS = 60
@@ -123,7 +125,7 @@ def test_rolling_protocol_upgrade_and_downgrade_keep_exclusive_ownership(
 ):
     bootstrap = bundled_bootstrap
     admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
     fast_heartbeat = ConfigEntry(
         "consumer.heartbeat.interval.ms", "500", incremental_operation=AlterConfigOpType.SET
     )

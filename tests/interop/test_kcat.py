@@ -6,9 +6,10 @@ import subprocess
 import time
 
 import pytest
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
 
 from tests.interop.scenario import DEADLINE_SECONDS, PARTITIONS, check_all_arrived, records
+from tests.interop.topics import create_visible_topic
 
 pytestmark = [
     pytest.mark.interop,
@@ -31,7 +32,7 @@ def kcat(bootstrap: str, *arguments: str, data: bytes | None = None) -> bytes:
 
 def test_metadata_produce_and_consume(bootstrap, topic):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
     assert f'topic "{topic}" with {PARTITIONS} partitions' in kcat(bootstrap, "-L").decode()
     lines = b"".join(key + b":" + value + b"\n" for key, value in records())
     for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
@@ -46,7 +47,7 @@ def test_metadata_produce_and_consume(bootstrap, topic):
 
 def test_a_group_of_two_rebalances(bootstrap, topic, tmp_path):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
     members: list[subprocess.Popen[bytes]] = []
     outputs = []
 

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -17,6 +17,7 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 from engine.wire.header import is_flexible
 from engine.wire.records import build_batch
+from tests.interop.topics import create_visible_topic
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.clients.raw_kafka import RawKafka, frame, plain
 from tests.support.properties import examples
@@ -173,7 +174,7 @@ def test_pipelined_and_sequential_requests_get_the_same_responses(bootstrap, mak
 
 def test_offset_fetch_sees_the_preceding_async_commit(bootstrap, topic):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(20)
+    create_visible_topic(admin, topic, 1)
     with closing(
         Consumer({"bootstrap.servers": bootstrap, "group.id": topic, "enable.auto.commit": False})
     ) as consumer:

@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
+
+from tests.interop.topics import create_visible_topic
 
 pytestmark = [pytest.mark.interop, pytest.mark.timeout(240)]
 
@@ -37,7 +39,7 @@ def consume(bootstrap, topic, *flags):
 
 def test_read_committed_skips_aborted_records_and_stops_at_open_ones(bootstrap, topic):
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, 1)
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": topic, "log_level": 0})
     producer.init_transactions(60)
     for value, finish in (("kept", producer.commit_transaction), ("dropped", producer.abort_transaction)):

@@ -6,8 +6,9 @@ import time
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
 
+from tests.interop.topics import create_visible_topic
 from tests.interop.transaction_helpers import PARTITIONS, TIMEOUT_SECONDS, read, read_until, send
 
 pytestmark = [pytest.mark.interop, pytest.mark.timeout(240)]
@@ -17,7 +18,7 @@ pytestmark = [pytest.mark.interop, pytest.mark.timeout(240)]
 def created_topic(bootstrap, topic):
     """The name of a new topic with three partitions."""
     admin = AdminClient({"bootstrap.servers": bootstrap})  # keep a reference until the response arrives
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
     return topic
 
 
@@ -82,7 +83,7 @@ def test_consume_transform_produce(bootstrap, created_topic, topic):
     """Each record is output exactly once, although the worker repeatedly aborts and restarts."""
     admin = AdminClient({"bootstrap.servers": bootstrap})
     source = f"{topic}-source"
-    admin.create_topics([NewTopic(source, PARTITIONS, 1)])[source].result(30)
+    create_visible_topic(admin, source, PARTITIONS)
     numbers = [f"{number:03}" for number in range(60)]
     send(Producer({"bootstrap.servers": bootstrap}), source, numbers)
 

@@ -5,10 +5,11 @@ import subprocess
 
 import pytest
 from aiokafka import AIOKafkaProducer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
 from kafka import KafkaProducer
 
 from tests.interop.scenario import go_files
+from tests.interop.topics import create_visible_topic
 from tests.interop.transaction_helpers import PARTITIONS, epoch, read_until
 
 KEPT = "a1,a2,a3,b1,b2"
@@ -20,7 +21,7 @@ pytestmark = [pytest.mark.interop, pytest.mark.timeout(600)]
 def created_topic(bootstrap, topic):
     """The name of a new topic with three partitions."""
     admin = AdminClient({"bootstrap.servers": bootstrap})
-    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
+    create_visible_topic(admin, topic, PARTITIONS)
     return topic
 
 
