@@ -2,6 +2,8 @@
 
 import os
 import resource
+import subprocess
+import sys
 
 import pytest
 
@@ -50,6 +52,15 @@ def test_memory_is_reported_only_near_the_limit(clock):
 
 
 def test_open_files_are_reported_near_and_at_the_limit():
+    # In this process, a thread or finalizer of another test could close a descriptor at any time.
+    script = "import runpy, sys; runpy.run_path(sys.argv[1])['exhaust_file_descriptors']()"
+    child = subprocess.run(
+        [sys.executable, "-c", script, __file__], capture_output=True, text=True, timeout=60, check=False
+    )
+    assert child.returncode == 0, child.stderr
+
+
+def exhaust_file_descriptors():
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     check_open_files("7 Kafka connections")
     assert kinds() == []
