@@ -10,6 +10,8 @@ from engine.model.ids import NO_NODE
 from engine.raft.durable_records import load, mark_key
 from engine.raft.integrity import Integrity
 from engine.raft.messages import AppendResponse, HeartbeatResponse, VoteResponse
+from engine.storage.layout import STAGED_SNAPSHOT
+from engine.storage.snapshots import has_staged_snapshot
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 
@@ -481,8 +483,7 @@ def test_a_broker_that_lost_a_log_does_not_elect_an_outdated_replica(also):
     run_script(body, shards=FIVE_HOSTS)
 
 
-@schedule()
-async def test_a_replica_that_lost_its_directory_during_a_reset_gets_the_producer_state(cluster):
+async def cut_power_during_reset(cluster):
     await cluster.create_topic((0, 1))
     await cluster.send(Batch(((b"key", b"value"),), producer_id=7, sequence=0))
     await cluster.produce(5)
@@ -493,11 +494,32 @@ async def test_a_replica_that_lost_its_directory_during_a_reset_gets_the_produce
         await asyncio.sleep(1)
         stored = load(storage.key_value.items(cluster.history.log_id))
         assert (stored.start.offset, cluster.replica(2).end_offset) == (5, 0)
+        directory = cluster.replica(2).log.directory
         cluster.power_cut(2)
+    return directory
+
+
+@schedule()
+async def test_a_replica_that_lost_its_directory_during_a_reset_gets_the_producer_state(cluster):
+    await cut_power_during_reset(cluster)
     cluster.lose_files(2, "log")
     await cluster.start(2)
     await cluster.settle()
     assert len(cluster.replica(2).producers) == 1
+
+
+@schedule(seeds=[0])
+async def test_an_interrupted_reset_without_a_staged_snapshot_is_refilled(cluster):
+    """Cluster version 22 can leave these files, because it stages no empty snapshot."""
+    directory = await cut_power_during_reset(cluster)
+    disk = cluster.world.shards[2].disk
+    assert has_staged_snapshot(disk, directory)
+    disk.unlink(f"{directory}/{STAGED_SNAPSHOT}")
+    await cluster.start(2)
+    await cluster.settle()
+    replica = cluster.replica(2)
+    assert not replica.group.core.needs_refill
+    assert (replica.end_offset, len(replica.producers)) == (6, 1)
 
 
 @schedule()
