@@ -16,6 +16,7 @@ cdef class RaftCore(Replica):
     cdef public object _refilled_at
     cdef public object _reported_commit
     cdef public object _reported_leadership
+    cdef public object _silent_leader
     cdef public object _votes
     cdef public LeaderState leading
 

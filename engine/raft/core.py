@@ -47,7 +47,14 @@ _UNTRUSTED = Integrity.UNTRUSTED
 class RaftCore(Replica):
     """One replica of one group."""
 
-    __slots__ = ("_refilled_at", "_reported_commit", "_reported_leadership", "_votes", "leading")
+    __slots__ = (
+        "_refilled_at",
+        "_reported_commit",
+        "_reported_leadership",
+        "_silent_leader",
+        "_votes",
+        "leading",
+    )
 
     def __init__(
         self,
@@ -76,6 +83,8 @@ class RaftCore(Replica):
         )
         self.leading: LeaderState | None = None
         """The leader's state; None on other replicas."""
+        self._silent_leader: tuple[int, NodeId] | None = None
+        """The term and node of the leader that timed out while this replica could not campaign."""
         self._votes: election.Votes | None = None
         self._refilled_at: tuple[int, Position] | None = None
         self._reported_commit = self.commit
@@ -128,10 +137,11 @@ class RaftCore(Replica):
             self.campaign()
 
     def campaign(self) -> None:
-        """Start an election, as after an election timeout. Leaders and non-voters do nothing."""
+        """Start an election, as after an election timeout. Leaders and non-voters start none."""
         if self.role is _LEADER:
             return
         if not self.may_campaign:
+            self._wake_silent_leader()
             self.leader = None
             self.is_quiet = False
             self.new_timeout()
@@ -139,6 +149,13 @@ class RaftCore(Replica):
             return
         self._votes = election.start_prevote(self)
         self._count_votes()
+
+    def _wake_silent_leader(self) -> None:
+        """Contact this term's leader, as a voter's pre-vote would. It may be quiet and unaware of the outage."""
+        if self.leader is not None:
+            self._silent_leader = (self.term, self.leader)
+        if self._silent_leader is not None and self._silent_leader[0] == self.term:
+            following.send_positions(self, self._silent_leader[1], None)
 
     def abandon_term(self, term: int) -> None:
         """Step down and adopt `term`, which has had another leader."""

@@ -5,6 +5,7 @@ committed.
 """
 
 from engine.base.errors import InvariantError, invariant
+from engine.model.ids import NodeId
 from engine.raft.entries import ORIGIN, Position, Run, make_position
 from engine.raft.integrity import Integrity, Replacement
 from engine.raft.messages import (
@@ -168,17 +169,23 @@ def acknowledge_nothing(replica: Replica, heartbeat: Heartbeat) -> None:
 
 
 def send_append_response(replica: Replica, rejection: Rejection | None) -> None:
-    """Send the leader an AppendResponse with the matched and durable positions."""
-    if replica.leader is not None and replica.integrity is not _UNTRUSTED:
+    """Send an AppendResponse to the leader, if one is known."""
+    if replica.leader is not None:
+        send_positions(replica, replica.leader, rejection)
+
+
+def send_positions(replica: Replica, leader: NodeId, rejection: Rejection | None) -> None:
+    """Send `leader` an AppendResponse with the matched and durable positions."""
+    if replica.integrity is not _UNTRUSTED:
         replica.send(
             AppendResponse(
                 sender=replica.node,
-                to=replica.leader,
+                to=leader,
                 term=replica.term,
                 matched=replica.matched,
                 durable=min(replica.matched, replica.log.durable),
                 rejection=rejection,
                 wants_commits=replica.wants_commits,
-                lost_log=not replica.counts_for(replica.leader),
+                lost_log=not replica.counts_for(leader),
             )
         )

@@ -143,6 +143,26 @@ def test_a_quiet_group_has_no_deadline_and_wakes_when_its_leader_is_gone():
     assert sum(group[n].leading is not None for n in (2, 3)) == 1
 
 
+def test_a_learner_finds_its_quiet_leader_after_an_outage_that_only_it_noticed():
+    group = Group(voters=(1, 2, 3), learners=(4,))
+    group.elect(1)
+    for _ in range(CONFIG.quiet_ticks):
+        group.tick(1, 2)
+        group.deliver()
+    group.isolate(4)
+    group[4].peer_down(NodeId(1))
+    group.tick(4, 4 * CONFIG.election_ticks)
+    group.deliver()
+    assert group[1].is_quiet
+    assert group[4].leader is None
+    group.heal()
+    for _ in range(3 * CONFIG.election_ticks):
+        group.tick(4)
+        group.tick(1)
+        group.deliver()
+    assert group[4].leader == 1
+
+
 def test_prevote_to_a_quiescent_follower_wakes_the_leader():
     group = Group()
     group.elect(1)
