@@ -113,6 +113,15 @@ class History:
         self.lost_logs.add(node)
         self.is_lossy |= (node,) in self.replica_sets
 
+    def has_lost_entries(self) -> bool:
+        """Return whether acknowledged entries were lost within these limits."""
+        model = self.model
+        # A restored backup can lead in a term before that of the loss, which `dropped` does not cover yet.
+        logs = [model.logs[self.replica(shard).leader_epoch] for shard in self.leaders()]
+        return bool(model.dropped) or (
+            self.is_lossy and any(set(model.acknowledged) - set(log) for log in logs)
+        )
+
     def impaired(self) -> set[int]:
         """Return the nodes that cannot contribute all that they acknowledged."""
         nodes = self.lost_logs | self.lost_caches | self._world.gone()

@@ -111,7 +111,7 @@ class Producers:
         """Retry until the batch is acknowledged; False if earlier batches of its producer were lost."""
         while (code := await self.send(batch)) is not ErrorCode.NONE:
             if code is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
-                if not self._history.model.dropped:
+                if not self._history.has_lost_entries():
                     raise Violation(f"sequence: producer {batch.producer_id} is out of order without a loss")
                 return False
             if code is ErrorCode.REQUEST_TIMED_OUT and batch.producer_id < 0:
