@@ -444,6 +444,7 @@ term is otherwise rare.
 LOST_LOGS = {
     "lose": 0.02,
     "flip": 0.0,
+    "sync_loss": 0.0,  # together with a lost log, it would affect a majority
     "change": 0.0,
     "early_change": 0.0,
     "node_count": 3,
