@@ -72,6 +72,17 @@ class Committed:
     def __init__(self) -> None:
         self.frontier = ORIGIN
         self._prefixes: dict[Position, int] = {ORIGIN: 0}
+        self._frontier_at_loss: dict[NodeId, Position] = {}
+
+    def lost_log(self, node: NodeId) -> None:
+        self._frontier_at_loss[node] = self.frontier
+
+    def refilled(self, node: NodeId, position: Position) -> None:
+        """Check that a replica counts again only once it has an entry that was committed after its loss (ADR 16)."""
+        if (frontier := self._frontier_at_loss.get(node)) is not None:
+            require(
+                position > frontier, f"node {node} is refilled to {position}, but lost its log at {frontier}"
+            )
 
     def commits(self, node: NodeId, chain: "Chain", commit: Position, since: Position) -> None:
         """Record and check that `node` advanced its commit position from `since` to `commit`."""

@@ -322,6 +322,7 @@ class Host:
             state = ready.hard_state
             if state.integrity is Integrity.COMPLETE is not disk.volatile.integrity:
                 world.count("refilled")
+                world.committed.refilled(self.node, min(core.commit, core.log.durable))
             disk.write(HardStateWrite(state.number, state.term, state.vote, state.integrity))
         if ready.reset is not None:
             start, term, configuration, generation = ready.reset

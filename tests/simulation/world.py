@@ -500,6 +500,7 @@ class World:
             self.elections.forget(host.node)
         self.trace("lost", host.node, kind)
         self.count(f"lost {kind}")
+        self.committed.lost_log(host.node)
         host.disk.lose_log(left)
 
     def _prepare_synced_data_loss(self) -> None:
