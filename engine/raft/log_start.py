@@ -22,13 +22,20 @@ logger = logging.getLogger("engine.raft")
 
 def first_batch_offset(log: "Log") -> int:
     """Return the base offset of the batch that contains the log start offset, or that offset if no batch does."""
+    return first_batch_range(log).start
+
+
+def first_batch_range(log: "Log") -> range:
+    """Return the offsets of the batch that contains the log start offset; an empty range there if no batch does."""
     start = log.local_start_offset
     try:
         read = log.read(start, 1, log.durable_offset)
     except (OffsetOutOfRange, CorruptFile, OSError) as error:
         logger.error("%s: no batch found at the log start offset %d: %s", log.partition, start, error)
-        return start
-    return min(start, read.first_base_offset) if read.bytes else start
+        return range(start, start)
+    if not read.bytes or read.first_base_offset > start:
+        return range(start, start)
+    return range(read.first_base_offset, read.next_offset)
 
 
 def read_from(log: "Log", offset: int, bytes_max: int, upto: int) -> LogRead:

@@ -8,7 +8,7 @@ from engine.raft import salvage
 from engine.raft.durable_records import ADDED, LEARNING, START_KEY, StoredGroup, load
 from engine.raft.entries import Position
 from engine.raft.integrity import Event, Integrity
-from engine.raft.log_start import first_batch_offset, initial_state
+from engine.raft.log_start import first_batch_offset, first_batch_range, initial_state
 from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
 from engine.raft.ports import GroupOwner
@@ -69,10 +69,11 @@ def stored_integrity(storage: "Storage", log: "Log", stored: StoredGroup) -> Int
 
 
 def known_commit(log: "Log", view: LogView) -> Position:
-    """Return the end of the compacted records. They are committed, and a truncation would lose the values they replaced."""
-    return (
-        view.position_at(log.cleaned_offset)[0] if log.cleaned_offset > log.local_start_offset else view.start
-    )
+    """Return the end of the compacted records or of a partly trimmed batch. Both are committed and cannot be truncated."""
+    end = log.cleaned_offset
+    if view.start.offset < log.local_start_offset:
+        end = max(end, first_batch_range(log).stop)
+    return view.position_at(end)[0] if end > log.local_start_offset else view.start
 
 
 def needs_rewrite(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:

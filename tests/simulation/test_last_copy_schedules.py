@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from engine.raft.election import note_removed
+from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.test_compaction_schedules import COMPACTED, OFTEN
 from tests.simulation.test_recovery_schedules import (
@@ -33,11 +34,8 @@ async def test_unsafe_recovery_elects_a_learner_that_has_the_last_copy(cluster):
     assert len(await cluster.consume()) == 5
 
 
-@schedule(shards=FIVE_HOSTS, seeds=[0], storage=OFTEN)
-async def test_a_restarted_replica_is_set_aside_rather_than_truncated_within_its_compacted_records(cluster):
-    await cluster.create_topic((2, 3, 4), COMPACTED)
-    await cluster.produce(5)
-    await asyncio.sleep(4)
+async def recover_without_node_2(cluster):
+    """Continue from the empty replicas 3 and 4, then start node 2 with its old log."""
     cluster.kill(3, 4)
     for node in (3, 4):
         cluster.lose_files(node, "log")
@@ -50,6 +48,14 @@ async def test_a_restarted_replica_is_set_aside_rather_than_truncated_within_its
     assert await cluster.consume() == {}
     await cluster.start(2)
     await cluster.settle()
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0], storage=OFTEN)
+async def test_a_restarted_replica_is_set_aside_rather_than_truncated_within_its_compacted_records(cluster):
+    await cluster.create_topic((2, 3, 4), COMPACTED)
+    await cluster.produce(5)
+    await asyncio.sleep(4)
+    await recover_without_node_2(cluster)
     assert "t" in set_aside(cluster, 2)
 
 
@@ -132,3 +138,13 @@ async def test_unsafe_recovery_elects_a_replica_whose_removal_was_lost(cluster):
     await asyncio.sleep(3)
     await cluster.unsafe_recover(2, 3)
     assert len(await cluster.consume()) == 10
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0], storage=OFTEN)
+async def test_a_restarted_replica_is_set_aside_rather_than_truncated_below_its_trim(cluster):
+    await cluster.create_topic((2, 3, 4))
+    await cluster.send(Batch(((b"trimmed", b"1"), (b"kept", b"2"))))
+    await cluster.trim(1)
+    await asyncio.sleep(4)
+    await recover_without_node_2(cluster)
+    assert "t" in set_aside(cluster, 2)
