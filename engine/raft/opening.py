@@ -113,6 +113,9 @@ async def _finish_reset(storage: "Storage", log: "Log", start_offset: int, owner
     if interrupted:
         await log.truncate(log.local_start_offset)
         await log.restart_at(start_offset)
-    state = await storage.install_snapshot(log) if log.snapshot is None else b""
+    previous, state = log.snapshot, b""
+    if previous is None or previous.offset < start_offset:
+        state = await storage.install_snapshot(log)
+        log.snapshot = log.snapshot or previous  # a fully trimmed log stages none, and needs its own
     if interrupted or state:
         owner.group_reset(start_offset, state)

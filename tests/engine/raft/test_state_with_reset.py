@@ -8,6 +8,7 @@ import pytest
 from engine.raft.entries import Position
 from engine.raft.membership import Configuration
 from engine.raft.messages import ResetRequest
+from engine.storage.snapshots import Snapshot
 
 
 async def left_behind(world, waiting):
@@ -23,6 +24,22 @@ async def left_behind(world, waiting):
     await leader.group().log.trim_prefix(70)
     leader.group().recent.clear()
     return leader, other, offline
+
+
+async def crash_during_reset(world, waiting, offline, where):
+    crashed = []
+
+    async def crash(*_arguments):
+        offline.manager.outbox.add = lambda *args: None
+        crashed.append(where)
+        raise OSError("no power")
+
+    with patch.object(
+        offline.storage if where == "install_snapshot" else offline.storage.truncator, where, crash
+    ):
+        world.hub.heal()
+        await waiting(lambda: crashed, "the crash")
+    await offline.kill()
 
 
 def test_reset_state_is_stored_as_the_log_snapshot(in_memory, waiting):
@@ -48,19 +65,7 @@ def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where
     async def scenario(world):
         leader, _, offline = await left_behind(world, waiting)
         leader.owners[1].group_state = lambda _offset: expected_state
-        crashed = []
-
-        async def crash(*_arguments):
-            offline.manager.outbox.add = lambda *args: None
-            crashed.append(where)
-            raise OSError("no power")
-
-        with patch.object(
-            offline.storage if where == "install_snapshot" else offline.storage.truncator, where, crash
-        ):
-            world.hub.heal()
-            await waiting(lambda: crashed, "the crash")
-        await offline.kill()
+        await crash_during_reset(world, waiting, offline, where)
         await offline.start()
         await offline.open()
         assert not offline.group().core.needs_refill
@@ -68,6 +73,33 @@ def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where
         assert offline.group().log.snapshot == ((70, expected_state) if expected_state else None)
         await waiting(lambda: offline.owners[1].high_watermark == 101, "catching up")
         assert offline.values() == leader.values()
+
+    in_memory(scenario)
+
+
+def test_reset_state_replaces_an_older_snapshot_that_survived_a_power_cut(in_memory, waiting):
+    async def scenario(world):
+        leader, _, offline = await left_behind(world, waiting)
+        leader.owners[1].group_state = lambda _offset: b"producers"
+        await crash_during_reset(world, waiting, offline, "install_snapshot")
+        await offline.start()
+        offline.storage.logs[1].snapshot = Snapshot(0, b"older")  # as loaded when its deletion was not synced
+        await offline.open()
+        assert offline.owners[1].reset_state == b"producers"
+        assert offline.group().log.snapshot == (70, b"producers")
+
+    in_memory(scenario)
+
+
+def test_an_empty_log_keeps_an_older_snapshot_if_no_state_is_staged(in_memory, waiting):
+    async def scenario(world):
+        leader, _, offline = await left_behind(world, waiting)
+        leader.owners[1].group_state = lambda _offset: b""
+        await crash_during_reset(world, waiting, offline, "install_snapshot")
+        await offline.start()
+        offline.storage.logs[1].snapshot = Snapshot(0, b"older")
+        await offline.open()
+        assert offline.group().log.snapshot == (0, b"older")
 
     in_memory(scenario)
 
