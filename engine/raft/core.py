@@ -155,7 +155,7 @@ class RaftCore(Replica):
         if self.leader is not None:
             self._silent_leader = (self.term, self.leader)
         if self._silent_leader is not None and self._silent_leader[0] == self.term:
-            following.send_positions(self, self._silent_leader[1], None)
+            following.wake_leader(self, self._silent_leader[1])
 
     def abandon_term(self, term: int) -> None:
         """Step down and adopt `term`, which has had another leader."""

@@ -20,4 +20,4 @@ cdef _receive_run(Replica replica, position, run)
 cpdef receive_heartbeat(Replica replica, heartbeat)
 
 cpdef send_append_response(Replica replica, rejection)
-cpdef send_positions(Replica replica, leader, rejection)
+cpdef wake_leader(Replica replica, leader)

@@ -169,23 +169,33 @@ def acknowledge_nothing(replica: Replica, heartbeat: Heartbeat) -> None:
 
 
 def send_append_response(replica: Replica, rejection: Rejection | None) -> None:
-    """Send an AppendResponse to the leader, if one is known."""
-    if replica.leader is not None:
-        send_positions(replica, replica.leader, rejection)
-
-
-def send_positions(replica: Replica, leader: NodeId, rejection: Rejection | None) -> None:
-    """Send `leader` an AppendResponse with the matched and durable positions."""
-    if replica.integrity is not _UNTRUSTED:
+    """Send the leader an AppendResponse with the matched and durable positions."""
+    if replica.leader is not None and replica.integrity is not _UNTRUSTED:
         replica.send(
             AppendResponse(
                 sender=replica.node,
-                to=leader,
+                to=replica.leader,
                 term=replica.term,
                 matched=replica.matched,
                 durable=min(replica.matched, replica.log.durable),
                 rejection=rejection,
                 wants_commits=replica.wants_commits,
-                lost_log=not replica.counts_for(leader),
+                lost_log=not replica.counts_for(replica.leader),
             )
         )
+
+
+def wake_leader(replica: Replica, leader: NodeId) -> None:
+    """End the quiet state of `leader` with an AppendResponse that acknowledges nothing."""
+    replica.send(
+        AppendResponse(
+            sender=replica.node,
+            to=leader,
+            term=replica.term,
+            matched=ORIGIN,
+            durable=ORIGIN,
+            rejection=None,
+            wants_commits=replica.wants_commits,
+            lost_log=replica.integrity is _UNTRUSTED or not replica.counts_for(leader),
+        )
+    )

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -143,13 +144,16 @@ def test_a_quiet_group_has_no_deadline_and_wakes_when_its_leader_is_gone():
     assert sum(group[n].leading is not None for n in (2, 3)) == 1
 
 
-def test_a_learner_finds_its_quiet_leader_after_an_outage_that_only_it_noticed():
+@pytest.mark.parametrize("untrusted", [False, True])
+def test_a_learner_finds_its_quiet_leader_after_an_outage_that_only_it_noticed(untrusted):
     group = Group(voters=(1, 2, 3), learners=(4,))
     group.elect(1)
     for _ in range(CONFIG.quiet_ticks):
         group.tick(1, 2)
         group.deliver()
     group.isolate(4)
+    if untrusted:
+        group[4].lose_log()
     group[4].peer_down(NodeId(1))
     group.tick(4, 4 * CONFIG.election_ticks)
     group.deliver()
