@@ -116,6 +116,5 @@ async def _finish_reset(storage: "Storage", log: "Log", start_offset: int, owner
     previous, state = log.snapshot, b""
     if previous is None or previous.offset < start_offset:
         state = await storage.install_snapshot(log)
-        log.snapshot = log.snapshot or previous  # a fully trimmed log stages none, and needs its own
-    if interrupted or state:
+    if interrupted or log.snapshot is not previous:
         owner.group_reset(start_offset, state)

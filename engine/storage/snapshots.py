@@ -64,7 +64,10 @@ def has_staged_snapshot(disk: Disk, directory: str) -> bool:
 
 
 def install_snapshot(disk: Disk, directory: str, offset: int) -> Snapshot | None:
-    """Durably install the staged snapshot and return it. If it is empty or not for `offset`, only delete it."""
+    """Durably install the staged snapshot and return it. If it is damaged or not for `offset`, only delete it.
+
+    An empty state is stored as the absence of snapshots.
+    """
     path = f"{directory}/{layout.STAGED_SNAPSHOT}"
     data = read_whole(disk, path)
     if data is None:
@@ -73,10 +76,14 @@ def install_snapshot(disk: Disk, directory: str, offset: int) -> Snapshot | None
         payload = unseal(MAGIC, VERSION, data, path)
     except CorruptFile:
         payload = memoryview(b"")
-    if len(payload) <= _OFFSET.size or _OFFSET.unpack_from(payload)[0] != offset:
+    if len(payload) < _OFFSET.size or _OFFSET.unpack_from(payload)[0] != offset:
         disk.unlink(path)
         return None
-    disk.rename(path, f"{directory}/{layout.numbered(offset, 'snapshot')}")
+    if len(payload) > _OFFSET.size:
+        disk.rename(path, f"{directory}/{layout.numbered(offset, 'snapshot')}")
+    else:
+        drop_above(disk, directory, -1)
+        disk.unlink(path)
     disk.sync_directory(directory)
     return Snapshot(offset, bytes(payload[_OFFSET.size :]))
 

@@ -794,13 +794,14 @@ class Storage:
         await self.in_background(lambda: stage_snapshot(self.disk, log.directory, snapshot))
 
     async def install_snapshot(self, log: Log) -> bytes:
-        """Durably install the snapshot staged for this empty log's start offset. Return it, or b"" if there
-        is none.
+        """Durably install the snapshot staged for this empty log's local start offset, and return its state.
 
-        Raises `OSError`.
+        If none is staged, keep the current snapshot and return b"". Raises `OSError`.
         """
-        offset = log.start_offset
+        offset = log.local_start_offset
         snapshot = await self.in_background(lambda: install_snapshot(self.disk, log.directory, offset))
-        log.snapshot = snapshot
+        if snapshot is None:
+            return b""
+        log.snapshot = snapshot if snapshot.blob else None
         self.changes.add(log)
-        return b"" if snapshot is None else snapshot.blob
+        return snapshot.blob

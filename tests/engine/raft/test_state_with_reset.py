@@ -1,6 +1,7 @@
 """A reset request carries the owner's state at the log start, and that state survives a crash."""
 
 import asyncio
+from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from engine.raft.entries import Position
 from engine.raft.membership import Configuration
 from engine.raft.messages import ResetRequest
-from engine.storage.snapshots import Snapshot
+from engine.storage.snapshots import Snapshot, write_snapshot
 
 
 async def left_behind(world, waiting):
@@ -77,29 +78,56 @@ def test_reset_state_survives_a_crash_during_the_reset(in_memory, waiting, where
     in_memory(scenario)
 
 
-def test_reset_state_replaces_an_older_snapshot_that_survived_a_power_cut(in_memory, waiting):
+@pytest.mark.parametrize("state", [b"producers", b""])
+def test_reset_state_replaces_an_older_snapshot_that_survived_a_power_cut(in_memory, waiting, state):
     async def scenario(world):
         leader, _, offline = await left_behind(world, waiting)
-        leader.owners[1].group_state = lambda _offset: b"producers"
+        leader.owners[1].group_state = lambda _offset: state
         await crash_during_reset(world, waiting, offline, "install_snapshot")
         await offline.start()
-        offline.storage.logs[1].snapshot = Snapshot(0, b"older")  # as loaded when its deletion was not synced
+        log = offline.storage.logs[1]
+        write_snapshot(offline.storage.disk, log.directory, Snapshot(0, b"older"))
+        log.reload_snapshot()
         await offline.open()
-        assert offline.owners[1].reset_state == b"producers"
-        assert offline.group().log.snapshot == (70, b"producers")
+        expected = (70, state) if state else None
+        assert offline.owners[1].reset_state == state
+        assert log.snapshot == expected
+        log.reload_snapshot()
+        assert log.snapshot == expected
 
     in_memory(scenario)
 
 
-def test_an_empty_log_keeps_an_older_snapshot_if_no_state_is_staged(in_memory, waiting):
+def test_a_fully_trimmed_log_keeps_its_snapshot(in_memory, waiting):
+    async def scenario(world):
+        leader, follower, _ = await world.three()
+        end = leader.append(b"first", b"second")
+        await waiting(lambda: follower.owners[1].high_watermark == end)
+        log = follower.group().log
+        write_snapshot(follower.storage.disk, log.directory, Snapshot(0, b"own"))
+        await log.trim_prefix(end)
+        for _ in range(2):  # the first start stores the new start offset in the Raft metadata
+            await follower.kill()
+            await follower.start()
+            await follower.open()
+            await waiting(lambda: follower.group().leader is not None and not follower.group().store.busy)
+        assert follower.group().log.snapshot == (0, b"own")
+
+    in_memory(scenario)
+
+
+def test_reset_state_is_stored_when_older_records_are_in_object_storage(in_memory, waiting):
     async def scenario(world):
         leader, _, offline = await left_behind(world, waiting)
-        leader.owners[1].group_state = lambda _offset: b""
-        await crash_during_reset(world, waiting, offline, "install_snapshot")
+        leader.owners[1].group_state = lambda _offset: b"producers"
+        log = offline.group().log
+        log.set_config(replace(log.config, remote_read=True))
+        log.set_archive(0, 70)
+        world.hub.heal()
+        await waiting(lambda: offline.owners[1].high_watermark == 101, "catching up")
+        await offline.kill()
         await offline.start()
-        offline.storage.logs[1].snapshot = Snapshot(0, b"older")
-        await offline.open()
-        assert offline.group().log.snapshot == (0, b"older")
+        assert offline.storage.logs[1].snapshot == (70, b"producers")
 
     in_memory(scenario)
 
