@@ -61,8 +61,11 @@ $(DEV): $(STAMP)
 interpreted: $(STAMP)
 
 install: $(FAST)
+	@:
 
-develop: $(FAST) $(DEV)
+# In sequence, because the first step upgrades the pip that the second one runs.
+develop: $(DEV)
+	@$(MAKE) --no-print-directory install
 
 lint: $(DEV)
 	@$(MAKE) $(PAIRED) $(LINTS)
