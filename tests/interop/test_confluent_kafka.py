@@ -36,6 +36,13 @@ def poll_until(consumers: list[Consumer], condition, sink: list[bytes]) -> None:
                 sink.append(message.value())
 
 
+def test_a_new_topic_is_in_the_next_metadata_response(bundled_bootstrap, topic):
+    admin = AdminClient({"bootstrap.servers": bundled_bootstrap})
+    for name in (f"{topic}-{number}" for number in range(10)):
+        admin.create_topics([NewTopic(name, PARTITIONS, 1)])[name].result(30)
+        assert len(admin.list_topics(timeout=30).topics[name].partitions) == PARTITIONS
+
+
 @pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
 def test_produce_and_consume_in_a_rebalancing_group(bootstrap, topic, strategy):
     admin = AdminClient({"bootstrap.servers": bootstrap})

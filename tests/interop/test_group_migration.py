@@ -10,9 +10,7 @@ from collections import Counter
 
 import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
-
-from tests.interop.topics import create_visible_topic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 PARTITIONS = 6
 TIMEOUT_SECONDS = 60
@@ -125,7 +123,7 @@ def test_rolling_protocol_upgrade_and_downgrade_keep_exclusive_ownership(
 ):
     bootstrap = bundled_bootstrap
     admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
-    create_visible_topic(admin, topic, PARTITIONS)
+    admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
     fast_heartbeat = ConfigEntry(
         "consumer.heartbeat.interval.ms", "500", incremental_operation=AlterConfigOpType.SET
     )

@@ -16,7 +16,6 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
-from tests.interop.topics import create_visible_topic
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.share_groups import configure
 from tests.support.clients.raw_kafka import RawKafka
@@ -39,7 +38,7 @@ def admin(bundled_bootstrap):
 def members(bundled_bootstrap, topic, admin):
     """A factory of share consumers in a group that starts at the earliest offset. They are closed after the test."""
     consumers = []
-    create_visible_topic(admin, topic, 2)
+    admin.create_topics([NewTopic(topic, 2, 1)])[topic].result(30)
     configure(
         admin, f"group-{topic}", share_auto_offset_reset="earliest", share_record_lock_duration_ms="2000"
     )
@@ -142,7 +141,7 @@ def test_implicit_acknowledgements_survive_a_consumer_restart(bundled_bootstrap,
 
 def test_rejected_records_go_to_the_dead_letter_queue(bundled_bootstrap, members, topic, admin):
     queue = f"dlq.{topic}"
-    create_visible_topic(admin, queue, 1)
+    admin.create_topics([NewTopic(queue, 1, 1)])[queue].result(30)
     configure(
         admin,
         f"group-{topic}",
