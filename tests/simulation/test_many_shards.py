@@ -36,7 +36,8 @@ def idle_messages_per_shard(count):
     return rates[0]
 
 
-@pytest.mark.parametrize("count", [8, pytest.param(96, marks=[pytest.mark.soak, pytest.mark.timeout(1800)])])
+# Startup is cubic in the shards: in one process, every shard saves all addresses after each registration.
+@pytest.mark.parametrize("count", [8, pytest.param(96, marks=[pytest.mark.soak, pytest.mark.timeout(7200)])])
 def test_idle_messages_per_shard_do_not_grow_with_the_shards(count):
     assert idle_messages_per_shard(count) <= idle_messages_per_shard(2)
 
