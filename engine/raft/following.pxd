@@ -14,7 +14,7 @@ cpdef receive(Replica replica, request)
 cdef _learn_commit(Replica replica, commit)
 
 @cython.locals(log=LogView)
-cdef _receive_run(Replica replica, position, run)
+cdef bint _receive_run(Replica replica, position, run) except -1
 
 @cython.locals(log=LogView)
 cpdef receive_heartbeat(Replica replica, heartbeat)

@@ -53,14 +53,12 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     position = request.prev
     for mark in request.marks:
         if mark.after > log.start and not log.contains(mark.after, mark.term):
-            if position < replica.commit:
-                replica.replacement = Replacement.DIVERGED
+            if not truncate_conflict(replica, position):
                 return
-            truncate_conflict(replica, position)
             replica.append_mark(mark)
         position = mark.after
-    if request.run is not None:
-        _receive_run(replica, position, request.run)
+    if request.run is not None and not _receive_run(replica, position, request.run):
+        return
     replica.matched = max(replica.matched, request.end)
     _learn_commit(replica, request.commit)
     if replica.run is None:
@@ -77,33 +75,43 @@ def _learn_commit(replica: Replica, commit: Position) -> None:
         replica.advance_commit(replica.matched)
 
 
-def _receive_run(replica: Replica, position: Position, run: Run) -> None:
+def _receive_run(replica: Replica, position: Position, run: Run) -> bool:
+    """Append what the log lacks of `run`. Return False if the log has diverged."""
     log = replica.log
     end = make_position((run.next_offset, position.marks))
     if end <= replica.commit or log.contains(end, run.term):
-        return
+        return True
     position = max(position, log.start)
     if position < log.end:
         shared = position.offset
         if log.term_at(position) == run.term:
             shared = min(log.data_limit(position.marks), run.next_offset)
         position = Position(shared, position.marks)
-        truncate_conflict(replica, position)
+        if not truncate_conflict(replica, position):
+            return False
     if position.offset != run.base_offset:
         run = run._replace(base_offset=position.offset)
     replica.run = run
     log.append_run(run)
     replica.has_ready = True
+    return True
 
 
-def truncate_conflict(replica: Replica, position: Position) -> None:
-    """Truncate the entries after `position`, which conflict with the leader's."""
+def truncate_conflict(replica: Replica, position: Position) -> bool:
+    """Truncate the entries after `position`, which conflict with the leader's.
+
+    If any is committed, keep them and return False: the log has diverged, and must be set aside.
+    """
+    if position < replica.commit:
+        replica.replacement = Replacement.DIVERGED
+        return False
     if position < replica.log.end:
         invariant(position >= replica.matched, f"truncation at {position} below matched {replica.matched}")
         replica.truncate(position)
         if replica.truncation is not None:
             position = min(position, replica.truncation.end)
         replica.truncation = Truncation(position, replica.log.generation)
+    return True
 
 
 def receive_reset(replica: Replica, request: ResetRequest) -> None:

@@ -181,8 +181,9 @@ def _skip_consistency_check() -> AbstractContextManager[object]:
 
 def _keep_conflicting_tail() -> AbstractContextManager[object]:
     def truncate_conflict(replica, position):
-        real(replica, position)
+        truncated = real(replica, position)
         replica.truncation = None
+        return truncated
 
     real = following.truncate_conflict
     return patch.object(following, "truncate_conflict", truncate_conflict)
