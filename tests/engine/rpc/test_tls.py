@@ -122,7 +122,8 @@ def test_switch_from_plaintext_to_required_tls_loses_no_connection(run):
         node1, node2 = await cluster.add(1), await cluster.add(2)
         assert await echo_succeeds(node1, 2)
         assert await echo_succeeds(node2, 1)
-        traffic = asyncio.create_task(keep_calling(node1, 2))
+        # In both directions, because an idle connection is closed instead of renewed.
+        traffic = asyncio.gather(keep_calling(node1, 2), keep_calling(node2, 1))
         certificates = {node_id: cluster.tls(node_id, TlsMode.BOTH) for node_id in (1, 2)}
         cluster.change(1, certificates[1])
         await asyncio.sleep(0.05)
