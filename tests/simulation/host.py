@@ -345,7 +345,8 @@ class Host:
         if ready.run is not None:
             self._append(ready.run)
         for message in ready.messages:
-            world.terms.note_sent(self.node, core.term)
+            # A pre-vote names a future term, and a message may precede a term change of the same step.
+            world.terms.note_sent(self.node, min(message.term, core.term))
             if isinstance(message, VoteResponse) and message.granted:
                 self._granted(message)
             if isinstance(message, AppendRequest) and message.run is not None:
