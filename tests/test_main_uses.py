@@ -1,4 +1,4 @@
-"""The README's transcript, with the real `rpk` and three real brokers."""
+"""The README's transcripts, with the real `rpk`, three real brokers and a fake host tree."""
 
 import os
 import re
@@ -6,13 +6,14 @@ import subprocess
 from pathlib import Path
 
 from tests.support.brokers.local_cluster import RPK, LocalCluster
+from tests.support.fakes.machines import MACHINES
 
 README = Path(__file__).resolve().parents[1] / "README.md"
+CLUSTER, TUNING = re.findall(r"```console\n(.*?)```", README.read_text(), re.S)
 
 
 def test_the_readme_transcript_gives_the_output_shown(tmp_path):
     environment = {**LocalCluster(tmp_path).environment, "PATH": f"{Path(RPK).parent}:{os.environ['PATH']}"}
-    (transcript,) = re.findall(r"```console\n(.*?)```", README.read_text(), re.S)
 
     def run(line):
         line = line.replace("container start", "container start --any-port")
@@ -25,7 +26,7 @@ def test_the_readme_transcript_gives_the_output_shown(tmp_path):
         )
 
     try:
-        for step in transcript.split("$ ")[1:]:
+        for step in CLUSTER.split("$ ")[1:]:
             command, *shown = step.splitlines()
             done = run(command)
             assert done.returncode == (10 if command == "rpk doctor" else 0), done.stdout + done.stderr
@@ -33,3 +34,23 @@ def test_the_readme_transcript_gives_the_output_shown(tmp_path):
             assert [line for line in shown if line.split() not in printed] == [], done.stdout
     finally:
         run("rpk container purge --name demo")
+
+
+def test_the_readme_tuning_commands_print_the_plan_shown(tmp_path):
+    root = tmp_path / "host"
+    root.mkdir()
+    MACHINES["gcp_virtio"](root)
+
+    for step in TUNING.split("$ rpk ")[1:]:
+        command, *shown = step.splitlines()
+        done = subprocess.run(
+            [RPK, *command.split(), *(["--root", root] if "tune" in command.split() else [])],
+            cwd=tmp_path,
+            env=LocalCluster(tmp_path).environment,
+            capture_output=True,
+            text=True,
+            timeout=90,
+        )
+        assert done.returncode == 0, done.stderr
+        printed = [line.split() for line in done.stdout.splitlines()]
+        assert [line for line in shown if line.split() not in printed] == [], done.stdout
