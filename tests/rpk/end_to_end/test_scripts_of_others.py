@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.brokers.local_cluster import LocalCluster
+from tests.support.ports import free_port
 
 LINES = [
     json.loads(line)
@@ -47,6 +48,10 @@ class Shell:
             }
         programs = f"{Path(sys.executable).parent}:{self._cluster.environment['PATH']}"
         self._environment = {**self._cluster.environment, "PATH": programs, "RPK_COMPAT": "rpk"}
+        if not with_cluster:
+            # The default addresses may belong to the broker of `make up`.
+            unused = f"127.0.0.1:{free_port()}"
+            self._environment |= {"RPK_BROKERS": unused, "RPK_ADMIN_HOSTS": unused}
         self._forked_environment = {**self._environment, "PATH": f"{forked_bin}:{programs}"}
 
     def run(self, line):
