@@ -12,6 +12,12 @@ README = Path(__file__).resolve().parents[1] / "README.md"
 CLUSTER, TUNING = re.findall(r"```console\n(.*?)```", README.read_text(), re.S)
 
 
+def assert_printed(shown, output):
+    """Assert that every line shown is in the output, ignoring column widths."""
+    printed = [line.split() for line in output.splitlines()]
+    assert [line for line in shown if line.split() not in printed] == [], output
+
+
 def test_the_readme_transcript_gives_the_output_shown(tmp_path):
     environment = {**LocalCluster(tmp_path).environment, "PATH": f"{Path(RPK).parent}:{os.environ['PATH']}"}
 
@@ -30,27 +36,20 @@ def test_the_readme_transcript_gives_the_output_shown(tmp_path):
             command, *shown = step.splitlines()
             done = run(command)
             assert done.returncode == (10 if command == "rpk doctor" else 0), done.stdout + done.stderr
-            printed = [line.split() for line in (done.stdout + done.stderr).splitlines()]
-            assert [line for line in shown if line.split() not in printed] == [], done.stdout
+            assert_printed(shown, done.stdout + done.stderr)
     finally:
         run("rpk container purge --name demo")
 
 
-def test_the_readme_tuning_commands_print_the_plan_shown(tmp_path):
+def test_the_readme_tuning_commands_print_the_plan_shown(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    user = LocalCluster(tmp_path)
     root = tmp_path / "host"
     root.mkdir()
     MACHINES["gcp_virtio"](root)
 
     for step in TUNING.split("$ rpk ")[1:]:
         command, *shown = step.splitlines()
-        done = subprocess.run(
-            [RPK, *command.split(), *(["--root", root] if "tune" in command.split() else [])],
-            cwd=tmp_path,
-            env=LocalCluster(tmp_path).environment,
-            capture_output=True,
-            text=True,
-            timeout=90,
-        )
-        assert done.returncode == 0, done.stderr
-        printed = [line.split() for line in done.stdout.splitlines()]
-        assert [line for line in shown if line.split() not in printed] == [], done.stdout
+        argv = command.split()
+        done = user.rpk(*argv, *(["--root", str(root)] if "tune" in argv else []))
+        assert_printed(shown, done.stdout)
