@@ -166,39 +166,54 @@ def test_claim_name_may_be_a_url(provider, known, mapping):
 
 
 def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
-    monkeypatch.setattr(token_checks, "REFETCH_INTERVAL_S", 3600.0)
-
     async def main():
+        now = 0.0
+        monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: now)
         checks = TokenChecks()
-        with pytest.raises(LoginFailed, match="has been disabled"):
-            await checks.check("x")
-        checks.apply(rules(served))
         try:
+            checks.apply(rules(served))
             assert (await checks.check(served.token())).user == "alice"
-            before = served.jwks_requests
-            served.keys = [SigningKey("next")]
+            assert served.jwks_requests == 1
+
+            served.keys = [SigningKey("second")]
             logins = await asyncio.gather(*(checks.check(served.token()) for _ in range(5)))
             assert {login.user for login in logins} == {"alice"}
+            assert served.jwks_requests == 2
+
+            served.keys = [SigningKey("third")]
+            now = token_checks.REFETCH_INTERVAL_S - 1
             with pytest.raises(UnknownKey):
-                await checks.check(served.token(headers={"kid": "none"}))
-            assert served.jwks_requests == before + 1
-            monkeypatch.setattr(token_checks, "REFETCH_INTERVAL_S", 0.0)
-            checks.apply(rules(served, skew_s=5, mapping="$.sub/a(.*)/$1/U"))
-            assert (await checks.check(served.token())).user == "LICE"
-            with pytest.raises(LoginFailed, match="does not map 'bob' to a user"):
-                await checks.check(served.token("bob"))
-            checks.apply(rules(served, skew_s=5))
+                await checks.check(served.token())
+            assert served.jwks_requests == 2
+
+            now = token_checks.REFETCH_INTERVAL_S
             assert (await checks.check(served.token())).user == "alice"
-            await until(lambda: checks._fetch_task is None)
-            before = served.jwks_requests
-            with pytest.raises(UnknownKey):
-                await checks.check(served.token(headers={"kid": "none"}))
-            assert served.jwks_requests == before + 1
+            assert served.jwks_requests == 3
         finally:
             await checks.close()
 
     with Provider() as served:
         asyncio.run(main())
+
+
+def test_changed_settings_apply_to_the_next_token(provider):
+    async def main():
+        checks = TokenChecks()
+        try:
+            with pytest.raises(LoginFailed, match="has been disabled"):
+                await checks.check(provider.token())
+            checks.apply(rules(provider))
+            assert (await checks.check(provider.token())).user == "alice"
+            checks.apply(rules(provider, mapping="$.sub/a(.*)/$1/U"))
+            assert (await checks.check(provider.token())).user == "LICE"
+            with pytest.raises(LoginFailed, match="does not map 'bob' to a user"):
+                await checks.check(provider.token("bob"))
+            checks.apply(rules(provider))
+            assert (await checks.check(provider.token())).user == "alice"
+        finally:
+            await checks.close()
+
+    asyncio.run(main())
 
 
 def test_unavailable_provider_postpones_authentication(monkeypatch, caplog):
