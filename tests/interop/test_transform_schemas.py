@@ -48,9 +48,15 @@ def broker(tmp_path_factory):
         yield started
 
 
+@pytest.fixture
+def registry(broker):
+    with SchemaRegistryClient({"url": broker.registry_url}) as client:
+        yield client
+
+
 @pytest.mark.parametrize("language", SCRIPTS)
-def test_json_becomes_avro_and_then_protobuf(broker, language):
-    transforms, registry = Transforms(broker), SchemaRegistryClient({"url": broker.registry_url})
+def test_json_becomes_avro_and_then_protobuf(broker, registry, language):
+    transforms = Transforms(broker)
     topics = plain, avro, proto, back = [f"{language}-{each}" for each in SCHEMAS]
     transforms.create(*topics)
     for topic, schema in zip(topics, SCHEMAS.values(), strict=True):
