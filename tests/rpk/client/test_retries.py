@@ -234,8 +234,12 @@ def test_no_retry_when_all_seeds_refuse_connections(invoke):
 @pytest.fixture
 def consumer(home):
     """A RecordConsumer whose librdkafka consumer the test replaces."""
-    record_consumer = RecordConsumer(Run(), ConsumerOptions(group="g"))
+    run = Run()
+    run.options.overrides = ["brokers=127.0.0.1:1"]
+    record_consumer = RecordConsumer(run, ConsumerOptions(group="g"))
+    library = record_consumer._consumer
     yield record_consumer
+    record_consumer._consumer = library
     record_consumer.close()
 
 
@@ -264,14 +268,14 @@ class FlakyConsumer:
         pass
 
 
-def test_offset_lookup_is_retried_after_a_leader_election(consumer, monkeypatch):
-    monkeypatch.setattr(consumer, "_consumer", FlakyConsumer(NOT_LEADER, KafkaError._UNKNOWN_PARTITION))
+def test_offset_lookup_is_retried_after_a_leader_election(consumer):
+    consumer._consumer = FlakyConsumer(NOT_LEADER, KafkaError._UNKNOWN_PARTITION)
     assert consumer.offsets_at([("orders", 0)], -1) == {("orders", 0): 7}
 
 
-def test_offset_commit_is_retried_after_coordinator_errors(consumer, monkeypatch):
+def test_offset_commit_is_retried_after_coordinator_errors(consumer):
     library = FlakyConsumer(NOT_COORDINATOR, COORDINATOR_LOADING)
-    monkeypatch.setattr(consumer, "_consumer", library)
+    consumer._consumer = library
     consumer.commit({("orders", 0): 7}, wait=True)
     assert [item.offset for item in library.committed] == [7]
 
