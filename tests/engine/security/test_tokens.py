@@ -189,6 +189,12 @@ def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
             now = token_checks.REFETCH_INTERVAL_S
             assert (await checks.check(served.token())).user == "alice"
             assert served.jwks_requests == 3
+
+            # A settings change causes a routine fetch, and resets the limit.
+            checks.apply(rules(served, skew_s=5))
+            with pytest.raises(UnknownKey):
+                await checks.check(served.token(headers={"kid": "none"}))
+            assert served.jwks_requests == 5
         finally:
             await checks.close()
 
