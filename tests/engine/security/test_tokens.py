@@ -165,8 +165,8 @@ def test_claim_name_may_be_a_url(provider, known, mapping):
         check_token(provider.token(), known, rules(provider, mapping=mapping))
 
 
-def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
-    async def main():
+async def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
+    with Provider() as served:
         now = 0.0
         monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: now)
         checks = TokenChecks()
@@ -198,28 +198,22 @@ def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
         finally:
             await checks.close()
 
-    with Provider() as served:
-        asyncio.run(main())
 
-
-def test_changed_settings_apply_to_the_next_token(provider):
-    async def main():
-        checks = TokenChecks()
-        try:
-            with pytest.raises(LoginFailed, match="has been disabled"):
-                await checks.check(provider.token())
-            checks.apply(rules(provider))
-            assert (await checks.check(provider.token())).user == "alice"
-            checks.apply(rules(provider, mapping="$.sub/a(.*)/$1/U"))
-            assert (await checks.check(provider.token())).user == "LICE"
-            with pytest.raises(LoginFailed, match="does not map 'bob' to a user"):
-                await checks.check(provider.token("bob"))
-            checks.apply(rules(provider))
-            assert (await checks.check(provider.token())).user == "alice"
-        finally:
-            await checks.close()
-
-    asyncio.run(main())
+async def test_changed_settings_apply_to_the_next_token(provider):
+    checks = TokenChecks()
+    try:
+        with pytest.raises(LoginFailed, match="has been disabled"):
+            await checks.check(provider.token())
+        checks.apply(rules(provider))
+        assert (await checks.check(provider.token())).user == "alice"
+        checks.apply(rules(provider, mapping="$.sub/a(.*)/$1/U"))
+        assert (await checks.check(provider.token())).user == "LICE"
+        with pytest.raises(LoginFailed, match="does not map 'bob' to a user"):
+            await checks.check(provider.token("bob"))
+        checks.apply(rules(provider))
+        assert (await checks.check(provider.token())).user == "alice"
+    finally:
+        await checks.close()
 
 
 def test_unavailable_provider_postpones_authentication(monkeypatch, caplog):

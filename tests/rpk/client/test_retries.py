@@ -264,9 +264,6 @@ class FlakyConsumer:
         self._raise_next_error()
         self.committed += offsets
 
-    def close(self):
-        pass
-
 
 def test_offset_lookup_is_retried_after_a_leader_election(consumer):
     consumer._consumer = FlakyConsumer(NOT_LEADER, KafkaError._UNKNOWN_PARTITION)
