@@ -32,6 +32,7 @@ Until then an upgrade can be rolled back.
 | 22 | every topic config of Apache Kafka 4.4, and placement.racks | kafka_topic_configs |
 | 23 | trims as entries of the Raft log | trim_marks |
 | 23 | liveness and gossip through one hub per host | host_hubs |
+| 24 | static members of streams groups | static_streams_members |
 """
 
 from collections.abc import Iterable
@@ -55,7 +56,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=23)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=24)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
@@ -86,6 +87,7 @@ KAFKA_TOPIC_CONFIGS = "kafka_topic_configs"
 TRIM_MARKS = "trim_marks"
 HOST_HUBS = "host_hubs"
 ON_WRITE = "on_write_transforms"
+STATIC_STREAMS_MEMBERS = "static_streams_members"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -115,6 +117,7 @@ FEATURES = {
     TRIM_MARKS: 23,
     HOST_HUBS: 23,
     ON_WRITE: 23,
+    STATIC_STREAMS_MEMBERS: 24,
 }
 """Feature → the version that introduced it."""
 
