@@ -119,6 +119,13 @@ def _cluster_config(command: commands.SetClusterConfig, _decision: Decision) -> 
         yield Effect("cluster_property", name, "reset")
 
 
+def _edit_cluster_config(command: commands.EditClusterConfig, decision: Decision) -> Iterator[Effect]:
+    yield from _cluster_config(command, decision)
+    for edit in command.edits:
+        details = {"add": _value(edit.name, list(edit.add)), "remove": _value(edit.name, list(edit.remove))}
+        yield Effect("cluster_property", edit.name, "edit", details)
+
+
 def _users(command: commands.AlterUsers, decision: Decision) -> Iterator[Effect]:
     errors = {each.user: _error(each) for each in decision.users}
     for each in command.changes:
@@ -201,6 +208,7 @@ DESCRIBERS: Mapping[type, _Describer] = {
     commands.AlterTopicConfigs: lambda command, decision: _configs("topic", command.topics, decision),
     commands.AlterGroupConfigs: lambda command, decision: _configs("group", command.groups, decision),
     commands.SetClusterConfig: _cluster_config,
+    commands.EditClusterConfig: _edit_cluster_config,
     commands.AlterUsers: _users,
     commands.CreateAcls: lambda command, decision: (
         _acl("create_acl", acl, _error_at(decision.acls, index)) for index, acl in enumerate(command.acls)

@@ -41,6 +41,12 @@ def parse_override(item: str) -> Override | None:
     return None if match is None else Override(int(match[1]), match[2], match[3].strip())
 
 
+def override_key(item: str) -> str:
+    """Return the ``NODE:PROPERTY`` that identifies an item."""
+    override = parse_override(item)
+    return item if override is None else f"{override.node_id}:{override.name}"
+
+
 def overrides_error(value: PropertyValue) -> str | None:
     """Return why the value of `broker_overrides` is invalid, or None."""
     for item in value if isinstance(value, list) else []:

@@ -13,7 +13,9 @@ from uuid import UUID
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import invariant
 from engine.base.pace import paced
+from engine.config.list_edits import ListEdit
 from engine.controller.backend import PartitionBackend
+from engine.controller.decisions.cluster_config import without_edits
 from engine.controller.decisions.commands import (
     UNSET,
     AclOutcome,
@@ -39,6 +41,7 @@ from engine.controller.decisions.commands import (
     DeleteTransform,
     DeployTransform,
     DisablePartitions,
+    EditClusterConfig,
     EndRestoreItems,
     FinishMove,
     FinishPurge,
@@ -77,6 +80,7 @@ from engine.controller.submissions import Submission, record_submission
 from engine.controller.tables.mounts import MountChanged, MountedTopic
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
+from engine.controller.tables.versions import LIST_EDITS
 from engine.controller.writer import Writer
 from engine.model.ids import NO_TOPIC_ID, ProducerId, TopicId
 from engine.model.topic_name import STATE_TOPICS
@@ -233,13 +237,22 @@ class ControllerClient(ControllerQueries):
         upserts: Mapping[str, Json],
         removes: Sequence[str] = (),
         *,
+        edits: Sequence[ListEdit] = (),
         is_first_start: bool = False,
         timeout_ms: int = TIMEOUT_MS_DEFAULT,
     ) -> int:
-        """Set and unset cluster properties, which the caller has validated, and return the new config version."""
+        """Set, unset and edit cluster properties, which the caller has validated, and return the new config version.
+
+        This broker's copy of the properties may be stale. Callers must neither omit a change that seems to be in
+        effect already, nor compute a list from that copy instead of passing `edits`.
+        """
         command = SetClusterConfig(
             upserts=dict(upserts), removes=tuple(removes), is_first_start=is_first_start
         )
+        if edits:
+            command = EditClusterConfig(upserts=command.upserts, removes=command.removes, edits=tuple(edits))
+            if not self.state.features.has(LIST_EDITS):
+                command = without_edits(command, self.state.config.values)
         return (await self._execute(command, timeout_ms)).version
 
     async def alter_users(

@@ -134,7 +134,7 @@ def _message(body: object, data: bytes | memoryview) -> object:
     kind = _CLASSES.get(body.get("$", ""))
     if kind is None:
         raise TypeError(f"unknown class {str(body.get('$'))[:60]!r}")
-    if kind is commands.SetClusterConfig:
+    if issubclass(kind, commands.SetClusterConfig):
         body["upserts"] = json.loads(bytes(data))["upserts"]  # Plain JSON, in which tags have no meaning.
     values = {
         name: convert(body[name], hint, builtin_types=(UUID, bytes))

@@ -9,9 +9,10 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
-from engine.config.broker_overrides import BROKER_OVERRIDES, PER_BROKER, Override, parse_override
+from engine.config.broker_overrides import BROKER_OVERRIDES, PER_BROKER, Override
 from engine.config.cluster_config import check_change, coerce_property
 from engine.config.errors import InvalidProperty
+from engine.config.list_edits import ListEdit
 from engine.controller.decisions.commands import ConfigOperation, TopicConfigChanges
 from engine.controller.errors import ControllerError
 from engine.controller.tables.records import as_json
@@ -147,17 +148,18 @@ async def alter_brokers(
     message = f"accepted without effect: {'; '.join(reasons)}" if reasons else None
     try:
         to_set, removed = _parse_changes(update)
+        upserts: dict[str, PropertyValue] = {}
+        removes: list[str] = []
+        edits: list[ListEdit] = []
         if update.name:
-            upserts, removes = _broker_override_changes(services, update, to_set, removed)
+            edits = _broker_override_edits(services, update.name, to_set, removed)
         else:
             upserts, removes = _cluster_wide_changes(to_set, removed)
     except BrokerConfigRefused as refusal:
         return refusal.code, str(refusal)
-    controller = services.controller
-    to_unset = [name for name in removes if name in controller.cluster_config]
-    if (upserts or to_unset) and not validate_only:
+    if (upserts or removes or edits) and not validate_only:
         try:
-            await controller.set_cluster_config(as_json(upserts), to_unset)
+            await services.controller.set_cluster_config(as_json(upserts), removes, edits=edits)
         except ControllerError as error:
             return error.code, str(error)
     return ErrorCode.NONE, message
@@ -196,24 +198,15 @@ def _cluster_wide_changes(
     return values, removes
 
 
-def _broker_override_changes(
-    services: "Services", update: TopicConfigChanges, to_set: Mapping[str, str | None], removed: set[str]
-) -> tuple[dict[str, "PropertyValue"], list[str]]:
-    """Return the update of `broker_overrides` for one broker. A cluster-wide config may only be set to its
-    current value.
+def _broker_override_edits(
+    services: "Services", broker: str, to_set: Mapping[str, str | None], removed: set[str]
+) -> list[ListEdit]:
+    """Return the edit of `broker_overrides` for one broker, if one is needed. A cluster-wide config may only be set
+    to its current value.
     """
-    if update.name not in map(str, services.controller.brokers):
-        raise BrokerConfigRefused(ErrorCode.INVALID_REQUEST, f"broker {update.name[:100]!r} does not exist")
-    node_id = int(update.name)
-    stored = services.controller.cluster_config.get(BROKER_OVERRIDES)
-    old_overrides = [str(item) for item in stored] if isinstance(stored, list) else []
-    overrides = {
-        (override.node_id, override.name): override
-        for item in old_overrides
-        if (override := parse_override(item)) is not None
-    }
-    for name in removed:
-        overrides.pop((node_id, BROKER_CONFIGS[name].property), None)
+    if broker not in map(str, services.controller.brokers):
+        raise BrokerConfigRefused(ErrorCode.INVALID_REQUEST, f"broker {broker[:100]!r} does not exist")
+    add = []
     for name, text in to_set.items():
         property_name = BROKER_CONFIGS[name].property
         try:
@@ -221,13 +214,13 @@ def _broker_override_changes(
         except InvalidProperty as error:
             raise BrokerConfigRefused(ErrorCode.INVALID_CONFIG, f"{name}: {error.message}") from error
         if property_name in PER_BROKER:
-            overrides[node_id, property_name] = Override(node_id, property_name, format_topic_config(value))
+            add.append(str(Override(int(broker), property_name, format_topic_config(value))))
         elif value != services.cluster_config.get(property_name):
             raise BrokerConfigRefused(
                 ErrorCode.INVALID_CONFIG,
                 f"{name} is cluster-wide: set it with kafka-configs --entity-default, or set {property_name} through the Admin API",
             )
-    new_overrides = [str(overrides[key]) for key in sorted(overrides)]
-    if new_overrides == old_overrides:
-        return {}, []
-    return ({BROKER_OVERRIDES: new_overrides}, []) if new_overrides else ({}, [BROKER_OVERRIDES])
+    remove = sorted(
+        f"{broker}:{name}" for name in PER_BROKER & {BROKER_CONFIGS[name].property for name in removed}
+    )
+    return [ListEdit(name=BROKER_OVERRIDES, add=tuple(add), remove=tuple(remove))] if add or remove else []

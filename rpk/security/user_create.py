@@ -78,12 +78,15 @@ def command(
     algorithm = parse_mechanism(mechanism)
     saved = _saved_password(profile_file, name)
     password = given[0] if given else saved or passwords.new_password()
-    others = _current_superusers(run) if superuser else []
+    if superuser:
+        _require_superusers(run)
     with _profile_written(run, profile_file, name, password, algorithm):
         properties = Users(run).create(name, password, algorithm)
-    if superuser and name not in others and not run.options.dry_run:
+    if superuser and not run.options.dry_run:
+        from engine.config.list_edits import ListEdit
+
         with admin.connect(run) as client:
-            client.config.alter({"superusers": [*others, name]}, [])
+            client.config.alter({}, [], [ListEdit(name="superusers", add=(name,))])
     is_shown = not given and not profile_file and not run.options.dry_run
     shown: dict[str, object] = {"password": password} if is_shown else {}
     run.out.done(f'Created user "{name}".', silent=False, user=name, mechanism=algorithm, **shown)
@@ -129,7 +132,7 @@ def _profile_written(run: Run, path: str | None, user: str, password: str, mecha
         raise
 
 
-def _current_superusers(run: Run) -> list[str]:
+def _require_superusers(run: Run) -> None:
     with admin.connect(run) as client:
         names = superusers(client.config.values())
     if not names:
@@ -137,4 +140,3 @@ def _current_superusers(run: Run) -> list[str]:
             "the cluster has no superusers, and naming the first would restrict all other clients",
             hint="run rpk security enable first, or omit --superuser",
         )
-    return names

@@ -22,17 +22,26 @@ from engine.config.cluster_config import (
     without_effect,
 )
 from engine.config.errors import InvalidProperty
+from engine.config.list_edits import ITEM_KEYS, ListEdit, as_whole_values
 from engine.config.property import PropertyValue
 from engine.objectstore.directory_check import directory_error
 
 routes = Routes()
 
 
+class Items(Struct, forbid_unknown_fields=True):
+    """Items to add to a list property, and items to remove from it."""
+
+    add: tuple[str, ...] = ()
+    remove: tuple[str, ...] = ()
+
+
 class Change(Struct, forbid_unknown_fields=True):
-    """Properties to set, and properties to reset to their defaults."""
+    """Properties to set, properties to reset to their defaults, and lists of which to change single items."""
 
     upsert: dict[str, object]
     remove: list[str]
+    edit: dict[str, Items] = {}
 
 
 async def _warnings(
@@ -65,11 +74,17 @@ async def get_config(request: Request, config: ClusterConfig) -> object:
 async def set_config(
     request: Request, config: ClusterConfig, state: ClusterView, users: UserService
 ) -> object:
-    """Set or reset cluster properties; `dry_run=true` only validates them."""
+    """Set or reset cluster properties, or edit items of lists; `dry_run=true` only validates them."""
     force = flag(request, "force", default=False)
     dry_run = flag(request, "dry_run", default=False)
     change = await read_as(request, Change)
-    values, removes, errors = check_change(change.upsert, change.remove, config.overrides)
+    for name in change.edit:
+        if name not in ITEM_KEYS or name in change.upsert or name in change.remove:
+            reason = f"only {' and '.join(ITEM_KEYS)} can be edited, and not set or reset in the same request"
+            return json_response({name[:128]: reason}, 400)
+    edits = [ListEdit(name=name, add=items.add, remove=items.remove) for name, items in change.edit.items()]
+    lists, emptied = as_whole_values(edits, config.overrides)  # only to validate the edits
+    values, removes, errors = check_change(change.upsert | lists, change.remove + emptied, config.overrides)
     if "cluster_id" in values or "cluster_id" in removes:
         errors["cluster_id"] = "the cluster id cannot be changed"
     for name in change.remove:
@@ -85,8 +100,14 @@ async def set_config(
         "without_effect": without_effect(values),
         "warnings": await _warnings(config, values, dry_run=dry_run),
     }
-    unchanged = dry_run or not (changed or removed)
-    version = config.version if unchanged else await state.set_cluster_config(changed, removed)
+    version = config.version
+    if (values or removes or edits) and not dry_run:
+        # Not only `changed` and `removed`: this broker's copy may be stale.
+        version = await state.set_cluster_config(
+            {name: value for name, value in values.items() if name not in change.edit},
+            [name for name in removes if name not in change.edit and name not in values],
+            edits,
+        )
     return {"config_version": version, **{key: note for key, note in notes.items() if note}}
 
 

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 
 from engine.base.os_conditions import os_condition, report_os_error
 from engine.base.tasks import BackgroundTask
+from engine.config.list_edits import ListEdit
 from engine.controller.decisions.commands import UserChange
 from engine.controller.errors import ControllerError
-from engine.controller.tables.records import as_json
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, ScramCredential
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.security.user_names import user_name_error
@@ -76,7 +76,7 @@ class AdminReset:
         # Without superusers every user may change the cluster; adding one would start enforcing ACLs.
         superusers = superuser_names(self._config.get(SUPERUSERS))
         if superusers and user not in superusers:
-            await self._controller.set_cluster_config(as_json({SUPERUSERS: sorted({*superusers, user})}))
+            await self._controller.set_cluster_config({}, edits=[ListEdit(name=SUPERUSERS, add=(user,))])
         logger.warning("reset the password of user %s, as requested by a file in the data directory", user)
 
 

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from uuid import UUID
 
 from engine.config.cluster_config import ClusterConfig
+from engine.config.list_edits import ListEdit
 from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
 from engine.controller.balancer.plans import single_replica_topics
@@ -296,6 +297,10 @@ class ClusterView:
         configs = {} if metadata is None else metadata.configs
         return TopicConfig.resolve(configs, self.cluster_config.values).min_insync_replicas
 
-    async def set_cluster_config(self, upserts: Mapping[str, PropertyValue], removes: Sequence[str]) -> int:
+    async def set_cluster_config(
+        self, upserts: Mapping[str, PropertyValue], removes: Sequence[str], edits: Sequence[ListEdit] = ()
+    ) -> int:
         """Change cluster properties and return the new configuration version. Raises `ControllerError`."""
-        return await self.controller.set_cluster_config(as_json(upserts), removes, timeout_ms=TIMEOUT_MS)
+        return await self.controller.set_cluster_config(
+            as_json(upserts), removes, edits=edits, timeout_ms=TIMEOUT_MS
+        )

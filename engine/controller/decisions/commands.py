@@ -8,6 +8,7 @@ from enum import IntEnum
 from typing import TypeAlias
 from uuid import UUID
 
+from engine.config.list_edits import ListEdit
 from engine.controller.tables.brokers import Endpoint, ShardPlace
 from engine.controller.tables.mounts import MountedTopic
 from engine.controller.tables.records import Json
@@ -135,6 +136,13 @@ class SetClusterConfig:
     removes: tuple[str, ...] = ()
     is_first_start: bool = False
     """These are a new cluster's bootstrap properties, which may require logins before any user exists."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EditClusterConfig(SetClusterConfig):
+    """A `SetClusterConfig` that also changes single items of other properties. Needs the feature `LIST_EDITS`."""
+
+    edits: tuple[ListEdit, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -450,6 +458,7 @@ Command: TypeAlias = (
     | CreatePartitions
     | AlterTopicConfigs
     | SetClusterConfig
+    | EditClusterConfig
     | AllocateProducerIds
     | RegisterBroker
     | SetFeatureLevel

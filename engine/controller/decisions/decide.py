@@ -3,6 +3,7 @@
 from engine.controller.decisions.acls import decide_create, decide_delete
 from engine.controller.decisions.alter_topic_configs import decide_alter_topic_configs
 from engine.controller.decisions.archive_partitions import decide_archive, decide_purged
+from engine.controller.decisions.cluster_config import decide_cluster_config
 from engine.controller.decisions.commands import (
     AdvanceMount,
     AllocateProducerIds,
@@ -48,7 +49,6 @@ from engine.controller.decisions.features import decide_feature
 from engine.controller.decisions.force_recovery import decide_force
 from engine.controller.decisions.group_configs import decide_group_configs
 from engine.controller.decisions.limits import Limits
-from engine.controller.decisions.lockout import config_lockout
 from engine.controller.decisions.membership import (
     decide_decommission,
     decide_maintenance,
@@ -60,10 +60,8 @@ from engine.controller.decisions.move_replicas import decide_finish_move, decide
 from engine.controller.decisions.quotas import decide_quotas
 from engine.controller.decisions.restore import decide_begin_restore, decide_end_restore_items
 from engine.controller.decisions.roles import decide_change_role, decide_create_role, decide_delete_role
-from engine.controller.decisions.topic_configs import compaction_refusal, storage_mode_refusal
 from engine.controller.decisions.transforms import decide_change, decide_delete_transform, decide_deploy
 from engine.controller.decisions.users import decide_users
-from engine.controller.tables.cluster_config import ClusterConfigChanged
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.producers import PRODUCER_ID_MAX, ProducerIdsAllocated
 from engine.controller.tables.state import CODEC, ClusterState
@@ -101,7 +99,7 @@ def _decided(state: ClusterState, command: Command, limits: Limits) -> Decision:
         case AlterTopicConfigs():
             outcomes, records = decide_alter_topic_configs(state, command, limits)
         case SetClusterConfig():
-            return _set_cluster_config(state, command)
+            return decide_cluster_config(state, command)
         case AllocateProducerIds():
             return _allocate_producer_ids(state, command)
         case RegisterBroker():
@@ -157,33 +155,6 @@ def _decided(state: ClusterState, command: Command, limits: Limits) -> Decision:
         case SetFeatureLevel() | SetClusterVersion():
             return decide_feature(state, command)
     return Decision(records=records, topics=outcomes)
-
-
-def _set_cluster_config(state: ClusterState, command: SetClusterConfig) -> Decision:
-    values = state.config.values
-    upserts = {
-        name: value
-        for name, value in command.upserts.items()
-        if name not in values or values[name] != value or type(values[name]) is not type(value)
-    }
-    removes = tuple(name for name in dict.fromkeys(command.removes) if name in values and name not in upserts)
-    if not upserts and not removes:
-        return Decision(records=[], topics=[], version=state.config.version)
-    after = {name: value for name, value in values.items() if name not in removes} | upserts
-    is_first_start = command.is_first_start and not state.config.version
-    refusal = (
-        config_lockout(values, after, state.users.by_name.keys(), is_first_start=is_first_start)
-        or compaction_refusal(state, after)
-        or storage_mode_refusal(after)
-    )
-    if refusal is not None:
-        return Decision(records=[], version=state.config.version, refusal=refusal)
-    version = state.config.version + 1
-    return Decision(
-        records=[ClusterConfigChanged(version=version, upserts=upserts, removes=removes)],
-        topics=[],
-        version=version,
-    )
 
 
 def _allocate_producer_ids(state: ClusterState, command: AllocateProducerIds) -> Decision:

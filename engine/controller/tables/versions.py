@@ -33,6 +33,7 @@ Until then an upgrade can be rolled back.
 | 23 | trims as entries of the Raft log | trim_marks |
 | 23 | liveness and gossip through one hub per host | host_hubs |
 | 24 | static members of streams groups | static_streams_members |
+| 24 | changes to single items of list properties, merged by the controller | list_edits |
 """
 
 from collections.abc import Iterable
@@ -87,6 +88,7 @@ KAFKA_TOPIC_CONFIGS = "kafka_topic_configs"
 TRIM_MARKS = "trim_marks"
 HOST_HUBS = "host_hubs"
 ON_WRITE = "on_write_transforms"
+LIST_EDITS = "list_edits"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
 FEATURES = {
     HOST_SHARDS: 15,
@@ -117,6 +119,7 @@ FEATURES = {
     TRIM_MARKS: 23,
     HOST_HUBS: 23,
     ON_WRITE: 23,
+    LIST_EDITS: 24,
     STATIC_STREAMS_MEMBERS: 24,
 }
 """Feature → the version that introduced it."""

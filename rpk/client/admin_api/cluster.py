@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, cast
 from rpk.client.admin_api.area import Area, path
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
+    from engine.config.list_edits import ListEdit
     from rpk.client.admin import Json
     from rpk.client.admin_api.responses import (
         Broker,
@@ -140,9 +141,22 @@ class Config(Area):
         """List the configuration status of each broker."""
         return list(self._get("cluster_config/status"))
 
-    def alter(self, upserts: Mapping[str, object], removes: Iterable[str]) -> Json:
-        """Set and reset properties. In a dry run the cluster only validates the values."""
+    def alter(
+        self, upserts: Mapping[str, object], removes: Iterable[str], edits: Sequence[ListEdit] = ()
+    ) -> Json:
+        """Set and reset properties, and edit items of lists. In a dry run the cluster only validates the values."""
+        body: dict[str, object] = {"upsert": dict(upserts), "remove": list(removes)}
+        if edits and self._merges_edits():
+            body["edit"] = {edit.name: {"add": edit.add, "remove": edit.remove} for edit in edits}
+        elif edits:
+            from engine.config.list_edits import as_whole_values
+
+            lists, emptied = as_whole_values(edits, self.values())
+            body = {"upsert": {**upserts, **lists}, "remove": [*removes, *emptied]}
         query = {"dry_run": "true"} if self._client.dry_run else {}
-        return self._client.put(
-            path("cluster_config"), {"upsert": dict(upserts), "remove": list(removes)}, **query
-        )
+        return self._client.put(path("cluster_config"), body, **query)
+
+    def _merges_edits(self) -> bool:
+        """Whether the cluster applies list edits itself. Redpanda and earlier releases accept only whole values."""
+        features = self._get("features").get("features") or ()
+        return any(each["name"] == "list_edits" and each["state"] == "active" for each in features)

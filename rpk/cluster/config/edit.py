@@ -28,6 +28,8 @@ def command(
     Opens the exported properties in VISUAL, EDITOR, nano or vi, and applies the changes when the editor
     exits.
     """
+    from engine.config.list_edits import ITEM_KEYS, ListEdit
+
     run = current()
     with admin.connect(run) as client:
         schema = client.config.schema()
@@ -46,4 +48,10 @@ def command(
             if not upserts and not removes:
                 run.out.done("No changes were made.", changes=[])
                 return
-            properties.apply_and_report(run, client, upserts, removes, current_values)
+            # Items that others changed while the editor was open must survive.
+            edits = [
+                ListEdit.between(name, current_values.get(name), upserts.pop(name))
+                for name in ITEM_KEYS
+                if isinstance(upserts.get(name), list)
+            ]
+            properties.apply_and_report(run, client, upserts, removes, current_values, edits)

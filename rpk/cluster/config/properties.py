@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
     from typing import Any
 
+    from engine.config.list_edits import ListEdit
     from rpk.client.admin import AdminClient, Json
     from rpk.config.run import Run
 
@@ -79,18 +80,20 @@ def apply_and_report(
     upserts: Mapping[str, Json],
     removes: Sequence[str],
     before: Mapping[str, Json],
+    edits: Sequence[ListEdit] = (),
 ) -> None:
     """Apply a change, and print the old and new values and the brokers that need a restart."""
     from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 
-    version = write_properties(client, upserts, removes, run.out.notice)
+    version = write_properties(client, upserts, removes, run.out.notice, edits)
     after = client.config.values()
     if client.dry_run:
         defaults = {name: client.config.schema()[name].get("default") for name in removes}
-        after = {**after, **upserts, **defaults}
+        edited = {edit.name: edit.applied_to(after.get(edit.name)) for edit in edits}
+        after = {**after, **upserts, **defaults, **edited}
     rows = [
         {"property": name, "prior": mask_setting(before.get(name)), "new": mask_setting(after.get(name))}
-        for name in (*upserts, *removes)
+        for name in (*upserts, *(edit.name for edit in edits), *removes)
     ]
     restart = [row["node_id"] for row in client.config.status() if row.get("restart")]
     lines = [f"Successfully updated configuration. New configuration version is {version}."]
@@ -145,6 +148,7 @@ def write_properties(
     upserts: Mapping[str, Json],
     removes: Sequence[str],
     notice: Callable[[str], None] = lambda _: None,
+    edits: Sequence[ListEdit] = (),
 ) -> int:
     """Apply a change and return the new configuration version. Raises OperationFailed naming each rejected
     value.
@@ -152,7 +156,7 @@ def write_properties(
     `notice` receives the cluster's warnings, such as for properties that have no effect.
     """
     try:
-        response = client.config.alter(_without_masks(client, upserts), removes)
+        response = client.config.alter(_without_masks(client, upserts), removes, edits)
     except OperationFailed as error:
         if error.code == 400:
             cause = error.cause or ""

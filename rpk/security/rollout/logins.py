@@ -8,6 +8,7 @@ import copy
 from collections.abc import Iterable
 from typing import Any
 
+from engine.config.list_edits import ListEdit
 from rpk.client.kafka.acls import EVERY_ACL, Acl
 from rpk.config import rpk_yaml
 from rpk.config.resolve import unknown_profile
@@ -73,20 +74,15 @@ class GrantSuperuser(Step):
         }
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
-        values: dict[str, Any] = {SUPERUSERS: _with_superuser(before, access.journal.data["user"])}
-        if not before["acls_in_force"]:
-            values[AUTHORIZATION] = False  # the last step enables them
-        set_properties(access, values)
+        values = {} if before["acls_in_force"] else {AUTHORIZATION: False}  # the last step enables them
+        set_properties(access, values, ListEdit(name=SUPERUSERS, add=(access.journal.data["user"],)))
 
     def undo(self, access: RolloutClients, before: PreviousState) -> None:
         """Remove the administrator, keeping superusers that were added since."""
-        now = current_properties(access, SUPERUSERS)
         user = access.journal.data["user"]
-        kept = [name for name in superusers(now) if name != user or name in superusers(before)]
-        values: dict[str, Any] = {SUPERUSERS: kept if kept or before[SUPERUSERS] is not None else None}
-        if not before["acls_in_force"]:
-            values[AUTHORIZATION] = before[AUTHORIZATION]
-        set_properties(access, values)
+        values = {} if before["acls_in_force"] else {AUTHORIZATION: before[AUTHORIZATION]}
+        edits = [] if user in superusers(before) else [ListEdit(name=SUPERUSERS, remove=(user,))]
+        set_properties(access, values, *edits)
 
 
 class VerifyAccess(Step):
@@ -292,8 +288,3 @@ def _raise_first(errors: Iterable[RpkError | None]) -> None:
     for error in errors:
         if error is not None:
             raise OperationFailed(error.message, cause=error.cause, hint=error.hint)
-
-
-def _with_superuser(before: PreviousState, user: str) -> list[str]:
-    names = superusers(before)
-    return names if user in names else [*names, user]

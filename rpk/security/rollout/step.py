@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
+from engine.config.list_edits import ListEdit, as_whole_values
 from rpk.out.errors import TransientError
 from rpk.security.rollout.access import RolloutClients
 
@@ -62,16 +63,16 @@ def current_properties(access: RolloutClients, *names: str) -> PreviousState:
     return {name: current.get(name) for name in names}
 
 
-def set_properties(access: RolloutClients, values: Mapping[str, Any]) -> None:
-    """Set cluster properties (None resets one), and wait until every broker has applied them."""
+def set_properties(access: RolloutClients, values: Mapping[str, Any], *edits: ListEdit) -> None:
+    """Set cluster properties (None resets one) and edit lists, and wait until every broker has applied them."""
     now = current_properties(access, *values)
     upsert = {name: value for name, value in values.items() if value is not None}
     remove = [name for name, value in values.items() if value is None and now[name] is not None]
-    access.cluster().config.alter(upsert, remove)
+    access.cluster().config.alter(upsert, remove, edits)
     deadline = time.monotonic() + access.run.timeout_s(SETTLE_S)
 
     def wait_for(node: int) -> None:
-        while not _has(access, node, values):
+        while not _has(access, node, values, edits):
             if time.monotonic() >= deadline:
                 raise TransientError(
                     f"broker {node} has not applied the new cluster properties",
@@ -82,7 +83,9 @@ def set_properties(access: RolloutClients, values: Mapping[str, Any]) -> None:
     access.on_all(wait_for)
 
 
-def _has(access: RolloutClients, node: int, values: Mapping[str, Any]) -> bool:
-    """Return whether the broker reports these property values."""
+def _has(access: RolloutClients, node: int, values: Mapping[str, Any], edits: Sequence[ListEdit]) -> bool:
+    """Return whether the broker reports these property values and list edits."""
     current = access.broker(node).config.values(defaults=False)
-    return all(current.get(name) == value for name, value in values.items())
+    return all(current.get(name) == value for name, value in values.items()) and not any(
+        as_whole_values(edits, current)
+    )

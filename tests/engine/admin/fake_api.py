@@ -39,6 +39,7 @@ from engine.admin.services.users import UserService
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused
 from engine.config.cluster_config import ClusterConfig
+from engine.config.list_edits import as_whole_values
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
 from engine.metrics.kafka import KafkaMetrics
@@ -215,6 +216,7 @@ class FakeBroker:
         ]
         self.archived = ArchiveView("full", size_bytes=800, segments=3, end_offset=8, since_segment_ms=5)
         self.slow = False
+        self.config_changes = []
         self.version = 14
         self.ready = True
         self.storage = FakeStorage()
@@ -242,15 +244,18 @@ class FakeBroker:
     def local_log(self, topic, partition):
         return LocalLogView(1000, 2, 5, 9) if partition == 0 else None
 
-    async def set_config(self, upserts, removes):
+    async def set_config(self, upserts, removes, edits):
         if self.slow:
             await asyncio.sleep(60)
         if self.refusal is not None:
             raise self.refusal
-        overrides = {**self.config.overrides, **upserts}
-        for name in removes:
-            overrides.pop(name)
-        self.config.replace(overrides, self.config.version + 1)
+        self.config_changes.append((upserts, removes, edits))
+        lists, emptied = as_whole_values(edits, self.config.overrides)
+        overrides = {**self.config.overrides, **upserts, **lists}
+        for name in (*removes, *emptied):
+            overrides.pop(name, None)
+        if overrides != self.config.overrides:
+            self.config.replace(overrides, self.config.version + 1)
         return self.config.version
 
     def services(self):

@@ -21,6 +21,7 @@ from engine.admin.services.state import (
     ShardView,
 )
 from engine.base.errors import ChangeRefused
+from engine.config.list_edits import ListEdit
 from engine.controller.errors import CommandRefused, ControllerBusy, ControllerTimeout, ControllerUnavailable
 from engine.http import protocol as protocol_module
 from engine.http.hosts import KnownHosts
@@ -360,6 +361,32 @@ def test_cluster_config_round_trip(api):
         {"node_id": 1, "restart": False, "config_version": 2, "invalid": [], "unknown": []}
     ]
     assert "superusers" in api.call("GET", "/v1/cluster_config/schema")[1]["properties"]
+
+
+def test_changes_that_seem_to_be_in_effect_still_reach_the_controller(api):
+    api.config.replace({"log_retention_ms": 5, "superusers": ["a"]}, 1)
+    put = {
+        "upsert": {"log_retention_ms": 5},
+        "remove": ["retention_bytes"],
+        "edit": {"superusers": {"add": ["a"]}},
+    }
+    assert api.call("PUT", "/v1/cluster_config", put)[0] == 200
+    assert api.config_changes == [
+        ({"log_retention_ms": 5}, ["retention_bytes"], [ListEdit(name="superusers", add=("a",))])
+    ]
+
+
+@pytest.mark.parametrize(
+    ("upsert", "edit"),
+    [
+        ({}, {"log_retention_ms": {"add": ["5"]}}),
+        ({"superusers": ["a"]}, {"superusers": {"add": ["b"]}}),
+        ({}, {"broker_overrides": {"add": ["1:kafka_connections_max=many"]}}),
+    ],
+)
+def test_invalid_list_edits_are_rejected(api, upsert, edit):
+    status, errors = api.call("PUT", "/v1/cluster_config", {"upsert": upsert, "remove": [], "edit": edit})
+    assert (status, errors.keys(), api.config_changes) == (400, edit.keys(), [])
 
 
 def test_invalid_cluster_config_changes_are_rejected(api):

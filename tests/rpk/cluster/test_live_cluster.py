@@ -88,6 +88,22 @@ def test_config_set_warns_about_overrides_and_shows_the_cluster_wide_value(clust
         cluster.rpk(*set_, "broker_overrides=", f"{name}=")
 
 
+def test_config_edit_keeps_list_items_that_were_added_meanwhile(cluster, tmp_path):
+    old, mine, theirs = (f"{node}:kafka_connections_max=900{node}" for node in range(3))
+    set_overrides = ("cluster", "config", "set", "broker_overrides")
+    cluster.rpk(*set_overrides, old)
+    editor = tmp_path / "editor"
+    editor.write_text(
+        f'#!/bin/sh\nrpk {" ".join(set_overrides)} {old},{theirs} && sed -i s/{old}/{mine}/ "$1"\n'
+    )
+    editor.chmod(0o755)
+    try:
+        cluster.rpk("cluster", "config", "edit", "--all", EDITOR=str(editor), VISUAL="")
+        assert sorted(cluster.json("cluster", "config", "get", "broker_overrides")["value"]) == [mine, theirs]
+    finally:
+        cluster.rpk(*set_overrides, "")
+
+
 def test_config_set_rejects_invalid_values_and_unknown_properties(cluster):
     version = cluster.json("cluster", "config", "status")[0]["config_version"]
     refused = cluster.rpk(
