@@ -23,6 +23,7 @@ def _member(description: "StreamsMemberDescription") -> dict[str, object]:
     return {
         "member_id": description.member_id,
         "member_epoch": description.current.epoch,
+        "instance_id": member.instance_id,
         "rack_id": member.rack_id,
         "client_id": member.client_id,
         "client_host": member.client_host,

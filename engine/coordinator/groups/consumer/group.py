@@ -49,8 +49,6 @@ class ConsumerGroup(ModernGroup[Subscription, IdPartition]):
         super().__init__(group_id)
         self.matches: dict[str, RegexMatches] = {}
         """The topics that each regex resolved to. An unresolved regex matches nothing."""
-        self.static_members: dict[str, str] = {}
-        """Member ids by instance id."""
         self._owners: dict[IdPartition, _Owner] = {}
         self._subscribers: dict[tuple[frozenset[str], str | None], int] = {}
         """The number of members with each subscription (topic names and regex)."""
@@ -70,15 +68,11 @@ class ConsumerGroup(ModernGroup[Subscription, IdPartition]):
 
     def _subscribe(self, member_id: str, subscription: Subscription | None) -> None:
         before = self.members.get(member_id)
-        if before is not None and self.static_members.get(before.instance_id or "") == member_id:
-            del self.static_members[before.instance_id or ""]
         for changed, change in ((before, -1), (subscription, 1)):
             if changed is not None:
                 key = changed.topics, changed.regex
                 put_or_delete(self._subscribers, key, self._subscribers.get(key, 0) + change or None)
-        put_or_delete(self.members, member_id, subscription)
-        if subscription is not None and subscription.instance_id is not None:
-            self.static_members[subscription.instance_id] = member_id
+        self._set_member(member_id, subscription)
 
     def _set_current(self, member_id: str, current: CurrentAssignment[IdPartition] | None) -> None:
         held = NO_PARTITIONS if current is None else current.held

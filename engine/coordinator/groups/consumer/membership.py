@@ -17,6 +17,7 @@ from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.consumer.group import ConsumerGroup, Draft
 from engine.coordinator.groups.consumer.messages import ConsumerHeartbeat, ConsumerHeartbeatResponse
 from engine.coordinator.groups.consumer.records import RegexKey
+from engine.coordinator.groups.modern import static_members
 from engine.coordinator.groups.modern.assignment_batches import AssignmentBatches, heartbeat_interval_ms
 from engine.coordinator.groups.modern.assignors import ASSIGNORS, Candidate
 from engine.coordinator.groups.modern.errors import HeartbeatRejected
@@ -36,7 +37,6 @@ from engine.coordinator.groups.modern.records import (
     GroupEpochKey,
     MemberKey,
     TargetEpochKey,
-    TargetKey,
 )
 from engine.coordinator.groups.modern.topics import (
     Topics,
@@ -82,12 +82,8 @@ def _validation_error(request: ConsumerHeartbeat) -> str | None:
         return "the group id is empty"
     if not request.member_id:
         return "the member id is empty"
-    if request.instance_id == "" or request.rack_id == "":
-        return "an instance id or rack id must not be empty"
-    if request.member_epoch < STATIC_LEAVING_EPOCH:
-        return f"invalid member epoch {request.member_epoch}"
-    if request.member_epoch == STATIC_LEAVING_EPOCH and request.instance_id is None:
-        return "only a static member can leave temporarily, and this member has no instance id"
+    if problem := static_members.identity_error(request.member_epoch, request.instance_id, request.rack_id):
+        return problem
     if request.member_epoch != JOINING_EPOCH:
         return None
     if request.rebalance_timeout_ms == -1:
@@ -158,7 +154,7 @@ class Membership:
         member_id = _find_member(draft.group, request)
         if request.member_epoch in (LEAVING_EPOCH, STATIC_LEAVING_EPOCH):
             if request.member_epoch == STATIC_LEAVING_EPOCH:
-                _leave_temporarily(draft, request.member_id)
+                static_members.leave_temporarily(draft, request.member_id)
             else:
                 self.remove(draft, request.member_id)
             return
@@ -168,10 +164,10 @@ class Membership:
                 f"the group has {len(draft.group.members)} members, which is the maximum",
             )
         if member_id is not None and (
-            member_id != request.member_id
-            or draft.group.current_assignment(member_id).epoch == STATIC_LEAVING_EPOCH
+            member_id != request.member_id or draft.group.has_left_temporarily(member_id)
         ):
-            _rejoin_static(draft, member_id, request.member_id)
+            self._reports.get(request.group_id, {}).pop(member_id, None)
+            static_members.rejoin(draft, member_id, request.member_id)
         is_changed = _subscribe(draft, request)
         if is_changed and member_id is not None:
             self._batches.end(
@@ -187,10 +183,7 @@ class Membership:
         member_id = request.member_id
         if request.member_epoch in (LEAVING_EPOCH, STATIC_LEAVING_EPOCH):
             return ConsumerHeartbeatResponse(member_id=member_id, member_epoch=request.member_epoch)
-        if (
-            member_id not in draft.group.members
-            or draft.group.current_assignment(member_id).epoch == STATIC_LEAVING_EPOCH
-        ):
+        if member_id not in draft.group.members or draft.group.has_left_temporarily(member_id):
             return ConsumerHeartbeatResponse(
                 error=ErrorCode.UNKNOWN_MEMBER_ID,
                 message="the member left the group after sending this request",
@@ -335,60 +328,19 @@ def _find_member(group: ConsumerGroup, request: ConsumerHeartbeat) -> str | None
     """Return the member's stored id, or None for a new member. A rejoining static member's may differ from
     the request's.
     """
-    is_joining = request.member_epoch == JOINING_EPOCH
-    if not group.epoch and not is_joining:
+    if not group.epoch and request.member_epoch != JOINING_EPOCH:
         raise HeartbeatRejected(ErrorCode.GROUP_ID_NOT_FOUND, f"group {group.group_id!r} does not exist")
-    member_id: str | None = request.member_id
-    if request.instance_id is not None:
-        member_id = group.static_members.get(request.instance_id)
-        if member_id is not None and member_id != request.member_id:
-            _check_static_replacement(group, member_id, request)
-            return member_id
-    if member_id not in group.members:
-        if is_joining:
-            return None
-        raise HeartbeatRejected(
-            ErrorCode.UNKNOWN_MEMBER_ID, f"{request.member_id!r} is not a member of group {group.group_id!r}"
-        )
-    if request.member_epoch > JOINING_EPOCH:
-        check_epoch(group.current_assignment(member_id), request.member_epoch, request.owned)
-    return member_id
-
-
-def _check_static_replacement(group: ConsumerGroup, member_id: str, request: ConsumerHeartbeat) -> None:
-    if request.member_epoch != JOINING_EPOCH:
-        raise HeartbeatRejected(
-            ErrorCode.FENCED_INSTANCE_ID,
-            f"another member has taken over the instance id {request.instance_id!r}",
-        )
-    is_classic = request.classic is not None or group.members[member_id].classic is not None
-    if group.current_assignment(member_id).epoch != STATIC_LEAVING_EPOCH and not is_classic:
-        # The classic protocol has no temporary leave, so there the last member to join takes over the instance id.
-        raise HeartbeatRejected(
-            ErrorCode.UNRELEASED_INSTANCE_ID,
-            f"instance id {request.instance_id!r} is in use by another member",
-        )
-
-
-def _leave_temporarily(draft: Draft, member_id: str) -> None:
-    current = draft.group.current_assignment(member_id)
-    paused = CurrentAssignment(
-        epoch=STATIC_LEAVING_EPOCH, previous_epoch=STATIC_LEAVING_EPOCH, assigned=current.assigned
+    holder_id = group.static_members.get(request.instance_id or "")
+    # The classic protocol has no temporary leave, so there the last member to join takes over the instance id.
+    is_classic = request.classic is not None or (
+        holder_id is not None and group.members[holder_id].classic is not None
     )
-    draft.put(CurrentKey(draft.group.group_id, member_id), paused)
-
-
-def _rejoin_static(draft: Draft, old_id: str, new_id: str) -> None:
-    """Transfer a static member's reserved assignment to the member id with which it rejoined."""
-    group = draft.group
-    group_id, current = group.group_id, group.current_assignment(old_id)
-    if old_id != new_id:
-        subscription, target = group.members[old_id], group.target(old_id)
-        for key in (CurrentKey, TargetKey, MemberKey):
-            draft.put(key(group_id, old_id), None)
-        draft.put(MemberKey(group_id, new_id), subscription)
-        draft.put(TargetKey(group_id, new_id), target)
-    draft.put(CurrentKey(group_id, new_id), CurrentAssignment(assigned=current.assigned))
+    member_id = static_members.find_member(
+        group, request.member_id, request.member_epoch, request.instance_id, may_take_over=is_classic
+    )
+    if request.member_epoch > JOINING_EPOCH:
+        check_epoch(group.current_assignment(request.member_id), request.member_epoch, request.owned)
+    return member_id
 
 
 def _subscribe(draft: Draft, request: ConsumerHeartbeat) -> bool:

@@ -2,9 +2,9 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import Any, Generic, Self, TypeAlias, TypeVar
+from typing import Any, Generic, Protocol, Self, TypeAlias, TypeVar
 
-from engine.coordinator.groups.modern.member import CurrentAssignment, Item, MemberState
+from engine.coordinator.groups.modern.member import STATIC_LEAVING_EPOCH, CurrentAssignment, Item, MemberState
 from engine.coordinator.groups.modern.records import (
     NEVER,
     CurrentKey,
@@ -16,8 +16,14 @@ from engine.coordinator.groups.modern.records import (
 )
 from engine.coordinator.shard import Record
 
+
+class _Member(Protocol):
+    @property
+    def instance_id(self) -> str | None: ...
+
+
 CommonKey: TypeAlias = GroupEpochKey | MemberKey | TargetEpochKey | TargetKey | CurrentKey
-MemberT = TypeVar("MemberT")
+MemberT = TypeVar("MemberT", bound=_Member)
 KeyT = TypeVar("KeyT")
 ValueT = TypeVar("ValueT")
 
@@ -41,6 +47,8 @@ class ModernGroup(Generic[MemberT, Item]):
         """The time at which the last member left, or `NEVER`."""
         self.target_epoch = 0
         self.members: dict[str, MemberT] = {}
+        self.static_members: dict[str, str] = {}
+        """Member ids by instance id."""
         self.targets: dict[str, frozenset[Item]] = {}
         self.current: dict[str, CurrentAssignment[Item]] = {}
 
@@ -62,6 +70,14 @@ class ModernGroup(Generic[MemberT, Item]):
             case TargetKey():
                 put_or_delete(self.targets, key.member_id, value)
 
+    def _set_member(self, member_id: str, member: MemberT | None) -> None:
+        before = self.members.get(member_id)
+        if before is not None and self.static_members.get(before.instance_id or "") == member_id:
+            del self.static_members[before.instance_id or ""]
+        put_or_delete(self.members, member_id, member)
+        if member is not None and member.instance_id is not None:
+            self.static_members[member.instance_id] = member_id
+
     @property
     def is_deleted(self) -> bool:
         """Whether all records of the group have been deleted."""
@@ -77,6 +93,10 @@ class ModernGroup(Generic[MemberT, Item]):
 
     def current_assignment(self, member_id: str) -> CurrentAssignment[Item]:
         return self.current.get(member_id, _UNASSIGNED)
+
+    def has_left_temporarily(self, member_id: str) -> bool:
+        """Return whether this is a static member whose assignment is reserved for its return."""
+        return self.current_assignment(member_id).epoch == STATIC_LEAVING_EPOCH
 
     def target(self, member_id: str) -> frozenset[Item]:
         """Return the member's target assignment."""

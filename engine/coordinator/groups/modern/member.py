@@ -14,7 +14,7 @@ JOINING_EPOCH = 0
 """The epoch with which a member joins or rejoins."""
 LEAVING_EPOCH = -1
 STATIC_LEAVING_EPOCH = -2
-"""The epoch with which a static member leaves temporarily. Its partitions stay reserved for one session timeout."""
+"""The epoch with which a static member leaves temporarily. Its assignment stays reserved for one session timeout."""
 
 
 class MemberState(IntEnum):

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 from enum import StrEnum
 
-from engine.coordinator.groups.modern.group import GroupDraft, ModernGroup, put_or_delete
+from engine.coordinator.groups.modern.group import GroupDraft, ModernGroup
 from engine.coordinator.groups.modern.member import CurrentAssignment
 from engine.coordinator.groups.modern.records import (
     CurrentKey,
@@ -53,9 +53,7 @@ class StreamsGroup(ModernGroup[StreamsMember, Task]):
             case TopologyKey(), _:
                 self.topology = value if isinstance(value, Topology) else None
             case MemberKey(), _:
-                put_or_delete(
-                    self.members, key.member_id, value if isinstance(value, StreamsMember) else None
-                )
+                self._set_member(key.member_id, value if isinstance(value, StreamsMember) else None)
             case CurrentKey(), _:
                 self._set_current(key.member_id, value if isinstance(value, CurrentAssignment) else None)
             case _:

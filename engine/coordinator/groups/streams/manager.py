@@ -103,7 +103,12 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
 
         try:
             check(request)
-            if not all(map(is_storable, (request.group_id, request.member_id, request.process_id))):
+            if not all(
+                map(
+                    is_storable,
+                    (request.group_id, request.member_id, request.instance_id, request.process_id),
+                )
+            ):
                 raise HeartbeatRejected(ErrorCode.INVALID_REQUEST, "an id is too long")
         except HeartbeatRejected as rejection:
             on_error(rejection.code, str(rejection))

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 class StreamsMember:
     """One stream thread of an application."""
 
+    instance_id: str | None = None
     client_id: str = ""
     client_host: str = ""
     rack_id: str | None = None

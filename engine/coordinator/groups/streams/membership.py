@@ -9,9 +9,16 @@ from dataclasses import replace
 from uuid import UUID
 
 from engine.base.clock import Clock, SystemClock
+from engine.coordinator.groups.modern import static_members
 from engine.coordinator.groups.modern.assignment_batches import AssignmentBatches, heartbeat_interval_ms
 from engine.coordinator.groups.modern.errors import HeartbeatRejected
-from engine.coordinator.groups.modern.member import JOINING_EPOCH, MemberState
+from engine.coordinator.groups.modern.member import (
+    JOINING_EPOCH,
+    LEAVING_EPOCH,
+    STATIC_LEAVING_EPOCH,
+    CurrentAssignment,
+    MemberState,
+)
 from engine.coordinator.groups.modern.reconciliation import check_epoch, reconcile
 from engine.coordinator.groups.modern.records import (
     CurrentKey,
@@ -38,11 +45,9 @@ _NEW = StreamsMember()
 
 def check(request: StreamsHeartbeat) -> None:
     """Raise `HeartbeatRejected` if the request is invalid for any group."""
-    problem = None
+    problem = static_members.identity_error(request.member_epoch, request.instance_id, request.rack_id)
     if not request.group_id or not request.member_id:
         problem = "the group id or the member id is empty"
-    elif request.member_epoch < -1:
-        problem = f"invalid member epoch {request.member_epoch}"
     elif request.member_epoch == JOINING_EPOCH:
         if request.topology is None or not request.process_id:
             problem = "a joining member must set a topology and a process id"
@@ -85,16 +90,19 @@ class StreamsMembership:
         Raises `HeartbeatRejected`, leaving the draft unchanged.
         """
         group, member_id = draft.group, request.member_id
-        if member_id not in group.members and request.member_epoch != JOINING_EPOCH:
-            raise HeartbeatRejected(
-                ErrorCode.UNKNOWN_MEMBER_ID, f"{member_id!r} is not a member of group {group.group_id!r}"
-            )
-        if request.member_epoch < JOINING_EPOCH:
+        stored_id = static_members.find_member(group, member_id, request.member_epoch, request.instance_id)
+        if request.member_epoch == STATIC_LEAVING_EPOCH:
+            static_members.leave_temporarily(draft, member_id)
+            return
+        if request.member_epoch == LEAVING_EPOCH:
             self.remove(draft, member_id)
             return
         if request.member_epoch > JOINING_EPOCH:
             check_epoch(group.current_assignment(member_id), request.member_epoch, request.owned)
-        topology, is_known = group.topology, member_id in group.members
+        elif stored_id is not None and (stored_id != member_id or group.has_left_temporarily(member_id)):
+            self._reports.get(group.group_id, {}).pop(stored_id, None)
+            static_members.rejoin(draft, stored_id, member_id)
+        topology, is_known = draft.group.topology, member_id in draft.group.members
         is_changed = _update_member(draft, request)
         if is_changed and (is_known or draft.group.topology is not topology):
             self._batches.end(group.group_id)  # the targets may not fit the tasks or processes any more
@@ -108,7 +116,7 @@ class StreamsMembership:
         member_id = request.member_id
         if request.member_epoch < JOINING_EPOCH:
             return StreamsHeartbeatResponse(member_id=member_id, member_epoch=request.member_epoch)
-        if member_id not in draft.group.members:
+        if member_id not in draft.group.members or draft.group.has_left_temporarily(member_id):
             return StreamsHeartbeatResponse(
                 error=ErrorCode.UNKNOWN_MEMBER_ID,
                 message="the member left the group after sending this request",
@@ -220,6 +228,8 @@ def _update_member(draft: StreamsDraft, request: StreamsHeartbeat) -> bool:
     group, member_id = draft.group, request.member_id
     before = group.members.get(member_id)
     after = replace(before or _NEW, client_id=request.client_id, client_host=request.client_host)
+    if request.instance_id is not None:
+        after = replace(after, instance_id=request.instance_id)
     if request.rebalance_timeout_ms >= 0:
         after = replace(after, rebalance_timeout_ms=request.rebalance_timeout_ms)
     if request.process_id:
@@ -237,8 +247,11 @@ def _update_member(draft: StreamsDraft, request: StreamsHeartbeat) -> bool:
             is_changed = True
     if after != before:
         draft.put(MemberKey(group.group_id, member_id), after)
-        is_changed = is_changed or before is None or before.process_id != after.process_id
-    return is_changed
+    has_moved = before is not None and before.process_id != after.process_id
+    if has_moved and request.member_epoch == JOINING_EPOCH:
+        # Other threads of the new process may hold the reserved tasks, so the member must acquire them again.
+        draft.put(CurrentKey(group.group_id, member_id), CurrentAssignment())
+    return is_changed or before is None or has_moved
 
 
 def _statuses(

@@ -21,6 +21,7 @@ class StreamsHeartbeat:
     group_id: str
     member_id: str
     member_epoch: int
+    instance_id: str | None = None
     client_id: str = ""
     client_host: str = ""
     rack_id: str | None = None

@@ -144,6 +144,7 @@ def _body(value: Value) -> dict[str, object]:
             }
         case StreamsMember():
             return {
+                "instance_id": value.instance_id,
                 "rack_id": value.rack_id,
                 "client_id": value.client_id,
                 "client_host": value.client_host,
@@ -289,6 +290,7 @@ def parse_value(key: Key, raw: bytes) -> Value:
         case MemberKey():
             endpoint = message.user_endpoint
             return StreamsMember(
+                instance_id=message.instance_id,
                 client_id=message.client_id,
                 client_host=message.client_host,
                 rack_id=message.rack_id,

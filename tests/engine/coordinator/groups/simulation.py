@@ -184,10 +184,13 @@ class World:
             self.shard.written(write.number)
         self.flush_output(may_lose_responses=may_lose_responses)
 
-    def join(self):
+    def draw_instance_id(self):
+        """Return an instance id that no running member has, or None for a dynamic member."""
         instance_id = self.random.choice([None, None, "s1", "s2"])
-        if instance_id is not None and any(other.instance_id == instance_id for other in self.members):
-            instance_id = None
+        return None if any(other.instance_id == instance_id for other in self.members) else instance_id
+
+    def join(self):
+        instance_id = self.draw_instance_id()
         topics = frozenset(self.random.choice([("a",), ("a", "b"), ("a", "b", "c")]))
         self.members.append(Member(f"m{next(self.ids)}", instance_id, topics))
 
@@ -297,9 +300,9 @@ TOPOLOGY = Topology(
 class StreamThread(Member):
     """A stream thread of the Java client, which reports its owned tasks when they change and after each error."""
 
-    def __init__(self, member_id, process_id):
+    def __init__(self, member_id, process_id, instance_id=None):
         self.process_id = process_id
-        super().__init__(member_id, None, frozenset())
+        super().__init__(member_id, instance_id, frozenset())
 
     def request(self):
         is_joining = self.epoch == 0
@@ -308,6 +311,7 @@ class StreamThread(Member):
             group_id=GROUP,
             member_id=self.member_id,
             member_epoch=self.epoch,
+            instance_id=self.instance_id,
             rebalance_timeout_ms=60_000 if is_joining else -1,
             topology=TOPOLOGY if is_joining else None,
             process_id=self.process_id if is_joining else None,
@@ -332,7 +336,9 @@ class StreamsWorld(World):
         )
 
     def join(self):
-        self.members.append(StreamThread(f"m{next(self.ids)}", self.random.choice("pqr")))
+        self.members.append(
+            StreamThread(f"m{next(self.ids)}", self.random.choice("pqr"), self.draw_instance_id())
+        )
 
     def heartbeat(self, member, *, may_lose_responses=False):
         member.needs_full_heartbeat = member.needs_full_heartbeat or member.pending_token is not None
@@ -343,7 +349,10 @@ class StreamsWorld(World):
     def leave(self, member, *, gracefully):
         self.members.remove(member)
         if gracefully and member.epoch > 0:
-            request = StreamsHeartbeat(group_id=GROUP, member_id=member.member_id, member_epoch=-1)
+            epoch = -1 if member.instance_id is None else self.random.choice([-1, -2, -2])
+            request = StreamsHeartbeat(
+                group_id=GROUP, member_id=member.member_id, member_epoch=epoch, instance_id=member.instance_id
+            )
             self.shard.streams.heartbeat(next(self.tokens), request)
             self.flush_output()
 

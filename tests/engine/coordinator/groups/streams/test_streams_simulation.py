@@ -1,4 +1,4 @@
-"""A seeded simulation of a streams group with joins, leaves, crashes, lost messages, failed writes and
+"""A seeded simulation of a streams group with dynamic and static members, joins, leaves, crashes, lost messages, failed writes and
 failovers.
 
 No task is ever active on two members or held by two threads of one process, and once the faults stop, every
@@ -7,6 +7,7 @@ task is active.
 
 import pytest
 
+from engine.coordinator.groups.shard_state import ShardState
 from engine.coordinator.groups.streams.group import StreamsGroupState
 from engine.coordinator.groups.streams.tasks import NO_TASKS, Role
 from engine.wire.error_codes import ErrorCode
@@ -16,8 +17,8 @@ from tests.support.seeds import seeds
 
 @pytest.mark.parametrize("seed", seeds(12, 60))
 def test_task_ownership_stays_exclusive_under_faults_and_converges(seed, monkeypatch):
+    monkeypatch.setattr(ShardState, "streams_standbys", lambda _state, _group_id: seed % 2)
     world = StreamsWorld(seed)
-    monkeypatch.setattr(type(world.shard._state), "streams_standbys", lambda _state, _group_id: seed % 2)
     world.run(300)
     (listed,) = world.shard.list()
     assert listed.state is StreamsGroupState.STABLE
