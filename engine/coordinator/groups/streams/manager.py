@@ -9,6 +9,7 @@ from engine.coordinator.groups.classic.states import GroupState
 from engine.coordinator.groups.messages import JoinRequest, JoinResponse
 from engine.coordinator.groups.modern.errors import HeartbeatRejected
 from engine.coordinator.groups.modern.manager import ModernGroups
+from engine.coordinator.groups.modern.member import JOINING_EPOCH
 from engine.coordinator.groups.modern.member_timers import MemberTimers
 from engine.coordinator.groups.modern.rounds import Rounds, Step
 from engine.coordinator.groups.modern.topics import Topics
@@ -143,10 +144,12 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
         """Add the unstored parts to a response: the shutdown and topic creation statuses, and the endpoints."""
         group_id = request.group_id
         group = self._groups.get(group_id)
-        if group is None or response.error is not ErrorCode.NONE or request.member_id not in group.members:
+        if group is None or response.error is not ErrorCode.NONE:
             return response
-        if request.wants_shutdown:
+        if request.wants_shutdown and group.members:
             self._shutdowns.add(group_id)
+        if request.member_epoch < JOINING_EPOCH or request.member_id not in group.members:
+            return response
         statuses = tuple(
             (status, self._create_missing_topics(group, request) or detail)
             if status is Status.MISSING_INTERNAL_TOPICS

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from engine.coordinator.groups.streams.messages import StreamsHeartbeat
+from engine.coordinator.groups.streams.topology import Status
 from engine.wire.error_codes import ErrorCode
 from tests.engine.coordinator.groups.simulation import GROUP, StreamsWorld, StreamThread
 
@@ -120,6 +121,13 @@ def test_leaving_for_good_frees_the_tasks_at_once(world):
     first, second = world.members
     leave(world, first, -1)
     assert send(world, second.request()).assignment == first.owned | second.owned
+
+
+@pytest.mark.parametrize("epoch", [-1, -2])
+def test_shutdown_request_of_a_leaving_member_reaches_the_others(world, epoch):
+    first, second = world.members
+    leave(world, first, epoch, wants_shutdown=True)
+    assert Status.SHUTDOWN_APPLICATION in dict(send(world, second.request()).statuses)
 
 
 def test_heartbeat_queued_before_a_leave_does_not_revive_the_member(world):
