@@ -1,5 +1,5 @@
-"""Matches the regex subscriptions of clients with RE2, whose matching time is linear in the text for any
-pattern.
+"""Matches clients' regular expressions for topics and transactional ids with RE2, whose matching time is linear in
+the text for any pattern.
 
 Call these functions in a thread, never on the event loop. The library releases the GIL while it compiles and
 matches.
@@ -45,10 +45,11 @@ def check_pattern(pattern: str) -> None:
 
 def match_topics(patterns: Collection[str], names: Collection[str]) -> dict[str, frozenset[str]]:
     """Return, for each pattern, the names that it matches in full. An invalid pattern matches none."""
-    return {pattern: _matching(pattern, names) for pattern in patterns}
+    return {pattern: match_names(pattern, names) for pattern in patterns}
 
 
-def _matching(pattern: str, names: Collection[str]) -> frozenset[str]:
+def match_names(pattern: str, names: Collection[str]) -> frozenset[str]:
+    """Return the names that the pattern matches in full. An invalid pattern matches none."""
     try:
         fullmatch = _compiled(pattern).fullmatch
     except BadPattern:

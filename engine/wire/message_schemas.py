@@ -1,6 +1,6 @@
 """The schemas of all messages up to Kafka 4.2, with one line per field.
 
-ApiVersions and TxnOffsetCommit follow Kafka 4.4.
+ApiVersions, DeleteGroups, StreamsGroupDescribe, StreamsGroupHeartbeat and TxnOffsetCommit follow Kafka 4.4.
 
     name type [first-last] [?first-last] [#tag] [=default]
 
@@ -894,14 +894,15 @@ throttle_time_ms int32
 """,
     ),
     42: (
-        """DeleteGroupsRequest 0-2 flexible 2
+        """DeleteGroupsRequest 0-3 flexible 2
 groups_names []string
 """,
-        """DeleteGroupsResponse 0-2 flexible 2
+        """DeleteGroupsResponse 0-3 flexible 2
 throttle_time_ms int32
 results []{}
   group_id string
   error_code int16
+  error_message string 3+ ? =null
 """,
     ),
     43: (
@@ -1953,7 +1954,7 @@ results []{}
 """,
     ),
     88: (
-        """StreamsGroupHeartbeatRequest 0-0 flexible 0
+        """StreamsGroupHeartbeatRequest 0-1 flexible 0
 group_id string
 member_id string
 member_epoch int32
@@ -2012,15 +2013,16 @@ task_end_offsets []{} ?
   offset int64
 shutdown_application bool
 """,
-        """StreamsGroupHeartbeatResponse 0-0 flexible 0
+        """StreamsGroupHeartbeatResponse 0-1 flexible 0
 throttle_time_ms int32
 error_code int16
 error_message string ? =null
 member_id string
 member_epoch int32
 heartbeat_interval_ms int32
-acceptable_recovery_lag int32
+acceptable_recovery_lag_legacy int32 0-0
 task_offset_interval_ms int32
+acceptable_recovery_lag int64 1+ =-1
 status []{} ?
   status_code int8
   status_detail string
@@ -2033,6 +2035,7 @@ standby_tasks []{} ?
 warmup_tasks []{} ?
   subtopology_id string
   partitions []int32
+topology_description_required bool 1+
 endpoint_information_epoch int32
 partitions_by_user_endpoint []{} ?
   user_endpoint {}
@@ -2047,11 +2050,12 @@ partitions_by_user_endpoint []{} ?
 """,
     ),
     89: (
-        """StreamsGroupDescribeRequest 0-0 flexible 0
+        """StreamsGroupDescribeRequest 0-1 flexible 0
 group_ids []string
 include_authorized_operations bool
+include_topology_description bool 1+
 """,
-        """StreamsGroupDescribeResponse 0-0 flexible 0
+        """StreamsGroupDescribeResponse 0-1 flexible 0
 throttle_time_ms int32
 groups []{}
   error_code int16
@@ -2125,6 +2129,33 @@ groups []{}
         partitions []int32
     is_classic bool
   authorized_operations int32 =-2147483648
+  topology_description {} 1+ ? =null
+    subtopologies []{}
+      subtopology_id string
+      nodes []{}
+        name string
+        node_type int8
+        source_topics []string
+        sink_topic string ? =null
+        stores []string
+        successors []string
+    global_stores []{}
+      source {}
+        name string
+        node_type int8
+        source_topics []string
+        sink_topic string ? =null
+        stores []string
+        successors []string
+      processor {}
+        name string
+        node_type int8
+        source_topics []string
+        sink_topic string ? =null
+        stores []string
+        successors []string
+  topology_description_status int8 1+
+  assignor_name string 1+ ? =null
 """,
     ),
     90: (

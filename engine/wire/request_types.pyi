@@ -659,6 +659,7 @@ class StreamsGroupHeartbeatRequest:
 class StreamsGroupDescribeRequest:
     group_ids: tuple[str, ...]
     include_authorized_operations: bool
+    include_topology_description: bool
 
 class DescribeShareGroupOffsetsRequest:
     class Groups:

@@ -1346,15 +1346,74 @@ def share_offsets(r: Recorder, note: str) -> None:
 
 
 def streams_groups(r: Recorder) -> None:
-    """Send streams group requests (KIP-1071) to a cluster that has no such groups."""
-    for key in (ApiKey.STREAMS_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_DESCRIBE):
-        if key not in r.versions:
-            continue
-        for version in r.common_versions(key):
-            if key is ApiKey.STREAMS_GROUP_DESCRIBE:
-                r.ask("nobody", key, version, {"group_ids": ["nobody"]})
-            else:
-                r.ask("no group", key, version, {"group_id": "", "member_id": "m", "member_epoch": 0})
+    """Exercise streams groups (KIP-1071)."""
+    r.request_all_versions("nobody", ApiKey.STREAMS_GROUP_DESCRIBE, {"group_ids": ["nobody"]})
+    r.request_all_versions(
+        "no group", ApiKey.STREAMS_GROUP_HEARTBEAT, {"group_id": "", "member_id": "m", "member_epoch": 0}
+    )
+    static_streams_members(r)
+
+
+def static_streams_members(r: Recorder) -> None:
+    """Restart a static member of a streams group. Epochs are recorded relative to the group's first."""
+    r.create("streamed", 2)
+    group = "streaming"
+    no_tasks = dict.fromkeys(("active_tasks", "standby_tasks", "warmup_tasks"))
+    join = dict.fromkeys(no_tasks, ()) | {
+        "rebalance_timeout_ms": 60_000,
+        "process_id": "p",
+        "client_tags": (),
+        "topology": {"subtopologies": [{"subtopology_id": "0", "source_topics": ["streamed"]}]},
+    }
+
+    def request(member_id: str, epoch: int, **fields: object) -> dict[str, object]:
+        body = {"group_id": group, "member_id": member_id, "member_epoch": epoch, "instance_id": "i"}
+        return body | (join if epoch == 0 else no_tasks) | fields
+
+    first = r.request_unrecorded(ApiKey.STREAMS_GROUP_HEARTBEAT, request("one", 0))["member_epoch"]
+    assert first > 0
+
+    def relative(epoch: int) -> object:
+        return f"first + {epoch - first}" if epoch > 0 else epoch
+
+    def heartbeat(note: str, member_id: str, epoch: int, **fields: object) -> None:
+        r.ask(note, ApiKey.STREAMS_GROUP_HEARTBEAT, 1, request(member_id, epoch, **fields))
+        response = r.responses[f"STREAMS_GROUP_HEARTBEAT 1 {note}"]
+        response["member_epoch"] = relative(response["member_epoch"])
+        response["status"] = [status["status_code"] for status in response["status"]]
+        # Each engine counts changes of endpoints in its own way, and clients only echo the count.
+        del response["endpoint_information_epoch"], response["partitions_by_user_endpoint"]
+
+    def describe(note: str, **fields: object) -> None:
+        r.ask(note, ApiKey.STREAMS_GROUP_DESCRIBE, 1, {"group_ids": [group], **fields})
+        (described,) = r.responses[f"STREAMS_GROUP_DESCRIBE 1 {note}"]["groups"]
+        for name in ("group_epoch", "assignment_epoch"):
+            described[name] = relative(described[name])
+        for member in described["members"]:
+            member["member_epoch"] = relative(member["member_epoch"])
+
+    describe("static", include_topology_description=True)
+    heartbeat("empty instance", "two", 0, instance_id="")
+    heartbeat("pause without an instance", "one", -2, instance_id=None)
+    heartbeat("epoch -3", "one", -3)
+    heartbeat("unknown instance", "one", first, instance_id="other")
+    heartbeat("unknown instance pauses", "one", -2, instance_id="other")
+    heartbeat("instance in use", "two", 0)
+    heartbeat("pause", "one", -2)
+    describe("paused")
+    heartbeat("while paused", "one", first)
+    heartbeat("rejoin", "two", 0)
+    describe("rejoined")
+    for note, epoch in (("heartbeat", first), ("leave", -1), ("pause", -2)):
+        heartbeat(f"{note} of the replaced member", "one", epoch)
+    heartbeat("pause again", "two", -2)
+    heartbeat("rejoin from another process", "three", 0, process_id="q")
+    describe("moved")
+    heartbeat("dynamic", "four", 0, instance_id=None, process_id="r")
+    heartbeat("leave and shut down", "three", -1, shutdown_application=True)
+    heartbeat("told to shut down", "four", 0, instance_id=None, process_id="r")
+    heartbeat("last leave", "four", -1, instance_id=None)
+    r.ask(group, ApiKey.DELETE_GROUPS, 3, {"groups_names": [group]})
 
 
 def invalid_heartbeats(r: Recorder, version: int) -> None:
@@ -1685,7 +1744,7 @@ def cluster(r: Recorder) -> None:
         ]
         r.responses[f"DESCRIBE_LOG_DIRS {version} asked"] = [
             response.get("error_code"),
-            [d["error_code"] for d in response["results"]],
+            [(d["error_code"], d.get("is_cordoned")) for d in response["results"]],
             shown,
         ]
     directory = response["results"][0]["log_dir"]
@@ -1857,6 +1916,10 @@ def transactions(r: Recorder) -> None:
         for states in (["Ongoing"], ["Empty", "Asleep"], ["Dead"]):
             r.ask(f"{states}", ApiKey.LIST_TRANSACTIONS, version, filters | {"state_filters": states})
         r.ask("of a producer", ApiKey.LIST_TRANSACTIONS, version, filters | {"producer_id_filters": [9**9]})
+    for pattern in ("", "sho", "sho.*", "(?i)SHOWN|nobody", "("):
+        r.request_all_versions(
+            f"matching {pattern!r}", ApiKey.LIST_TRANSACTIONS, {"transactional_id_pattern": pattern}, first=2
+        )
     markers = {
         "producer_id": 9**9,
         "producer_epoch": 0,

@@ -1,4 +1,4 @@
-"""DeleteGroups 0-2: remove empty groups and their offsets (KIP-229)."""
+"""DeleteGroups 0-3: remove empty groups and their offsets (KIP-229)."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -24,4 +24,4 @@ async def handle(request: "DeleteGroupsRequest", context: RequestContext) -> Map
     }
 
 
-API = ColdApi(key=ApiKey.DELETE_GROUPS, versions=(0, 2), handle=handle, kips=(229, 482))
+API = ColdApi(key=ApiKey.DELETE_GROUPS, versions=(0, 3), handle=handle, kips=(229, 482))

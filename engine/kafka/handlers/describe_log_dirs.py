@@ -1,6 +1,7 @@
-"""DescribeLogDirs 1-4: the one data directory, the size of each partition (KIP-113), disk space (KIP-827).
+"""DescribeLogDirs 1-5: the one data directory, the size of each partition (KIP-113), disk space (KIP-827).
 
-Buckets are directories too, named ``remote://BUCKET``, with the partitions that this broker leads.
+Buckets are directories too, named ``remote://BUCKET``, with the partitions that this broker leads. No
+directory is ever cordoned (version 5).
 """
 
 import asyncio
@@ -110,4 +111,4 @@ def _disk_space(directory: Path) -> tuple[int, int]:
     return usage.total, usage.free
 
 
-API = ColdApi(key=ApiKey.DESCRIBE_LOG_DIRS, versions=(1, 4), handle=handle, kips=(113, 827))
+API = ColdApi(key=ApiKey.DESCRIBE_LOG_DIRS, versions=(1, 5), handle=handle, kips=(113, 827))

@@ -1,10 +1,12 @@
-"""ListTransactions 0-1: the transactional ids that this broker coordinates (KIP-664, KIP-994)."""
+"""ListTransactions 0-2: the transactional ids that this broker coordinates (KIP-664, KIP-994, KIP-1152)."""
 
+import asyncio
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.base.pace import paced
 from engine.coordinator.listing import shard_by_shard
+from engine.coordinator.topic_patterns import BadPattern, check_pattern, match_names
 from engine.coordinator.transactions.states import IDLE, IN_KAFKA_ONLY, STATES_BY_NAME
 from engine.kafka.dispatch import ColdApi
 from engine.kafka.large_messages import ITEMS_PER_ITERATION
@@ -19,6 +21,12 @@ if TYPE_CHECKING:
 
 async def handle(request: "ListTransactionsRequest", context: "RequestContext") -> Mapping[str, object]:
     """List the matching transactions. Unknown state filters match nothing and are reported in the response."""
+    pattern = request.transactional_id_pattern
+    if pattern:
+        try:
+            await asyncio.to_thread(check_pattern, pattern)
+        except BadPattern:
+            return {"error_code": ErrorCode.INVALID_REGULAR_EXPRESSION, "transaction_states": ()}
     runtime = context.services.transaction_coordinator.runtime
     views = shard_by_shard(runtime.serving(), lambda shard: shard.views())
     unknown = [
@@ -36,9 +44,14 @@ async def handle(request: "ListTransactionsRequest", context: "RequestContext") 
             return True
         return view.state not in IDLE and now_ms - view.started_ms > request.duration_filter
 
+    error = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if runtime.is_loading else ErrorCode.NONE
+    wanted = {
+        view.transactional_id: view async for view in paced(views, ITEMS_PER_ITERATION) if is_wanted(view)
+    }
+    matches = await asyncio.to_thread(match_names, pattern, wanted) if pattern else wanted
     return {
         "throttle_time_ms": 0,
-        "error_code": ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if runtime.is_loading else ErrorCode.NONE,
+        "error_code": error,
         "unknown_state_filters": unknown,
         "transaction_states": [
             {
@@ -46,19 +59,16 @@ async def handle(request: "ListTransactionsRequest", context: "RequestContext") 
                 "producer_id": view.producer_id,
                 "transaction_state": view.state.title,
             }
-            async for view in paced(views, ITEMS_PER_ITERATION)
-            if is_wanted(view)
+            async for view in paced(wanted.values(), ITEMS_PER_ITERATION)
+            if view.transactional_id in matches
         ],
     }
 
 
 API = ColdApi(
     key=ApiKey.LIST_TRANSACTIONS,
-    versions=(0, 1),
+    versions=(0, 2),
     handle=handle,
-    kips=(664, 994),
-    deviations=(
-        "version 2, which selects ids by a regular expression, is not served",
-        "transactions that have ended have no duration",
-    ),
+    kips=(664, 994, 1152),
+    deviations=("transactions that have ended have no duration",),
 )

@@ -1,5 +1,8 @@
-"""StreamsGroupDescribe 0: the topology and members of streams groups, with current and target assignments
+"""StreamsGroupDescribe 0-1: the topology and members of streams groups, with current and target assignments
 (KIP-1071).
+
+Version 1 can request the graph of processors (KIP-1331). Apache Kafka stores it only through a plugin, and like
+a Kafka without one, this broker reports that none is stored.
 """
 
 from collections.abc import Iterable, Mapping
@@ -15,6 +18,9 @@ if TYPE_CHECKING:
     from engine.coordinator.groups.streams.messages import StreamsGroupDescription, StreamsMemberDescription
     from engine.coordinator.groups.streams.topology import Topology
     from engine.wire.request_types import StreamsGroupDescribeRequest
+
+ASSIGNOR = "sticky"
+DESCRIPTION_NOT_REQUESTED, DESCRIPTION_NOT_STORED = 0, 1
 
 
 def _member(description: "StreamsMemberDescription") -> dict[str, object]:
@@ -50,17 +56,20 @@ def _topics(group: "StreamsGroupDescription") -> Iterable[str]:
     return group.topology.topics() if group.topology is not None else ()
 
 
-def _details(group: "StreamsGroupDescription") -> dict[str, object]:
-    return {
-        "assignment_epoch": group.target_epoch,
-        "topology": _topology(group.topology),
-        "members": [_member(member) for member in group.members],
-    }
-
-
 async def handle(request: "StreamsGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
+    def details(group: "StreamsGroupDescription") -> dict[str, object]:
+        return {
+            "assignment_epoch": group.target_epoch,
+            "topology": _topology(group.topology),
+            "members": [_member(member) for member in group.members],
+            "topology_description_status": DESCRIPTION_NOT_STORED
+            if request.include_topology_description
+            else DESCRIPTION_NOT_REQUESTED,
+            "assignor_name": ASSIGNOR,
+        }
+
     describe = context.services.coordinator.describe_streams_group
-    return await group_descriptions.describe_groups(request, context, describe, _topics, _details)
+    return await group_descriptions.describe_groups(request, context, describe, _topics, details)
 
 
-API = ColdApi(key=ApiKey.STREAMS_GROUP_DESCRIBE, versions=(0, 0), handle=handle, kips=(1071,))
+API = ColdApi(key=ApiKey.STREAMS_GROUP_DESCRIBE, versions=(0, 1), handle=handle, kips=(1071,))

@@ -1,4 +1,4 @@
-"""StreamsGroupHeartbeat 0: threads of Kafka Streams applications join, stay in and leave groups whose tasks the broker assigns (KIP-1071)."""
+"""StreamsGroupHeartbeat 0-1: threads of Kafka Streams applications join, stay in and leave groups whose tasks the broker assigns (KIP-1071)."""
 
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 RECOVERY_LAG = 10_000
 """The lag in records up to which clients consider a task's state caught up."""
 OFFSETS_INTERVAL_MS = 60_000
+_NO_ASSIGNMENT = dict.fromkeys(("active_tasks", "standby_tasks", "warmup_tasks"))
 
 
 async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
@@ -72,21 +73,22 @@ async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContex
             may_create=may_create,
         )
     )
-    return {
-        "throttle_time_ms": 0,
+    common_fields = {
         "error_code": response.error,
         "error_message": response.message,
         "member_id": response.member_id,
         "member_epoch": response.member_epoch,
+        "acceptable_recovery_lag_legacy": RECOVERY_LAG,
+    }
+    if response.error is not ErrorCode.NONE or response.member_epoch < 0:
+        return {**common_fields, "status": (), **_NO_ASSIGNMENT, "partitions_by_user_endpoint": None}
+    return {
+        **common_fields,
         "heartbeat_interval_ms": response.interval_ms,
         "acceptable_recovery_lag": RECOVERY_LAG,
         "task_offset_interval_ms": OFFSETS_INTERVAL_MS,
         "status": [{"status_code": status, "status_detail": detail} for status, detail in response.statuses],
-        **(
-            dict.fromkeys(("active_tasks", "standby_tasks", "warmup_tasks"))
-            if response.assignment is None
-            else task_lists(response.assignment)
-        ),
+        **(_NO_ASSIGNMENT if response.assignment is None else task_lists(response.assignment)),
         "endpoint_information_epoch": response.endpoints_epoch,
         "partitions_by_user_endpoint": None
         if response.endpoints is None
@@ -110,7 +112,7 @@ def _by_topic(partitions: "Collection[TopicPartition]") -> list[dict[str, object
 
 API = ColdApi(
     key=ApiKey.STREAMS_GROUP_HEARTBEAT,
-    versions=(0, 0),
+    versions=(0, 1),
     handle=handle,
     kips=(1071,),
     deviations=("tasks are assigned at once, not after streams.initial.rebalance.delay.ms",),

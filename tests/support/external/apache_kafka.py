@@ -15,7 +15,7 @@ from tests.support.cache import locked
 from tests.support.ports import free_ports
 
 VERSION = "4.4.0"
-STREAMS_VERSION = "4.2.1"
+STREAMS_VERSION = "4.4.0"
 
 _POM = """<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
 <groupId>local</groupId><artifactId>apache-kafka</artifactId><version>1</version>
@@ -165,6 +165,9 @@ class ApacheKafka:
             "group.consumer.assignor.offload.enable": "false",
             "group.share.assignment.interval.ms": 0,
             "group.share.assignor.offload.enable": "false",
+            "group.streams.initial.rebalance.delay.ms": 0,
+            "group.streams.assignment.interval.ms": 0,
+            "group.streams.assignor.offload.enable": "false",
             "auto.create.topics.enable": "false",
             **(settings or {}),
         }

@@ -290,6 +290,11 @@ def test_describe_and_list_transactions():
         assert await listed(state_filters=["Ongoing", "Dead", "Asleep"]) == (["tx"], ("Asleep",))
         assert await listed(producer_id_filters=[1001]) == (["idle"], ())
         assert await listed(duration_filter=3_600_000) == ([], ())
+        assert await listed(2, transactional_id_pattern="") == (["idle", "tx"], ())
+        assert await listed(2, transactional_id_pattern="t.|dl") == (["tx"], ())
+        assert await listed(2, transactional_id_pattern="t.", state_filters=["Empty"]) == ([], ())
+        response = await world.request(list_transactions, 2, transactional_id_pattern="(")
+        assert response.error_code == ErrorCode.INVALID_REGULAR_EXPRESSION
 
     run(scenario)
 
