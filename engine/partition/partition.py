@@ -538,9 +538,8 @@ class Partition:
         if log.start_offset <= offset < upto:
             try:
                 read = log.read(offset, max_bytes, upto)
-                if (
-                    offset < log.recovery_offset
-                ):  # records since the last checkpoint were checked when written
+                # Batches since the last checkpoint were checked when written.
+                if offset < log.recovery_offset or offset < log.empty_batches_end:
                     read.check_headers()
                 if log.unread:
                     log.verify(read, offset)

@@ -14,6 +14,7 @@ from engine.partition.timestamps import ListedOffset
 from engine.storage.lookup import BatchSearch, Found
 from engine.storage.read_plan import FileSlice
 from engine.wire.aborted import AbortedTransactions
+from engine.wire.empty_batches import FILTERED_BYTES_MAX, batches_with_records
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +29,8 @@ class SegmentBatches:
     """The cumulative size in bytes at the end of each batch."""
     next_offsets: Sequence[int] = ()
     """The offset after each batch."""
+    has_empty: bool = False
+    """Whether a batch may have no records."""
 
     def within(self, bytes_max: int) -> "SegmentBatches":
         """Return as many of the batches as fit, at least the first."""
@@ -50,7 +53,20 @@ class SegmentBatches:
             self.next_offsets[last],
             self.batch_ends[: last + 1],
             self.next_offsets[: last + 1],
+            self.has_empty,
         )
+
+    def without_empty(self) -> "SegmentBatches":
+        """Return a copy of the first batches without the empty ones, possibly none; blocks on the disk."""
+        first = self.within(FILTERED_BYTES_MAX)
+        kept = bytearray()
+        ends, offsets = [], []
+        for header, batch in batches_with_records(first.read()):
+            kept += batch
+            ends.append(len(kept))
+            offsets.append(header.next_offset)
+        next_offset = offsets[-1] if offsets else first.next_offset
+        return SegmentBatches((memoryview(kept),), len(kept), next_offset, ends, offsets)
 
     def below(self, upto: int) -> "SegmentBatches":
         """Return the batches that end at or before `upto`, possibly none."""
@@ -100,7 +116,7 @@ class RemoteReader(Protocol):
     def take(
         self, partition: Partition, offset: int, bytes_max: int, fetch: DelayedFetch, isolation: int
     ) -> ArchivedRead | None:
-        """Return the records at `offset`, or start reading them and wake `fetch` later."""
+        """Return the batches with records from `offset` on, or start reading them and wake `fetch` later."""
 
     async def read(
         self, partition: Partition, offset: int, bytes_max: int, isolation: int

@@ -29,6 +29,7 @@ cdef class Log:
     cdef public long long durable_offset
     cdef public long long durable_position
     cdef public segment_room.Segment durable_segment
+    cdef public long long empty_batches_end
     cdef public long long end_offset
     cdef public object epochs
     cdef public object failed

@@ -125,6 +125,7 @@ class Log:
         "durable_offset",
         "durable_position",
         "durable_segment",
+        "empty_batches_end",
         "end_offset",
         "epochs",
         "failed",
@@ -196,6 +197,8 @@ class Log:
         self.recovery_base = self.active.base_offset
         self.recovery_position = self.active.size
         self.recovery_offset = end_offset
+        self.empty_batches_end = end_offset
+        """Every batch from this offset on has records."""
         self.floor_lsn = 0
         """Recovery ignores this log's frames below this LSN, which truncation sets."""
         self.pinned_lsn = 0
@@ -278,6 +281,8 @@ class Log:
                 self._enqueue(batch, segment, base_offset, next_offset, size)
         segment.note(index, base_offset, next_offset, size, header.max_timestamp)
         self.end_offset = next_offset
+        if header.record_count == 0:
+            self.empty_batches_end = next_offset
         if header.leader_epoch > self.epochs.latest:
             self.epochs.note(header.leader_epoch, base_offset)
         space.pending_bytes += size
@@ -376,6 +381,7 @@ class Log:
     def replace_segments(self, old: list[Segment], new: Segment) -> None:
         first = self.segments.index(old[0])
         self.segments[first : first + len(old)] = [new]
+        self.empty_batches_end = max(self.empty_batches_end, new.next_offset)
         self.bases = [segment.base_offset for segment in self.segments]
         self.segments_changed()
 

@@ -20,6 +20,7 @@ cdef class LogRead:
     cdef public long long first_base_offset
     cdef public long long next_offset
     cdef public object data
+    cdef public bint has_empty
 
     @cython.locals(part=FileSlice, offset="long long", position="long long", end="long long", window="long long",
                    passed="long long")

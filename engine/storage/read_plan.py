@@ -52,7 +52,7 @@ class LogRead:
     does not spread.
     """
 
-    __slots__ = ("bytes", "data", "first_base_offset", "next_offset", "slices")
+    __slots__ = ("bytes", "data", "first_base_offset", "has_empty", "next_offset", "slices")
 
     def __init__(
         self,
@@ -69,6 +69,8 @@ class LogRead:
         self.next_offset = next_offset
         self.data = data
         """All bytes, if they have already been read."""
+        self.has_empty = False
+        """Whether `check_headers` found a batch without records."""
 
     def read(self) -> builtins.bytes:
         """All bytes, copied into memory."""
@@ -93,7 +95,9 @@ class LogRead:
                 self.data = data
         offset = self.first_base_offset
         if self.data is not None:
-            position, offset = batch_header.scan_headers(self.data, 0, offset, self.next_offset)
+            position, offset, self.has_empty = batch_header.scan_headers(
+                self.data, 0, offset, self.next_offset
+            )
             if position != self.bytes:
                 raise self._unexpected_data(position)
             return
@@ -102,7 +106,9 @@ class LogRead:
             window = _FIRST_WINDOW_BYTES
             while position < end:
                 data = part.file.read(min(window, end - position), position)
-                passed, offset = batch_header.scan_headers(data, 0, offset, self.next_offset)
+                passed, offset, has_empty = batch_header.scan_headers(data, 0, offset, self.next_offset)
+                if has_empty:
+                    self.has_empty = True
                 if passed <= 0:
                     break
                 # Of large batches only the headers are read; many small ones at once, which is cheaper than one by one.

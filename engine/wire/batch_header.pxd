@@ -29,7 +29,8 @@ cdef class BatchHeader:
 @cython.locals(header="BatchHeader")
 cpdef BatchHeader parse_header(buf, Py_ssize_t at=*)
 
-@cython.locals(raw="const unsigned char[::1]", last="Py_ssize_t", base_offset="long long", length="int", delta="int")
+@cython.locals(raw="const unsigned char[::1]", last="Py_ssize_t", base_offset="long long", length="int", delta="int",
+               has_empty="bint")
 cpdef tuple scan_headers(buf, Py_ssize_t at, long long offset, long long offset_end)
 
 @cython.locals(end="Py_ssize_t")

@@ -201,8 +201,9 @@ def parse_header(buf: Buffer, at: int = 0) -> BatchHeader:
     return header
 
 
-def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[int, int]:
-    """Scan the complete batch headers in `buf`, and return (position of the next header, its minimum offset).
+def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[int, int, bool]:
+    """Scan the complete batch headers in `buf`, and return (position of the next header, its minimum offset,
+    whether a batch has no records).
 
     The position is -1 if a header is invalid: batches must be in order, start at or after `offset`, and end
     by `offset_end`. This checks the fields that the CRC does not cover, without reading records.
@@ -210,6 +211,7 @@ def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[in
     raw = buf
     # Literals instead of module constants: when compiled, each header then takes a few nanoseconds.
     last = len(buf) - 61
+    has_empty = False
     while at <= last:
         base_offset = fixed.read_i64(raw, at)
         length = fixed.read_i32(raw, at + 8)
@@ -221,10 +223,12 @@ def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[in
             or length < 49
             or fixed.read_i16(raw, at + 15) & 0xFF != 2
         ):
-            return -1, base_offset
+            return -1, base_offset, has_empty
+        if fixed.read_i32(raw, at + 57) == 0:
+            has_empty = True
         offset = base_offset + delta + 1
         at += length + 12
-    return at, offset
+    return at, offset, has_empty
 
 
 def crc_matches(buf: Buffer, at: int, header: BatchHeader) -> bool:

@@ -57,11 +57,13 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
         self, partition_module.Partition partition, wire_fetch.FetchPartition entry, long long remaining
     )
 
-    @cython.locals(offset="long long", size="long long", next_offset="long long", read=read_plan.LogRead)
+    @cython.locals(size="long long", next_offset="long long", read=read_plan.LogRead)
     cdef wire_fetch.FetchedPartition _read_records(
         self, partition_module.Partition partition, wire_fetch.FetchPartition entry, wire_fetch.FetchedPartition result,
-        long long limit,
+        long long limit, long long offset,
     )
+
+    cdef _count_fetched(self, partition_module.Partition partition, long long size)
 
     @cython.locals(call=kafka_call.Call, responses="dict")
     cdef _send_response(self)

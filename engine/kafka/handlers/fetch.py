@@ -5,6 +5,8 @@ names its rack is sent to a replica there, and served by a follower), KIP-516 (t
 
 Records that only object storage has are read while the request waits, and never on the loop; data that is here does not wait for them.
 
+Empty batches are never sent. If only they remain, the consumer gets a marker that advances it (`engine.wire.empty_batches`).
+
 A follower serves records below its high watermark. A request beyond that waits as for new data; after `max_wait_ms` the response
 is OFFSET_NOT_AVAILABLE, which sends the client back to the leader.
 
@@ -27,8 +29,10 @@ from engine.partition.errors import PartitionError
 from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED
 from engine.partition.read_replica_log import ReadReplicaLog
+from engine.partition.record_reads import read_without_empty
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
+from engine.wire.empty_batches import gap_marker
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -358,7 +362,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         limit = min(entry.max_bytes, remaining)
         if limit <= 0 and self._read_bytes:
             return result
-        return self._read_records(partition, entry, result, limit)
+        return self._read_records(partition, entry, result, limit, offset)
 
     def _read_records(
         self,
@@ -366,22 +370,29 @@ class _Fetch(delayed_fetch.DelayedFetch):
         entry: wire_fetch.FetchPartition,
         result: wire_fetch.FetchedPartition,
         limit: int,
+        offset: int,
     ) -> wire_fetch.FetchedPartition:
-        offset = entry.fetch_offset
+        """Add the records from `offset` on to `result`. There are none between the fetch offset and `offset`."""
         try:
             read = partition.read(offset, max(limit, 1), self._isolation)
+            if read is not None and read.has_empty:
+                read = read_without_empty(partition, offset, limit, self._isolation)
         except PartitionError as error:
             if (
                 error.code is ErrorCode.OFFSET_OUT_OF_RANGE
                 and partition.log_start_offset <= offset < archived_upto(partition)
             ):
-                return self._read_archived(partition, entry, result, limit)
+                return self._read_archived(partition, entry, result, limit, offset)
             if error.code is ErrorCode.OFFSET_OUT_OF_RANGE:
                 record_conditions.offset_out_of_range(self.call, partition, offset)
             return _failed(partition, entry, error.code)
-        size = 0 if read is None else read.bytes
+        if read is None or not read.bytes:
+            return self._skip_gap(
+                partition, entry, result, limit, offset if read is None else read.next_offset
+            )
+        size = read.bytes
         # Only the first batch of the response may exceed the limits.
-        if read is not None and size and (not self._read_bytes or size <= limit):
+        if not self._read_bytes or size <= limit:
             next_offset = read.next_offset
             if read.data is not None and self._read_bytes + size <= COPIED_BYTES_MAX:
                 result.records = read.data
@@ -393,11 +404,32 @@ class _Fetch(delayed_fetch.DelayedFetch):
                     (transaction.producer_id, transaction.first_offset)
                     for transaction in partition.aborted_transactions(offset, next_offset)
                 ]
-            if partition.leads:
-                partition.counters.fetched_bytes += size
-            else:
-                partition.counters.fetched_from_follower_bytes += size
+            self._count_fetched(partition, size)
             partition.counters.fetched_records += next_offset - offset
+        return result
+
+    def _count_fetched(self, partition: partition_module.Partition, size: int) -> None:
+        if partition.leads:
+            partition.counters.fetched_bytes += size
+        else:
+            partition.counters.fetched_from_follower_bytes += size
+
+    def _skip_gap(
+        self,
+        partition: partition_module.Partition,
+        entry: wire_fetch.FetchPartition,
+        result: wire_fetch.FetchedPartition,
+        limit: int,
+        end: int,
+    ) -> wire_fetch.FetchedPartition:
+        """Add a marker to `result` that advances the consumer to `end`, before which there are no records."""
+        end = min(end, partition.readable_upto(self._isolation))
+        if end > entry.fetch_offset:
+            marker = gap_marker(entry.fetch_offset, end, partition.log.epochs.epoch_at(end - 1))
+            if not self._read_bytes or len(marker) <= limit:
+                result.records = marker
+                result.records_bytes = len(marker)
+                self._count_fetched(partition, len(marker))
         return result
 
     def _read_archived(
@@ -406,6 +438,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         entry: wire_fetch.FetchPartition,
         result: wire_fetch.FetchedPartition,
         limit: int,
+        offset: int,
     ) -> wire_fetch.FetchedPartition:
         """Return the records read from object storage, or an empty response while that read is in progress."""
         reads = self.call.services.partitions.archived
@@ -415,16 +448,15 @@ class _Fetch(delayed_fetch.DelayedFetch):
         try:
             if reads is None:
                 raise PartitionError(ErrorCode.KAFKA_STORAGE_ERROR, "object storage is disabled")
-            archived_read = reads.take(partition, entry.fetch_offset, max(limit, 1), self, self._isolation)
+            archived_read = reads.take(partition, offset, max(limit, 1), self, self._isolation)
         except PartitionError as error:
             return _failed(partition, entry, error.code)
         if archived_read is None:
             return result
-        if not archived_read.batches.bytes:  # compaction left nothing between the offset and the local log
-            local = wire_fetch.FetchPartition(
-                entry.partition, partition.log.local_start_offset, entry.max_bytes
-            )
-            return self._read_one(partition, local, limit)
+        if not archived_read.batches.bytes:
+            if archived_read.is_recent:
+                return self._skip_gap(partition, entry, result, limit, archived_read.batches.next_offset)
+            return self._read_records(partition, entry, result, limit, partition.log.local_start_offset)
         batches = archived_read.batches.within(max(limit, 1))
         if batches.bytes > limit and self._read_bytes:
             return result
@@ -437,7 +469,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 if transaction[1] < batches.next_offset
             ]
         partition.counters.fetched_bytes += batches.bytes
-        partition.counters.fetched_records += batches.next_offset - entry.fetch_offset
+        partition.counters.fetched_records += batches.next_offset - offset
         return result
 
     def _redirect_to_replica(

@@ -78,4 +78,7 @@ def _joined(selected: list[_SelectedBatch], pieces: dict[bytes, Piece]) -> Segme
             joined += restored(bytearray(stored), ref, header)
         ends.append(len(joined))
     offsets = [batch_info.header.next_offset for batch_info in selected]
-    return SegmentBatches((memoryview(joined),), len(joined), offsets[-1] if offsets else 0, ends, offsets)
+    has_empty = any(ref is None and not header.record_count for header, ref, _ in selected)
+    return SegmentBatches(
+        (memoryview(joined),), len(joined), offsets[-1] if offsets else 0, ends, offsets, has_empty
+    )

@@ -10,12 +10,15 @@ Concurrency is limited so that remote reads do not slow down fetches of recent d
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError, TieredError
 from engine.objectstore.names import RemotePartition
 from engine.partition.delayed_fetch import DelayedFetch
 from engine.partition.errors import PartitionError
+from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED, Partition
 from engine.partition.remote import ArchivedRead, Extent
 from engine.partition.timestamps import (
@@ -141,7 +144,8 @@ class ArchivedReads:
         """Return the records at `offset`, or start reading them and wake `fetch` later. Raises
         `PartitionError`.
 
-        A result without batches means that the bucket has nothing more, and the local log continues.
+        Empty batches are omitted. A result without batches means that the bucket has nothing more: the local
+        log continues, at the result's `next_offset` if it `is_recent`.
         """
         key = (partition.log.log_id, offset)
         read = self._reads.get(key)
@@ -325,7 +329,7 @@ class ArchivedReads:
 
     async def _run_read(self, key: tuple[int, int], read: _Read, partition: Partition) -> None:
         try:
-            read.result = await self._read_tracking_failure(partition, key[1], read.bytes_max)
+            read.result = await self._read_without_empty(partition, key[1], read.bytes_max)
         except PartitionError as error:
             read.error = error
         except Exception:  # a bug; without this, fetches of this offset would hang until a restart
@@ -341,6 +345,19 @@ class ArchivedReads:
         for fetch in read.waiting:
             fetch.wake()
         read.waiting.clear()
+
+    async def _read_without_empty(self, partition: Partition, offset: int, bytes_max: int) -> ArchivedRead:
+        """Read the first batches with records from `offset` on, if there are any. Raises `PartitionError`."""
+        while True:
+            result = await self._read_tracking_failure(partition, offset, bytes_max)
+            if not result.batches.has_empty:
+                return result
+            batches = await self._with_limits(
+                partition, partial(asyncio.to_thread, result.batches.without_empty)
+            )
+            offset = batches.next_offset
+            if batches.bytes or offset >= min(archived_upto(partition), partition.high_watermark):
+                return replace(result, batches=batches)
 
     async def _read_placeholders(self, partition: Partition, offset: int, bytes_max: int) -> "ArchivedRead":
         """Read the batches that the local log's placeholders reference."""
@@ -436,8 +453,9 @@ def _readable(partition: Partition, offset: int, result: ArchivedRead, isolation
     """Return the part of `result` that this isolation level may see, or None."""
     if not result.is_recent:
         return result
-    batches = result.batches.below(partition.readable_upto(isolation))
-    if not batches.bytes:
+    upto = partition.readable_upto(isolation)
+    if offset >= upto:
         return None
+    batches = result.batches.below(upto)
     aborted = partition.aborted_transactions(offset, batches.next_offset)
-    return ArchivedRead(batches=batches, aborted=tuple(aborted))
+    return ArchivedRead(batches=batches, aborted=tuple(aborted), is_recent=True)

@@ -111,7 +111,7 @@ class SegmentReader:
         def scan(chunks: _Chunks, position: int) -> _ScanResult:
             ends: list[int] = []
             offsets: list[int] = []
-            start = position
+            start, has_empty = position, False
             for at, header, batch in _batches(chunks, segment, position):
                 position = at + header.total_bytes
                 if header.next_offset <= offset:
@@ -122,11 +122,12 @@ class SegmentReader:
                 _check(segment, at, header, batch)
                 ends.append(position - start)
                 offsets.append(header.next_offset)
+                has_empty = has_empty or not header.record_count
             if not ends:
                 return _ScanResult(position)
             end = start + ends[-1]
             return _ScanResult(
-                end, SegmentBatches(chunks.parts(start, end), ends[-1], offsets[-1], ends, offsets)
+                end, SegmentBatches(chunks.parts(start, end), ends[-1], offsets[-1], ends, offsets, has_empty)
             )
 
         cursor = self._cursors.pop((segment.key, offset), None)

@@ -273,10 +273,10 @@ def test_header_scan_stops_at_truncated_and_rejects_invalid_headers():
         for count, offset in ((1, 5), (3, 6), (2, 12))
     ]
     data = b"".join(batches)
-    assert scan_headers(data, 0, 5, 14) == (len(data), 14)
+    assert scan_headers(data, 0, 5, 14) == (len(data), 14, False)
     # The third header is truncated, so the scan stops at its position.
     cut = len(batches[0]) + len(batches[1])
-    assert scan_headers(data[: cut + 60], 0, 5, 14) == (cut, 9)
+    assert scan_headers(data[: cut + 60], 0, 5, 14) == (cut, 9, False)
     assert scan_headers(data, 0, 6, 14)[0] == -1
     assert scan_headers(data, 0, 5, 13)[0] == -1
     for at in (0, 7, 16, 23):  # base offset (first and last byte), magic, last offset delta
