@@ -31,8 +31,14 @@ if TYPE_CHECKING:
 
 VERSIONS = (0, 5)
 
+METADATA_VERSION = 29
+"""Kafka's level 4.2-IV1, at which streams groups became generally available. Consoles derive the broker's release
+from it. Later levels add features that this broker lacks, such as cordoned log directories.
+"""
+
 FEATURES = {
     "group.version": (0, 1),
+    "metadata.version": (METADATA_VERSION, METADATA_VERSION),
     "share.version": (0, 1),
     "streams.version": (0, 1),
     "transaction.version": (0, 2),
@@ -45,12 +51,13 @@ streams.version streams groups (KIP-1071). Level 2 of transaction.version enable
 """
 
 FINALIZED = {
-    CONSUMER_GROUPS: ("group.version", 1),
-    SHARE_GROUPS: ("share.version", 1),
-    STREAMS_GROUPS: ("streams.version", 1),
-    TRANSACTION_EPOCHS: ("transaction.version", 2),
+    "group.version": CONSUMER_GROUPS,
+    "metadata.version": STREAMS_GROUPS,
+    "share.version": SHARE_GROUPS,
+    "streams.version": STREAMS_GROUPS,
+    "transaction.version": TRANSACTION_EPOCHS,
 }
-"""Maps each internal cluster feature to the Kafka feature level that is finalized once it is enabled."""
+"""Maps each Kafka feature to the internal cluster feature that finalizes it at its highest level."""
 
 _SOFTWARE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?", re.ASCII)
 
@@ -65,7 +72,7 @@ NAME_CHARS_MAX = 255
 
 def finalized_features(cluster: Features) -> dict[str, int]:
     """Return the finalized level of each enabled feature."""
-    return dict(level for feature, level in FINALIZED.items() if cluster.has(feature))
+    return {name: FEATURES[name][1] for name, feature in FINALIZED.items() if cluster.has(feature)}
 
 
 def _request_error(request: "Message", services: "Services") -> ErrorCode:

@@ -41,8 +41,8 @@ def _refusal(update: "UpdateFeaturesRequest.FeatureUpdates", finalized: Mapping[
     level = finalized.get(name, 0)
     if requested == level:
         return None
-    highest = FEATURES[name][1]
-    if level < requested <= highest:
+    lowest, highest = FEATURES[name]
+    if level < requested and lowest <= requested <= highest:
         return f"{name} is raised from {level} to {highest} automatically once all brokers are upgraded"
     return f"{name} stays at {level}: feature levels are determined by the release that all brokers run"
 

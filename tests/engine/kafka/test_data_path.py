@@ -465,6 +465,7 @@ def test_api_versions(with_engine):
         features = {item.name: (item.min_version, item.max_version) for item in response.supported_features}
         assert features == {
             "group.version": (0, 1),
+            "metadata.version": (29, 29),
             "share.version": (0, 1),
             "streams.version": (0, 1),
             "transaction.version": (0, 2),
@@ -474,7 +475,13 @@ def test_api_versions(with_engine):
             (CONSUMER_GROUPS, {"group.version": 1}),
             (
                 TRANSACTION_EPOCHS,
-                {"group.version": 1, "share.version": 1, "streams.version": 1, "transaction.version": 2},
+                {
+                    "group.version": 1,
+                    "metadata.version": 29,
+                    "share.version": 1,
+                    "streams.version": 1,
+                    "transaction.version": 2,
+                },
             ),
         ):
             active = engine.services.controller.state.features.version = FEATURES[feature]
