@@ -25,9 +25,9 @@ def compile_program(directory: Path) -> str:
     return apache_kafka.compiled(PROGRAM, apache_kafka.streams_class_path(), directory)
 
 
-def _configure(admin: AdminClient, group: str, standbys: int) -> None:
+def _configure(admin: AdminClient, group: str, session_timeout_ms: int, standbys: int) -> None:
     """Set the streams group configs that members of a classic group set on the client."""
-    configs = {"streams.session.timeout.ms": SESSION_TIMEOUT_MS, "streams.num.standby.replicas": standbys}
+    configs = {"streams.session.timeout.ms": session_timeout_ms, "streams.num.standby.replicas": standbys}
     entries = [
         ConfigEntry(name, str(value), incremental_operation=AlterConfigOpType.SET)
         for name, value in configs.items()
@@ -40,10 +40,19 @@ class WordCount:
     """A WordCount application with its topics, instances and expected counts."""
 
     def __init__(
-        self, directory: Path, class_path: str, bootstrap: str, name: str, protocol: str, *, standbys: int = 0
+        self,
+        directory: Path,
+        class_path: str,
+        bootstrap: str,
+        name: str,
+        protocol: str,
+        *,
+        standbys: int = 0,
+        is_static: bool = False,
+        session_timeout_ms: int = SESSION_TIMEOUT_MS,
     ) -> None:
-        """Create the topics. `class_path` comes from `compile_program`, `protocol` is the group protocol, and
-        `standbys` is the number of standby replicas.
+        """Create the topics. `class_path` comes from `compile_program`, `protocol` is the group protocol,
+        `standbys` is the number of standby replicas, and `is_static` gives each instance a `group.instance.id`.
         """
         directory.mkdir(parents=True, exist_ok=True)
         self.name = name
@@ -51,10 +60,11 @@ class WordCount:
         self._directory, self._bootstrap = directory, bootstrap
         settings = {"group.protocol": protocol}
         if protocol == "classic":
-            settings |= {"session.timeout.ms": SESSION_TIMEOUT_MS, "num.standby.replicas": standbys}
+            settings |= {"session.timeout.ms": session_timeout_ms, "num.standby.replicas": standbys}
         self._settings = [f"{key}={value}" for key, value in settings.items()]
         self._instances: dict[int, subprocess.Popen[bytes]] = {}
         self._class_path = class_path
+        self._is_static = is_static
         self._producer = Producer(
             {"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 0}
         )
@@ -63,7 +73,7 @@ class WordCount:
         for future in admin.create_topics(topics).values():
             future.result(60)
         if protocol == "streams":
-            _configure(admin, name, standbys)
+            _configure(admin, name, session_timeout_ms, standbys)
 
     def log(self, instance: int) -> Path:
         """Return the path of the instance's log, which spans restarts."""
@@ -71,6 +81,7 @@ class WordCount:
 
     def start(self, instance: int) -> None:
         """Start an instance, reusing its state directory."""
+        identity = [f"group.instance.id=instance-{instance}"] if self._is_static else []
         with self.log(instance).open("ab") as log:
             self._instances[instance] = subprocess.Popen(
                 [
@@ -85,6 +96,7 @@ class WordCount:
                     f"{self.name}-in",
                     f"{self.name}-out",
                     *self._settings,
+                    *identity,
                 ],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -96,6 +108,12 @@ class WordCount:
         process = self._instances.pop(instance)
         process.kill()
         process.wait(20)
+
+    def shut_down(self, instance: int) -> None:
+        """Stop an instance gracefully, with SIGTERM."""
+        self._instances[instance].terminate()
+        self._instances[instance].wait(120)
+        del self._instances[instance]
 
     def stop(self) -> None:
         """Kill all instances that run."""

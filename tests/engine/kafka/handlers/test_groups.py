@@ -8,6 +8,8 @@ import pytest
 
 from engine.base.clock import SystemClock
 from engine.controller.leaders import NO_LEADER, Leader
+from engine.controller.tables.features import Features
+from engine.controller.tables.versions import FEATURES, STATIC_STREAMS_MEMBERS
 from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.known_topics import ControllerTopics
@@ -24,6 +26,7 @@ from engine.kafka.handlers import (
     offset_commit,
     offset_delete,
     offset_fetch,
+    streams_group_heartbeat,
     sync_group,
 )
 from engine.wire import cold
@@ -527,5 +530,28 @@ def test_loading_coordinator_returns_load_in_progress():
         await loading.coordinator.loaded()
         assert (await fetch(loading, 9, [("t", [0])]))[1] == {("t", 0): (1, "", 0)}
         await loading.coordinator.close()
+
+    run(scenario)
+
+
+def test_static_streams_members_require_their_cluster_version():
+    async def scenario(world):
+        features = Features(version=FEATURES[STATIC_STREAMS_MEMBERS] - 1)
+        world.controller.state = SimpleNamespace(features=features)
+        join = {
+            "group_id": "g",
+            "member_id": "m",
+            "instance_id": "pod-0",
+            "rebalance_timeout_ms": 1,
+            "process_id": "p",
+            "topology": {"subtopologies": [{"subtopology_id": "0", "source_topics": ["t"]}]},
+            "active_tasks": (),
+        }
+        rejected = await world.request(streams_group_heartbeat, 1, **join)
+        assert rejected.error_code == ErrorCode.INVALID_REQUEST
+        assert "upgrade all brokers" in rejected.error_message
+        features.version += 1
+        joined = await world.request(streams_group_heartbeat, 1, **join)
+        assert [tasks.partitions for tasks in joined.active_tasks] == [(0, 1)]
 
     run(scenario)
