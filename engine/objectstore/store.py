@@ -288,6 +288,11 @@ class ObjectStore:
         """A store for single deletes. The library sends DeleteObjects even for one key, unless configured not to."""
         return _open(self.settings, self._retries, bulk_delete=False) if self._is_s3 else self._store
 
+    async def modified_ms(self, key: str, *, timeout_s: float) -> int:
+        """Return the time at which an object was written. Raises `ObjectMissing`."""
+        async with self._request("find", key, timeout_s):
+            return int((await self._library.head_async(self._store, key))["last_modified"].timestamp() * 1000)
+
     async def list(self, folder: str, *, timeout_s: float) -> AsyncIterator[list[ObjectInfo]]:
         """Yield all objects whose names begin with `folder`, which ends with a slash, in lists of up to a thousand.
 

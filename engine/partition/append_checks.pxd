@@ -4,7 +4,6 @@ cimport engine.wire.batch_header as batch_header
 cimport engine.wire.buffers as buffers
 cimport engine.wire.records as wire_records
 
-cdef long long LONG_MAX
 cdef int _CODEC_MASK, _CODEC_AT, _HEADER_BYTES
 
 
@@ -32,7 +31,7 @@ cdef class CheckedBatch:
 cpdef bint needs_worker(records, BatchRules rules) except -1
 
 
-@cython.locals(header=batch_header.BatchHeader, ahead_ms="long long")
+@cython.locals(header=batch_header.BatchHeader, is_plain="bint", oldest="long long", newest="long long")
 cpdef tuple check_batch(records, BatchRules rules, int produce_version, long long now_ms, decompressor=*)
 
 cpdef tuple check_with_both_clocks(records, BatchRules rules, int produce_version, long long now_ms, steady_ms, decompressor=*)

@@ -2,7 +2,8 @@
 configuration.
 
 Every record's lengths and offset are checked, as in Apache Kafka, because a malformed batch blocks all its
-consumers. Checks that decompress or compress (`needs_worker`) run on a `BatchWorker`. This module is compiled
+consumers. The same pass finds the records' timestamps: the max timestamp in the header is replaced, because some
+producers do not set it. Checks that decompress or compress (`needs_worker`) run on a `BatchWorker`. This module is compiled
 (`append_checks.pxd`).
 """
 
@@ -12,7 +13,6 @@ from collections.abc import Callable
 import engine.wire.batch_header as batch_header
 import engine.wire.buffers as buffers
 import engine.wire.records as wire_records
-from engine.model.config_value import LONG_MAX
 from engine.model.topic_config import TopicConfig
 from engine.wire.compression import decompress
 from engine.wire.error_codes import ErrorCode
@@ -166,17 +166,29 @@ def check_batch(
     """
     header = batch_header.check_produce_batch(records, rules.max_message_bytes, produce_version)
     assert records is not None
-    if rules.create_time and header.max_timestamp >= 0:
-        ahead_ms = header.max_timestamp - now_ms
-        if ahead_ms > rules.after_max_ms or (
-            rules.before_max_ms < LONG_MAX and header.base_timestamp < now_ms - rules.before_max_ms
-        ):
-            raise _bad_timestamp(header, rules, ahead_ms)
-    key_required = NO_KEY if rules.compacted else None
-    if not header.attributes & _CODEC_MASK and rules.codec <= 0:
-        wire_records.check_body(records, _HEADER_BYTES, header.record_count, key_required)
+    is_plain = not header.attributes & _CODEC_MASK and rules.codec <= 0
+    body = records if is_plain else wire_records.decompressed_records(records, header, decompressor)
+    oldest, newest = wire_records.check_body(
+        body,
+        _HEADER_BYTES if is_plain else 0,
+        header.record_count,
+        header.base_timestamp,
+        NO_KEY if rules.compacted else None,
+    )
+    if rules.create_time:
+        if newest - now_ms > rules.after_max_ms or oldest < now_ms - rules.before_max_ms:
+            raise _bad_timestamp(oldest, newest, rules, now_ms)
+        if newest != header.max_timestamp:
+            batch_header.stamp_max_timestamp(records, 0, newest)
+            header = batch_header.parse_header(records)
+    if is_plain:
         return header, records
-    _, body = wire_records.check_records(records, key_required=key_required, decompressor=decompressor)
+    if rules.create_time and header.lacks_max_timestamp:
+        # Every replica would have to decompress it on its event loop; see `records.newest_timestamp`.
+        raise RecordError(
+            ErrorCode.INVALID_TIMESTAMP,
+            f"a compressed batch has base timestamp {header.base_timestamp}, but no record with a timestamp",
+        )
     if len(body) > rules.max_record_bytes and header.codec:
         _check_record_sizes(body, rules)
     if rules.codec in {KEEP_CODEC, header.codec}:
@@ -198,12 +210,12 @@ def _check_record_sizes(body: batch_header.Buffer, rules: BatchRules) -> None:
         at += size
 
 
-def _bad_timestamp(header: batch_header.BatchHeader, rules: BatchRules, ahead_ms: int) -> RecordError:
-    """Return the error for a batch whose first or largest timestamp is too far from now (KIP-937)."""
-    if ahead_ms > rules.after_max_ms:
-        message = f"timestamp {header.max_timestamp} is more than {rules.after_max_ms} ms ahead"
+def _bad_timestamp(oldest: int, newest: int, rules: BatchRules, now_ms: int) -> RecordError:
+    """Return the error for a batch whose oldest or newest timestamp is too far from now (KIP-937)."""
+    if newest - now_ms > rules.after_max_ms:
+        message = f"timestamp {newest} is more than {rules.after_max_ms} ms ahead"
     else:
-        message = f"timestamp {header.base_timestamp} is more than {rules.before_max_ms} ms old"
+        message = f"timestamp {oldest} is more than {rules.before_max_ms} ms old"
     return RecordError(ErrorCode.INVALID_TIMESTAMP, message)
 
 

@@ -30,10 +30,11 @@ from engine.partition.errors import PartitionError
 from engine.partition.imports import append_run
 from engine.partition.min_insync import SMALLEST_MAJORITY, MinInsyncWaiters
 from engine.partition.recovery import decode_producer_state
-from engine.partition.timestamps import ListedOffset, find_offset
+from engine.partition.timestamps import MAX_TIMESTAMP, ListedOffset, find_offset
 from engine.partition.transactions import AbortedTransaction, Transactions
 from engine.raft.errors import RaftRefusal, TooMuchInFlight
 from engine.storage.errors import DamagedRecords, OffsetOutOfRange, StorageError
+from engine.storage.lookup import recover_timestamps
 from engine.wire.batch_header import stamp_append_time
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -575,6 +576,8 @@ class Partition:
 
         `run` executes searches that decompress, off the event loop. Raises `PartitionError`.
         """
+        if timestamp >= 0 or timestamp == MAX_TIMESTAMP:
+            await recover_timestamps(self.log)
         search = find_offset(self, timestamp, isolation)
         try:
             batch_search = next(search)

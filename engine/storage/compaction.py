@@ -26,7 +26,7 @@ from engine.wire.aborted import AbortedTransactions
 from engine.wire.batch_header import DELETE_HORIZON, BatchHeader, parse_header
 from engine.wire.empty_batches import empty_batches
 from engine.wire.errors import DecodeError
-from engine.wire.records import Record, check_stored, iter_records, rebuild_batch
+from engine.wire.records import Record, check_stored, iter_records, newest_timestamp, rebuild_batch
 
 _WRITE_BYTES = 1024 * 1024
 _INT64_MAX = 2**63 - 1
@@ -264,12 +264,13 @@ class _Round:
                     if is_filler
                     else empty_batches(header.base_offset, header.next_offset, header.leader_epoch)[0]
                 )
-                header = parse_header(output)
             changed = changed or output is not batch
             if output is None:
                 continue
-            if header.max_timestamp > max_timestamp:
-                max_timestamp, max_timestamp_offset = header.max_timestamp, header.base_offset
+            # Records that were removed from the batch no longer count.
+            newest = newest_timestamp(output, header if output is batch else parse_header(output))
+            if newest > max_timestamp:
+                max_timestamp, max_timestamp_offset = newest, header.base_offset
             pending.append(output)
             size += len(output)
             if size - written >= _WRITE_BYTES:

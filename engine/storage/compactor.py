@@ -46,6 +46,7 @@ from engine.storage.context import StorageContext
 from engine.storage.disk import Disk
 from engine.storage.errors import StorageError
 from engine.storage.log import Log
+from engine.storage.retention import newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 
@@ -89,10 +90,10 @@ def _plan_segments(log: Log) -> list[CompactionSegment]:
             segment.base_offset,
             segment.next_offset,
             segment.size,
-            segment.max_timestamp if segment.max_timestamp >= 0 else segment.created_ms,
+            newest_record_ms(log.segments, number),
             segment is not log.active and segment.base_offset < log.durable_segment.base_offset,
         )
-        for segment in log.segments
+        for number, segment in enumerate(log.segments)
     ]
 
 
@@ -304,8 +305,8 @@ class Compactor:
         now_ms = expiry_ms(self._context.clock)
         lag = log.config.min_compaction_lag_ms
         selected: list[Segment] = []
-        for segment in log.segments:
-            too_recent = lag > 0 and segment.max_timestamp > now_ms - lag
+        for number, segment in enumerate(log.segments):
+            too_recent = lag > 0 and newest_record_ms(log.segments, number) > now_ms - lag
             if segment.base_offset >= log.recovery_base or segment.next_offset > limit or too_recent:
                 break
             selected.append(segment)
@@ -430,6 +431,7 @@ class Compactor:
         segment.next_offset = group.next_offset
         segment.max_timestamp = group.max_timestamp
         segment.max_timestamp_offset = group.max_timestamp_offset
+        segment.written_ms = max(part.written_ms for part in old)
         segment.on_disk = True
         open_files = [context.files.get(part.path) for part in old]
         log.replace_segments(old, segment)

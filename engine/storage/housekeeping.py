@@ -19,7 +19,7 @@ from engine.storage.compactor import Compactor, compaction_due_ms
 from engine.storage.context import StorageContext
 from engine.storage.held_back import HeldBackLogs
 from engine.storage.log import Log
-from engine.storage.retention import RetentionSegment, expired_count, expires_ms
+from engine.storage.retention import RetentionSegment, expired_count, expires_ms, newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.set_aside import SetAside
@@ -157,7 +157,7 @@ class Housekeeper:
         local_limit = limit
         if config.remote_write or (config.remote_read and log.has_archive):
             limit = min(limit, log.archived_offset)
-        aged = [_aged(segment) for segment in log.segments]
+        aged = [_aged(log.segments, number) for number in range(len(log.segments))]
         now_ms = expiry_ms(self._context.clock)
 
         def expired(limit: int) -> int:
@@ -206,11 +206,11 @@ def _retention_due_ms(log: Log) -> int | None:
     later_bytes = sum(segment.size for segment in log.segments) - oldest.size
     if retention_bytes is not None and oldest is not log.active and later_bytes >= retention_bytes:
         return EVERY_ROUND
-    return None if retention_ms is None else expires_ms(_aged(oldest), retention_ms)
+    return None if retention_ms is None else expires_ms(_aged(log.segments, 0), retention_ms)
 
 
-def _aged(segment: Segment) -> RetentionSegment:
-    timestamp = segment.max_timestamp if segment.max_timestamp >= 0 else segment.created_ms
+def _aged(segments: Sequence[Segment], number: int) -> RetentionSegment:
+    segment, timestamp = segments[number], newest_record_ms(segments, number)
     return RetentionSegment(segment.next_offset, segment.size, timestamp, segment.created_ms)
 
 

@@ -30,7 +30,7 @@ class IndexCache:
 
     def load(self, segment: Segment) -> SegmentIndex:
         """Load the segment's index from its file, or rebuild it, and cache it."""
-        index = self._read(segment) or self._rebuild(segment)
+        index = self.read(segment) or self._rebuild(segment)
         for damage in segment.damage:
             index.insert(damage.end, damage.stop, segment.max_timestamp)
         segment.index = index
@@ -50,7 +50,8 @@ class IndexCache:
     def forget(self, segment: Segment) -> None:
         self._loaded.pop(segment.path, None)
 
-    def _read(self, segment: Segment) -> SegmentIndex | None:
+    def read(self, segment: Segment) -> SegmentIndex | None:
+        """Return the index in the segment's index file, or None if there is no valid one. Safe on any thread."""
         try:
             data = read_whole(self._disk, segment.index_path)
             if data is None:
@@ -63,7 +64,7 @@ class IndexCache:
         index = SegmentIndex(self._interval_bytes)
         if not segment.size:
             return index
-        largest = NO_TIMESTAMP
+        largest, largest_offset = NO_TIMESTAMP, -1
         file = self._files.get(segment.path)
         start = 0
         for stop, next_start in (
@@ -72,7 +73,9 @@ class IndexCache:
         ):
             for position, header in scan_headers(file, start, stop, segment.base_offset, segment.size):
                 index.add(header.base_offset, position, largest)
-                largest = max(largest, header.max_timestamp)
+                if header.max_timestamp > largest:
+                    largest, largest_offset = header.max_timestamp, header.base_offset
             start = next_start
+        segment.note_scanned(largest, largest_offset)
         segment.index_saved = False
         return index

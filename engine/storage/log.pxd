@@ -58,7 +58,7 @@ cdef class Log:
     cdef public object copies
     cdef public set unread
 
-    @cython.locals(base_offset="long long", next_offset="long long", size="long long",
+    @cython.locals(base_offset="long long", next_offset="long long", size="long long", max_timestamp="long long",
                    segment=segment_room.Segment, index=index_room.SegmentIndex)
     cpdef append(self, batch, batch_header.BatchHeader header)
 

@@ -34,6 +34,7 @@ from engine.storage.snapshot_writer import SnapshotWriter
 from engine.storage.snapshots import Snapshot, read_newest
 from engine.storage.space import Space
 from engine.wire.batch_header import BatchHeader
+from engine.wire.records import newest_timestamp
 
 _CURSORS_MAX = 64
 
@@ -74,6 +75,9 @@ class LogScrubber(Protocol):
 
     def check_soon(self, log: "Log", segment: Segment) -> None:
         """Compare the segment's checksums in the background."""
+
+    async def check(self, log: "Log", segment: Segment) -> None:
+        """Verify the segment's checksums and timestamps now."""
 
     def note(self, log: "Log", damage: Damage) -> None:
         """Record corruption that checksums cannot detect."""
@@ -279,7 +283,11 @@ class Log:
         else:
             with flusher.lock:
                 self._enqueue(batch, segment, base_offset, next_offset, size)
-        segment.note(index, base_offset, next_offset, size, header.max_timestamp)
+        max_timestamp = header.max_timestamp
+        if max_timestamp <= 0:
+            max_timestamp = newest_timestamp(batch, header)
+            segment.written_ms = stamp_ms(self.context.clock)
+        segment.note(index, base_offset, next_offset, size, max_timestamp)
         self.end_offset = next_offset
         if header.record_count == 0:
             self.empty_batches_end = next_offset

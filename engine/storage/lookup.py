@@ -7,14 +7,15 @@ records, the header is used.
 
 from collections.abc import Callable, Generator
 from functools import partial
+from itertools import islice
 from typing import NamedTuple
 
 from engine.storage.log import Log
-from engine.storage.scan import scan_batches
+from engine.storage.scan import scan_batches, scan_headers
 from engine.storage.segment import Segment
 from engine.wire.batch_header import BatchHeader
 from engine.wire.errors import DecodeError
-from engine.wire.records import first_record_at_timestamp
+from engine.wire.records import first_record_at_timestamp, iter_records, newest_timestamp
 
 
 class TimestampOffset(NamedTuple):
@@ -33,12 +34,19 @@ Search = Generator[BatchSearch, Found, Found]
 def search_now(search: Search) -> Found:
     """Run a search to its end in this thread."""
     try:
-        search_batch = next(search)
+        step = next(search)
         while True:
-            search_batch = search.send(search_batch())
+            step = search.send(step())
     except StopIteration as end:
         match: Found = end.value
         return match
+
+
+async def recover_timestamps(log: Log) -> None:
+    """Scan the segments for which an earlier release recorded no timestamp at all. A search would skip them."""
+    for segment in [each for each in log.segments if each.max_timestamp <= 0]:
+        if not segment.timestamps_verified:
+            await log.context.scrubber.check(log, segment)
 
 
 def find_timestamp(log: Log, timestamp: int, upto: int) -> Search:
@@ -54,14 +62,16 @@ def find_timestamp(log: Log, timestamp: int, upto: int) -> Search:
         ):
             continue
         index = log.context.indexes.index_of(segment)
-        entry = index.entry_for_timestamp(timestamp)
-        start = index.positions[entry] if len(index.positions) else 0
+        entry_for = (
+            index.entry_for_timestamp if segment.timestamps_verified else index.entry_before_unknown_times
+        )
+        start = index.positions[entry_for(timestamp)] if len(index.positions) else 0
         for _, header, batch in scan_batches(
             log.context.files.get(segment.path), start, log.written_bytes(segment)
         ):
             if header.next_offset > limit:
                 return None
-            if header.max_timestamp < timestamp or header.next_offset <= log.local_start_offset:
+            if not may_match(header, timestamp, log.local_start_offset):
                 continue
             match = yield from _first_at_or_after(header, batch, timestamp, log.local_start_offset)
             if match is not None:
@@ -72,53 +82,75 @@ def find_timestamp(log: Log, timestamp: int, upto: int) -> Search:
 def find_max_timestamp(log: Log, upto: int) -> Search:
     """The first record in [local_start_offset, upto) with the largest timestamp (KIP-734)."""
     limit = min(upto, log.durable_offset)
-    best: tuple[int, Segment, int] | None = None
-    for segment in log.segments:
-        if segment.base_offset >= limit or segment.next_offset <= log.local_start_offset or not segment.size:
-            continue
-        whole = segment.next_offset <= limit and segment.max_timestamp_offset >= log.local_start_offset
-        if whole and (best is None or segment.max_timestamp > best[0]):
-            best = (segment.max_timestamp, segment, segment.max_timestamp_offset)
-        elif not whole:
-            for _, header, _ in scan_batches(
-                log.context.files.get(segment.path), 0, log.written_bytes(segment)
-            ):
-                if header.next_offset > limit:
-                    break
-                if header.next_offset > log.local_start_offset and (
-                    best is None or header.max_timestamp > best[0]
-                ):
-                    best = (header.max_timestamp, segment, header.base_offset)
-    if best is None:
+    best = None
+    for segment in sorted(log.segments, key=lambda segment: -segment.max_timestamp):
+        if (segment.max_timestamp, -segment.base_offset) < _rank(best):
+            break
+        if segment.size and segment.base_offset < limit and segment.next_offset > log.local_start_offset:
+            best = max(best, (yield from _newest_record(log, segment, limit)), key=_rank)
+    return best
+
+
+def _rank(match: Found) -> tuple[int, int]:
+    """Order matches by timestamp, and equal ones by the lower offset. Records without a timestamp rank below None."""
+    return (-1, 1) if match is None else (match.timestamp, -match.offset)
+
+
+def _newest_record(log: Log, segment: Segment, limit: int) -> Search:
+    """Search one segment. A trim or compaction may have removed the record that its `max_timestamp` is from."""
+    start_offset = log.local_start_offset
+    file, end = log.context.files.get(segment.path), log.written_bytes(segment)
+
+    def search(position: int, timestamp: int) -> Search:
+        for _, header, batch in islice(scan_batches(file, position, end), 1):
+            if header.next_offset <= limit and may_match(header, timestamp, start_offset):
+                return (yield from _first_at_or_after(header, batch, timestamp, start_offset))
         return None
-    timestamp, segment, base_offset = best
-    index = log.context.indexes.index_of(segment)
-    entry = index.entry_for_offset(base_offset)
-    start = index.positions[entry] if len(index.positions) else 0
-    for _, header, batch in scan_batches(
-        log.context.files.get(segment.path), start, log.written_bytes(segment)
-    ):
-        if header.base_offset >= base_offset:
-            return (yield from _first_at_or_after(header, batch, timestamp, log.local_start_offset))
-    return None
+
+    position, _ = log.position_of(segment, segment.max_timestamp_offset, end)
+    if match := (yield from search(position, segment.max_timestamp)):
+        return match
+    best, newest = None, -1
+    for at, header in scan_headers(file, 0, end, 0, end):
+        if header.next_offset > limit:
+            break
+        if header.base_offset < start_offset < header.next_offset:
+            best = yield partial(
+                _newest_from, header, memoryview(file.read(header.total_bytes, at)), start_offset
+            )
+        elif header.base_offset >= start_offset and header.record_count and header.max_timestamp > newest:
+            position, newest = at, header.max_timestamp
+    return max(best, (yield from search(position, newest)), key=_rank) if newest >= 0 else best
+
+
+def _newest_from(header: BatchHeader, batch: memoryview, start_offset: int) -> Found:
+    """Return the newest record of a batch that the log start offset divides."""
+    try:
+        records = (record for record in iter_records(batch) if record.offset >= start_offset)
+        matches = (TimestampOffset(each.offset, each.timestamp, header.leader_epoch) for each in records)
+        return max(matches, key=_rank, default=None)
+    except DecodeError:
+        return search_batch(header, batch, 0, start_offset)
+
+
+def may_match(header: BatchHeader, timestamp: int, start_offset: int) -> bool:
+    """Return whether the batch may have a record at or after both `timestamp` and `start_offset`."""
+    is_recent = header.max_timestamp >= timestamp or header.lacks_max_timestamp
+    return is_recent and header.next_offset > start_offset
 
 
 def _first_at_or_after(header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int) -> Search:
-    if header.is_control or header.record_count == 0:
-        return None
-    if header.log_append_time:
-        return TimestampOffset(
-            max(header.base_offset, start_offset), header.max_timestamp, header.leader_epoch
-        )
-    search_batch = partial(_search_batch, header, batch, timestamp, start_offset)
-    return (yield search_batch) if header.codec else search_batch()
+    search = partial(search_batch, header, batch, timestamp, start_offset)
+    return (yield search) if header.codec else search()
 
 
-def _search_batch(header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int) -> Found:
+def search_batch(header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int) -> Found:
+    """Return the first record at or after `timestamp` and `start_offset` in a batch that `may_match`.
+
+    As in Apache Kafka, that may be a transaction marker.
+    """
     try:
         match = first_record_at_timestamp(batch, timestamp, start_offset)
     except DecodeError:
-        return TimestampOffset(
-            max(header.base_offset, start_offset), header.max_timestamp, header.leader_epoch
-        )
-    return None if match is None else TimestampOffset(*match, header.leader_epoch)
+        match = max(header.base_offset, start_offset), newest_timestamp(batch, header)
+    return None if match is None or match[1] < timestamp else TimestampOffset(*match, header.leader_epoch)

@@ -3,14 +3,28 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from engine.storage.segment import Segment
+
 SEGMENT_AGE_MIN_MS = 5 * 60_000
 """The minimum age of a segment that expires by time: Kafka's default `log.retention.check.interval.ms`."""
 
 
+def last_write_ms(segments: Sequence[Segment], number: int) -> int:
+    """Return a time that is no earlier than the segment's last write of a record without a known timestamp."""
+    written_ms = segments[number].written_ms
+    return min(written_ms, segments[number + 1].created_ms) if number + 1 < len(segments) else written_ms
+
+
+def newest_record_ms(segments: Sequence[Segment], number: int) -> int:
+    """Return the time from which a segment ages: its largest timestamp or, while that is unknown, its last write."""
+    segment = segments[number]
+    if segment.max_timestamp >= 0 and segment.timestamps_verified:
+        return segment.max_timestamp
+    return max(segment.max_timestamp, last_write_ms(segments, number))
+
+
 class RetentionSegment(NamedTuple):
-    """A segment's properties for retention. `timestamp` is that of its newest record, or else its creation
-    time, in ms.
-    """
+    """A segment's properties for retention. `timestamp` is its `newest_record_ms`."""
 
     next_offset: int
     size: int

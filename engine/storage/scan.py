@@ -16,6 +16,7 @@ from engine.wire.batch_header import (
     crc_matches,
     parse_header,
 )
+from engine.wire.records import newest_timestamp
 
 WINDOW_BYTES = 1024 * 1024
 OFFSET_MAX = 2**63 - 1
@@ -39,7 +40,7 @@ def scan_headers(
     """Yield (position, header) of each whole batch in [position, end); stop at the first bytes that are not a batch.
 
     A batch must have a plausible header, offsets at or above `offset_min` and above its predecessor's, and, from the
-    position `verify_from` on, bytes that match its CRC.
+    position `verify_from` on, bytes that match its CRC. A header that `lacks_max_timestamp` gets that of its records.
     """
     window = b""
     window_at = position
@@ -54,12 +55,13 @@ def scan_headers(
         total = header.batch_length + LOG_OVERHEAD_BYTES
         if not plausible(header, offset_min) or position + total > end:
             return
-        if position >= verify_from:
+        if position >= verify_from or header.lacks_max_timestamp:
             if len(window) - at < total:
                 window = file.read(min(max(WINDOW_BYTES, total), end - position), position)
                 window_at, at = position, 0
-            if not crc_matches(window, at, header):
+            if position >= verify_from and not crc_matches(window, at, header):
                 return
+            header.max_timestamp = newest_timestamp(memoryview(window)[at : at + total], header)
         yield position, header
         offset_min = header.next_offset
         position += total

@@ -1,4 +1,4 @@
-"""Background verification of segment checksums.
+"""Background verification of segment checksums, which also corrects timestamps that earlier releases left out.
 
 At startup a segment is trusted if its size matches, because reading everything would take hours. It is
 verified when a read or compaction finds an error, and by a periodic scrub of a few segments at a time.
@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from engine.storage.checked_file import replace_file
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
 from engine.storage.damage import Damage, describe, merged, scan_for_damage
@@ -30,6 +31,8 @@ SCRUB_INTERVAL_S = 24 * 3600.0
 class _ScanResult(NamedTuple):
     damage: tuple[Damage, ...]
     entries: SegmentIndex
+    newest: tuple[int, int] = (NO_TIMESTAMP, -1)
+    """The largest timestamp, and the base offset of the first batch with it."""
 
 
 class Scrubber:
@@ -117,6 +120,33 @@ class Scrubber:
             return
         log.unread.discard(segment)
         self._note(log, segment, merged(segment.damage, result.damage), result.entries)
+        if not segment.timestamps_verified:
+            await self._correct_timestamps(log, segment, size, result)
+
+    async def _correct_timestamps(self, log: Log, segment: Segment, size: int, result: _ScanResult) -> None:
+        """Correct the timestamps from the checkpoint and the index file by a scan of the first `size` bytes."""
+        context, scanned, generation = self._context, result.entries, log.generation
+
+        def correct_file() -> None:
+            saved = context.indexes.read(segment)
+            if saved is not None and saved.timestamps != scanned.timestamps:
+                replace_file(context.disk, segment.index_path, scanned.encode(size))
+
+        async with context.files_lock:
+            if log.deleted or log.generation != generation or segment not in log.segments:
+                return
+            try:
+                await context.background.run(correct_file)
+            except OSError:
+                return  # the next scan tries again
+        if log.generation != generation:
+            return
+        if segment.index is not None:
+            segment.index.raise_timestamps(scanned, result.newest[0])
+        before = segment.max_timestamp
+        segment.note_scanned(*result.newest)
+        log.segments_version += segment.max_timestamp != before
+        log.context.changed(log)
 
     def note(self, log: Log, damage: Damage) -> None:
         """Record damage that checksums cannot reveal, such as batches other than those that the replica wrote."""
@@ -151,7 +181,7 @@ def _scan_segment(
     files: OpenFiles, segment: Segment, size: int, next_offset: int, interval_bytes: int
 ) -> _ScanResult:
     """Scan a segment file, and return its corrupt ranges and an index of its intact batches."""
-    index, largest = SegmentIndex(interval_bytes), NO_TIMESTAMP
+    index, largest, largest_offset = SegmentIndex(interval_bytes), NO_TIMESTAMP, -1
     damage: list[Damage] = []
     try:
         file = files.get(segment.path)
@@ -164,5 +194,6 @@ def _scan_segment(
         else:
             position, header = item
             index.add(header.base_offset, position, largest)
-            largest = max(largest, header.max_timestamp)
-    return _ScanResult(tuple(damage), index)
+            if header.max_timestamp > largest:
+                largest, largest_offset = header.max_timestamp, header.base_offset
+    return _ScanResult(tuple(damage), index, (largest, largest_offset))

@@ -17,6 +17,8 @@ cdef class Segment:
     cdef public object path
     cdef public long long size
     cdef public long long synced_bytes
+    cdef public bint timestamps_verified
+    cdef public long long written_ms
 
     cpdef note(self, segment_index.SegmentIndex index, long long base_offset, long long next_offset,
                long long size, long long max_timestamp)

@@ -26,6 +26,8 @@ class Segment:
         "path",
         "size",
         "synced_bytes",
+        "timestamps_verified",
+        "written_ms",
     )
 
     def __init__(self, directory: str, base_offset: int, index: SegmentIndex | None, created_ms: int) -> None:
@@ -37,7 +39,13 @@ class Segment:
         self.next_offset = base_offset
         self.max_timestamp = NO_TIMESTAMP
         self.max_timestamp_offset = base_offset
+        self.timestamps_verified = True
+        """False while `max_timestamp` and the index come from files. Earlier releases computed those without the
+        batches whose header `lacks_max_timestamp`; a scan corrects them.
+        """
         self.created_ms = created_ms
+        self.written_ms = created_ms
+        """No earlier than the last write of a batch that `max_timestamp` does not cover; see `retention.last_write_ms`."""
         self.index = index
         self.index_saved = False
         self.on_disk = False
@@ -59,6 +67,12 @@ class Segment:
         if max_timestamp > self.max_timestamp:
             self.max_timestamp = max_timestamp
             self.max_timestamp_offset = base_offset
+
+    def note_scanned(self, max_timestamp: int, offset: int) -> None:
+        """Verify `max_timestamp` against the largest one that a scan found, in the batch at `offset`."""
+        if max_timestamp > self.max_timestamp:
+            self.max_timestamp, self.max_timestamp_offset = max_timestamp, offset
+        self.timestamps_verified = True
 
     def damage_at(self, offset: int) -> Damage | None:
         for damage in self.damage:

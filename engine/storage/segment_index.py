@@ -73,6 +73,23 @@ class SegmentIndex:
         """The last entry before which every timestamp is below `timestamp`."""
         return max(bisect_left(self.timestamps, timestamp) - 1, 0)
 
+    def entry_before_unknown_times(self, timestamp: int) -> int:
+        """Like `entry_for_timestamp`, for an index that may omit batches whose header `lacks_max_timestamp`.
+
+        It goes back to the last batch that raised the indexed time, because any later one may be such a batch.
+        """
+        entry = self.entry_for_timestamp(timestamp)
+        return max(bisect_left(self.timestamps, self.timestamps[entry]) - 1, 0)
+
+    def raise_timestamps(self, scanned: "SegmentIndex", newest: int) -> None:
+        """Correct the time column from an index of the segment's first batches, whose largest timestamp is `newest`."""
+        if self.timestamps == scanned.timestamps:
+            return
+        for entry, position in enumerate(self.positions):
+            at = bisect_left(scanned.positions, position)
+            before = scanned.timestamps[at] if at < len(scanned.positions) else newest
+            self.timestamps[entry] = max(self.timestamps[entry], before)
+
     def entry_at_or_below(self, position: int) -> int:
         """The last entry that starts at or below `position`; -1 when none does."""
         return bisect_right(self.positions, position) - 1

@@ -99,6 +99,7 @@ class SegmentRewrite:
             segment.size = segment.synced_bytes = self._size
             segment.next_offset = old.next_offset
             segment.max_timestamp, segment.max_timestamp_offset = old.max_timestamp, old.max_timestamp_offset
+            segment.timestamps_verified, segment.written_ms = old.timestamps_verified, old.written_ms
             segment.on_disk = True
             disk.unlink(old.index_path)
             disk.rename(self._path, segment.path)

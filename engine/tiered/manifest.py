@@ -17,6 +17,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
+from math import inf
 from typing import NamedTuple, TypeVar
 from uuid import UUID
 from zlib import crc32
@@ -41,9 +42,9 @@ class Segment(NamedTuple):
 
     name: SegmentName
     base_timestamp: int
-    """The first batch's maximum timestamp in ms, or -1."""
+    """The first batch's maximum timestamp in ms, or else `max_timestamp`. See `may_hide_timestamps` for -1."""
     max_timestamp: int
-    """The segment's maximum timestamp in ms, or -1."""
+    """The segment's maximum timestamp in ms, or else the time of its last write."""
     aborted_bytes: int = 0
     """Size of the segment's aborted transaction list, or 0 if that object does not exist."""
 
@@ -82,7 +83,7 @@ class Spillover(NamedTuple):
         return self.name.last_offset + 1
 
 
-Entry = TypeVar("Entry", Segment, Spillover)
+Entry = TypeVar("Entry", bound=Segment | Spillover)
 
 
 def find(entries: Sequence[Entry], offset: int) -> Entry | None:
@@ -91,9 +92,29 @@ def find(entries: Sequence[Entry], offset: int) -> Entry | None:
     return entries[at] if at >= 0 and offset < entries[at].next_offset else None
 
 
-def find_time(entries: Sequence[Entry], timestamp: int) -> Entry | None:
-    """Return the first entry with a record at or after `timestamp` (ms)."""
-    return next((entry for entry in entries if entry.max_timestamp >= timestamp), None)
+def may_hide_timestamps(entries: Sequence[Segment | Spillover], at: int) -> bool:
+    """Return whether an entry may have records that are newer than its `max_timestamp`.
+
+    Releases up to cluster version 23 left out the batches whose header `lacks_max_timestamp`. If that was all of
+    them, they recorded the creation time of the local segment. Such a batch at either end of an entry shows as a
+    base timestamp of -1.
+    """
+    return any(entry.base_timestamp <= 0 for entry in entries[at : at + 2])
+
+
+def time_candidates(entries: Sequence[Entry], timestamp: int) -> list[Entry]:
+    """Return the entries that may have a record at or after `timestamp` (ms), in order."""
+    candidates = []
+    written_before = inf
+    for at in reversed(range(len(entries))):
+        entry = entries[at]
+        if at + 1 < len(entries) and entries[at + 1].max_timestamp > entry.max_timestamp:
+            written_before = entries[at + 1].max_timestamp
+        if entry.max_timestamp >= timestamp or (
+            timestamp <= written_before and may_hide_timestamps(entries, at)
+        ):
+            candidates.append(entry)
+    return candidates[::-1]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -133,10 +154,10 @@ class PartitionManifest:
 
     @property
     def size_bytes(self) -> int:
-        return sum(entry.size_bytes for entry in self._entries)
+        return sum(entry.size_bytes for entry in self.entries)
 
     @property
-    def _entries(self) -> tuple[Segment | Spillover, ...]:
+    def entries(self) -> tuple[Segment | Spillover, ...]:
         return (*self.spillovers, *self.segments)
 
     def find(self, offset: int) -> Segment | Spillover | None:
@@ -145,16 +166,12 @@ class PartitionManifest:
             return None
         return find(self.segments, offset) or find(self.spillovers, offset)
 
-    def find_time(self, timestamp: int) -> Segment | Spillover | None:
-        """Return the first entry with a record at or after `timestamp` (ms)."""
-        return find_time(self.spillovers, timestamp) or find_time(self.segments, timestamp)
-
     def add(self, segment: Segment, epochs: Iterable[tuple[int, int]]) -> "PartitionManifest":
         """Append a segment that begins at `end_offset`; `epochs` are the log's leader epochs.
 
         The first segment may begin earlier, with the batch that contains the start offset.
         """
-        base_offset = segment.base_offset if self._entries else max(segment.base_offset, self.end_offset)
+        base_offset = segment.base_offset if self.entries else max(segment.base_offset, self.end_offset)
         if base_offset != self.end_offset or segment.next_offset <= base_offset:
             raise ValueError(f"{segment.name} does not follow offset {self.end_offset}")
         latest = self.epochs[-1][0] if self.epochs else -1
@@ -285,7 +302,7 @@ class PartitionManifest:
         return manifest
 
     def _check(self, name: str) -> None:
-        entries = self._entries
+        entries = self.entries
         is_contiguous = all(before.next_offset == after.base_offset for before, after in pairwise(entries))
         if entries:
             is_contiguous = (

@@ -43,3 +43,6 @@ cpdef BatchHeader check_produce_batch(records, long long max_bytes, int produce_
 cdef _check_fields(BatchHeader header, int produce_version)
 
 cpdef stamp(buf, Py_ssize_t at, long long base_offset, int leader_epoch)
+
+@cython.locals(end="Py_ssize_t")
+cpdef stamp_max_timestamp(buf, Py_ssize_t at, long long timestamp_ms)

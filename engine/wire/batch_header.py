@@ -55,8 +55,6 @@ ZSTD_PRODUCE_VERSION = 7
 """The first Produce version that may carry zstd (KIP-110)."""
 
 _HEADER = struct.Struct(">qiiBIhiqqqhii")
-_OFFSET = struct.Struct(">q")
-_I32 = struct.Struct(">i")
 _CRC = struct.Struct(">I")
 _ATTRIBUTES = struct.Struct(">h")
 _OFFSET_MAX = 2**63 - 1
@@ -152,6 +150,18 @@ class BatchHeader:
         return self.attributes & _CODEC_MASK
 
     @property
+    def lacks_max_timestamp(self) -> bool:
+        """Whether the producer left `max_timestamp` unset, as Sarama did before 1.45.1.
+
+        Produce fills it in, but releases up to cluster version 23 stored such batches unchanged.
+        """
+        return (
+            self.max_timestamp <= 0 < self.base_timestamp
+            and self.record_count > 0
+            and not self.attributes & (LOG_APPEND_TIME | DELETE_HORIZON)
+        )
+
+    @property
     def log_append_time(self) -> bool:
         """Whether the timestamp type is LogAppendTime, so that max_timestamp applies to all records."""
         return self.attributes & _LOG_APPEND_TIME != 0
@@ -245,7 +255,7 @@ def check_produce_batch(records: Buffer | None, max_bytes: int, produce_version:
 
     `max_bytes` is the topic's max.message.bytes. Raises `RecordError` with the same code as Kafka:
     MESSAGE_TOO_LARGE, CORRUPT_MESSAGE, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TIMESTAMP or INVALID_RECORD. The
-    records themselves are validated by `records.check_records`.
+    records themselves are validated by `records.check_body`.
     """
     if records is None or len(records) == 0:
         raise RecordError(
@@ -321,12 +331,16 @@ def stamp(buf: bytearray | memoryview, at: int, base_offset: int, leader_epoch: 
 
 def stamp_append_time(buf: bytearray | memoryview, at: int, timestamp_ms: int) -> None:
     """Set the batch's timestamp type to LogAppendTime and its time to `timestamp_ms`, and recompute the CRC."""
-    view = memoryview(buf)
-    total = _I32.unpack_from(view, at + LENGTH_AT)[0] + LOG_OVERHEAD_BYTES
-    attributes = _ATTRIBUTES.unpack_from(view, at + ATTRIBUTES_AT)[0] | LOG_APPEND_TIME
-    _ATTRIBUTES.pack_into(view, at + ATTRIBUTES_AT, attributes)
-    _OFFSET.pack_into(view, at + MAX_TIMESTAMP_AT, timestamp_ms)
-    _CRC.pack_into(view, at + CRC_AT, crc32c(view[at + ATTRIBUTES_AT : at + total]))
+    attributes = _ATTRIBUTES.unpack_from(buf, at + ATTRIBUTES_AT)[0] | LOG_APPEND_TIME
+    _ATTRIBUTES.pack_into(buf, at + ATTRIBUTES_AT, attributes)
+    stamp_max_timestamp(buf, at, timestamp_ms)
+
+
+def stamp_max_timestamp(buf: bytearray | memoryview, at: int, timestamp_ms: int) -> None:
+    """Set the max timestamp of the batch at `at`, and recompute its CRC."""
+    end = at + buffers.read_i32(buf, at + LENGTH_AT) + _OVERHEAD_BYTES
+    buffers.write_i64(buf, at + MAX_TIMESTAMP_AT, timestamp_ms)
+    _CRC.pack_into(buf, at + CRC_AT, crc32c(memoryview(buf)[at + ATTRIBUTES_AT : end]))
 
 
 def iter_headers(buf: Buffer, at: int = 0) -> Iterator[tuple[int, BatchHeader]]:

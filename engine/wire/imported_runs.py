@@ -6,9 +6,17 @@ and every topic that is not being imported rejects it.
 
 from collections.abc import Sequence
 
-from engine.wire.batch_header import HEADER_BYTES, MAGIC, MAGIC_AT, BatchHeader, crc_matches, iter_headers
+from engine.wire.batch_header import (
+    MAGIC,
+    MAGIC_AT,
+    BatchHeader,
+    crc_matches,
+    iter_headers,
+    stamp_max_timestamp,
+)
+from engine.wire.compression import TooLarge
 from engine.wire.errors import DecodeError
-from engine.wire.records import Decompressor, is_well_formed
+from engine.wire.records import Decompressor, check_stored
 
 IMPORT_MAGIC = 0x49
 BATCHES_MAX = 500
@@ -53,7 +61,11 @@ def _check_batch(header: BatchHeader, batch: bytearray, decompress: Decompressor
         raise DecodeError(f"{where} has the producer state of another cluster")
     if not 0 <= header.base_offset < OFFSET_MAX or header.last_offset_delta < 0 or header.record_count < 0:
         raise DecodeError(f"{where} has an invalid offset range")
-    packed = memoryview(batch)[HEADER_BYTES:]
-    body = decompress(header.codec, packed) if header.codec else packed
-    if not is_well_formed(body, header.record_count, header.last_offset_delta):
-        raise DecodeError(f"{where} has malformed or unordered records")
+    try:
+        newest = check_stored(batch, decompress)
+    except TooLarge:
+        raise
+    except DecodeError:
+        raise DecodeError(f"{where} has malformed or unordered records") from None
+    if header.record_count and newest != header.max_timestamp:
+        stamp_max_timestamp(batch, 0, newest)

@@ -37,7 +37,7 @@ def read_entries(header: BatchHeader, batch: Buffer) -> list[Entry]:
     body = bytes(batch)
     count = header.record_count
     if not header.attributes & (CODEC_MASK | LOG_APPEND_TIME) and count >= 0:
-        status, at, _, last_delta, _ = walk.walk(body, HEADER_BYTES, 0, -1, count, 0, 0)
+        status, at, _, last_delta, _, _ = walk.walk(body, HEADER_BYTES, 0, -1, count, 0, 0, 0)
         if status == walk.DONE and at == len(body) and last_delta <= header.last_offset_delta:
             return _read_checked(body, count, header.base_offset, header.base_timestamp)
     return [(record.offset, record.key, record.value, record.timestamp) for record in iter_records(body)]

@@ -16,9 +16,10 @@ cdef tuple _read_bytes(bytes body, Py_ssize_t at, Py_ssize_t end)
 
 cdef tuple _read_headers(bytes body, Py_ssize_t at, Py_ssize_t end, long long count)
 
-@cython.locals(flags="int", status="int", index="long long", offset="long long")
-cpdef check_body(body, Py_ssize_t at, long long count, key_required)
+@cython.locals(flags="int", status="int", index="long long", offset="long long", oldest="long long", newest="long long")
+cpdef (long long, long long) check_body(
+    body, Py_ssize_t at, long long count, long long base_timestamp, key_required
+) except *
 
-@cython.locals(base_timestamp="object", since="object", at="Py_ssize_t", status="int", index="long long", offset="long long",
-               time="long long")
-cpdef first_record_at_timestamp(batch, timestamp, long long start_offset)
+@cython.locals(at="Py_ssize_t", status="int", index="long long", offset="long long", time="long long", since="long long")
+cpdef first_record_at_timestamp(batch, long long timestamp, long long start_offset)

@@ -162,46 +162,51 @@ def _read_headers(
     return tuple(headers), at
 
 
-def check_records(
-    batch: Buffer, *, key_required: str | None = None, decompressor: Decompressor = decompress
-) -> tuple[BatchHeader, Buffer]:
-    """Validate each record of a produced batch whose header has passed `check_produce_batch`.
+def decompressed_records(
+    batch: Buffer, header: BatchHeader, decompressor: Decompressor = decompress
+) -> Buffer:
+    """Return the records of a produced batch whose header has passed `check_produce_batch`.
 
-    Returns the header and the decompressed records. Raises `RecordError`: MESSAGE_TOO_LARGE if they exceed
-    the decompression limit, otherwise as `check_body` does.
+    Raises `RecordError`: MESSAGE_TOO_LARGE if they exceed the decompression limit, otherwise INVALID_RECORD.
     """
-    header = parse_header(batch)
     try:
-        packed = _records_section(batch, 0, header)
-        body = decompressor(header.codec, packed) if header.codec else packed
+        return _body(batch, header, decompressor)
     except TooLarge as error:
         raise RecordError(
             ErrorCode.MESSAGE_TOO_LARGE, str(error), cause=RecordCause.DECOMPRESSION_LIMIT
         ) from None
     except DecodeError as error:
         raise RecordError(ErrorCode.INVALID_RECORD, str(error)) from None
-    check_body(body, 0, header.record_count, key_required)
-    return header, body
 
 
-def check_body(body: Buffer, at: int, count: int, key_required: str | None) -> None:
+def _body(batch: Buffer, header: BatchHeader, decompressor: Decompressor) -> Buffer:
+    packed = _records_section(batch, 0, header)
+    return decompressor(header.codec, packed) if header.codec else packed
+
+
+def check_body(
+    body: Buffer, at: int, count: int, base_timestamp: int, key_required: str | None
+) -> tuple[int, int]:
     """Check that `body` holds exactly `count` records from byte `at`, with offset deltas 0, 1, 2 …
 
-    Raises `RecordError` with INVALID_RECORD otherwise. For compacted topics, `key_required` is the error
-    message for null keys; those records are then rejected too, and listed in `record_errors`.
+    Returns their oldest and newest timestamp, as `walk` does. Raises `RecordError` with INVALID_RECORD. For
+    compacted topics, `key_required` is the error message for null keys; those records are then rejected too, and
+    listed in `record_errors`.
     """
     flags = _DENSE if key_required is None else _DENSE | walk.KEYS
     errors: list[tuple[int, str | None]] = []
     index = 0
     offset = -1
     while True:
-        status, at, index, offset, _ = walk.walk(body, at, index, offset, count, flags, 0)
+        status, at, index, offset, oldest, newest = walk.walk(
+            body, at, index, offset, count, flags, base_timestamp, 0
+        )
         if status != _NO_KEY or len(errors) >= RECORD_ERRORS_MAX:
             break
         errors.append((index, key_required))
         index += 1
     if status < 0:
-        problem = f"has offset delta {offset}" if status == walk.BAD_OFFSET else "is not as long as it says"
+        problem = f"has offset delta {offset}" if status == walk.BAD_OFFSET else "is malformed"
         message = f"record {index} of {count} {problem}"
         raise RecordError(ErrorCode.INVALID_RECORD, message, [(index, message)])
     if errors:
@@ -209,53 +214,57 @@ def check_body(body: Buffer, at: int, count: int, key_required: str | None) -> N
     if at != len(body):
         message = f"{len(body) - at} bytes follow the last of {count} records"
         raise RecordError(ErrorCode.INVALID_RECORD, message)
+    return oldest, newest
 
 
-def is_well_formed(body: Buffer, count: int, last_offset_delta: int) -> bool:
-    """Return whether `body` holds exactly `count` records, with ascending offset deltas up to the given one."""
-    status, at, _, offset, _ = walk.walk(body, 0, 0, -1, count, 0, 0)
-    return status >= 0 and at == len(body) and offset <= last_offset_delta
-
-
-def check_stored(batch: Buffer) -> None:
-    """Check that all records of a stored batch decode, so that `iter_records` cannot fail midway. Raises
-    `DecodeError`.
+def check_stored(batch: Buffer, decompressor: Decompressor = decompress) -> int:
+    """Check that all records of a stored batch decode, with ascending offsets inside the batch's range, so that
+    `iter_records` cannot fail midway. Returns their newest timestamp, or -1. Raises `DecodeError`.
     """
     header = parse_header(batch)
-    body = (
-        decompress(header.codec, _records_section(batch, 0, header))
-        if header.codec
-        else _records_section(batch, 0, header)
+    body = _body(batch, header, decompressor)
+    status, at, index, offset, _, newest = walk.walk(
+        body, 0, 0, -1, header.record_count, 0, header.base_timestamp, 0
     )
-    status, at, index, _, _ = walk.walk(body, 0, 0, -1, header.record_count, 0, 0)
-    if status != walk.DONE or at != len(body):
+    if status != walk.DONE or at != len(body) or offset > header.last_offset_delta:
         raise DecodeError(f"the records are damaged from number {index} on")
+    result: int = header.max_timestamp if header.log_append_time else newest
+    return result
+
+
+def newest_timestamp(batch: Buffer, header: BatchHeader) -> int:
+    """Return the largest timestamp of a stored batch, from its records if its header `lacks_max_timestamp`."""
+    if not header.lacks_max_timestamp:
+        return header.max_timestamp
+    try:
+        return check_stored(batch)
+    except DecodeError:  # also the placeholder of a cloud topic, whose records are in a bucket
+        return header.base_timestamp
 
 
 def first_record_at_timestamp(batch: Buffer, timestamp: int, start_offset: int) -> tuple[int, int] | None:
-    """Return (offset, timestamp) of the first record at or after both `start_offset` and `timestamp` (ms), or
-    None.
+    """Return (offset, timestamp) of the first record at or after both `start_offset` and `timestamp` (ms, not
+    negative), or None.
 
     Raises `DecodeError` for a malformed batch.
     """
     header = parse_header(batch)
-    body = _records_section(batch, 0, header)
-    if header.codec:
-        body = memoryview(decompress(header.codec, body))
-    base_timestamp: int = header.base_timestamp
-    since = min(max(timestamp - base_timestamp, -_LONG_MAX), _LONG_MAX)
+    body = _body(batch, header, decompress)
+    if header.log_append_time and header.max_timestamp < timestamp:
+        return None
+    since = -_LONG_MAX if header.log_append_time else timestamp
     at = index = 0
     offset = -1
     while True:
-        status, at, index, offset, time = walk.walk(
-            body, at, index, offset, header.record_count, walk.TIMES, since
+        status, at, index, offset, _, time = walk.walk(
+            body, at, index, offset, header.record_count, walk.TIMES, header.base_timestamp, since
         )
         if status < 0:
             raise DecodeError(f"record {index} is damaged")
         if status == walk.DONE:
             return None
         if header.base_offset + offset >= start_offset:
-            return header.base_offset + offset, base_timestamp + time
+            return header.base_offset + offset, header.max_timestamp if header.log_append_time else time
         index += 1
 
 
@@ -349,7 +358,7 @@ def _write_records(
     """Encode the records, and return (bytes, count, maximum timestamp)."""
     body = bytearray()
     count = 0
-    newest = -_LONG_MAX
+    newest = -1
     for record in records:
         _write_record(body, record, record.offset - base_offset, record.timestamp - base_timestamp)
         count += 1

@@ -1,11 +1,12 @@
 # What walk.py does, for compiled modules: `cimport engine.wire.walk as walk` beside their plain import.
 
 from cpython.buffer cimport Py_buffer, PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
+from libc.limits cimport LLONG_MAX
 
 cdef extern from *:
     """
     #include <stdint.h>
-    typedef struct { Py_ssize_t at; long long index; long long offset; long long time; } rpk_step;
+    typedef struct { Py_ssize_t at; long long index; long long offset; long long oldest, newest; } rpk_step;
 
     /* Zig-zag varint of up to `bytes_max` bytes and `bits` bits below `end`; 0 when there is none. */
     static inline int rpk_varint(
@@ -51,7 +52,8 @@ cdef extern from *:
     }
 
     static int rpk_walk(
-        const unsigned char *p, Py_ssize_t size, rpk_step *step, long long count, int flags, long long since
+        const unsigned char *p, Py_ssize_t size, rpk_step *step, long long count, int flags, long long base,
+        long long since
     ) {
         while (step->index < count) {
             int64_t length, time, delta, key, value, headers, name;
@@ -70,10 +72,11 @@ cdef extern from *:
             for (; headers > 0; headers--) {
                 if (!rpk_skip(p, &at, end, &name) || name < 0 || !rpk_skip(p, &at, end, &value)) return -1;
             }
-            if (at != end) return -1;
+            if (at != end || __builtin_add_overflow(time, base, &time)) return -1;
             step->at = at;
             step->offset = delta;
-            step->time = time;
+            if (time > step->newest) step->newest = time;
+            if (time < step->oldest && time != -1) step->oldest = time;
             if ((flags & 4) && time >= since) return 2;
             if (key < 0 && (flags & 2)) return 1;
             step->index++;
@@ -85,24 +88,27 @@ cdef extern from *:
         Py_ssize_t at
         long long index
         long long offset
-        long long time
+        long long oldest
+        long long newest
     int rpk_walk(
-        const unsigned char *p, Py_ssize_t size, rpk_step *step, long long count, int flags, long long since
+        const unsigned char *p, Py_ssize_t size, rpk_step *step, long long count, int flags, long long base,
+        long long since
     ) noexcept nogil
 
 
-cdef inline (int, Py_ssize_t, long long, long long, long long) walk(
-    buf, Py_ssize_t at, long long index, long long offset, long long count, int flags, long long since
+cdef inline (int, Py_ssize_t, long long, long long, long long, long long) walk(
+    buf, Py_ssize_t at, long long index, long long offset, long long count, int flags, long long base_timestamp,
+    long long since
 ) except *:
     cdef Py_buffer view
     cdef rpk_step step
     cdef int status
-    step.at, step.index, step.offset, step.time = at, index, offset, 0
+    step.at, step.index, step.offset, step.oldest, step.newest = at, index, offset, LLONG_MAX, -1
     PyObject_GetBuffer(buf, &view, PyBUF_SIMPLE)
     if view.len > 262144:  # long enough for other threads to want a turn
         with nogil:
-            status = rpk_walk(<const unsigned char *>view.buf, view.len, &step, count, flags, since)
+            status = rpk_walk(<const unsigned char *>view.buf, view.len, &step, count, flags, base_timestamp, since)
     else:
-        status = rpk_walk(<const unsigned char *>view.buf, view.len, &step, count, flags, since)
+        status = rpk_walk(<const unsigned char *>view.buf, view.len, &step, count, flags, base_timestamp, since)
     PyBuffer_Release(&view)
-    return status, step.at, step.index, step.offset, step.time
+    return status, step.at, step.index, step.offset, step.oldest, step.newest

@@ -33,7 +33,7 @@ DIFFERENCES: list[tuple[str, str]] = [
         "the broker sets the offset; what the client put there does not matter",
     ),
     (r"PRODUCE .*/log_start_offset", "not told with an error"),
-    (r"PRODUCE \d+ too old/.*record_errors", "times are checked by the batch, not by the record"),
+    (r"PRODUCE \d+ too old/.*record_errors", "the error names the timestamp, not each record"),
     (
         r"PRODUCE \d+ sequence: .*/log_append_time_ms",
         "a repeated batch has the time it was appended with: none here",

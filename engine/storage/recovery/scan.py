@@ -119,7 +119,7 @@ class SegmentScanner:
         """Trust the checkpoint's entry if the segment was not written since, and otherwise read the file."""
         recorded = state.segments.get(base)
         if recorded and recorded.size == log.sizes.get(base, 0) and (clean or base < state.recovery_base):
-            return SegmentScan(_from_checkpoint(log.directory, recorded), recorded.size)
+            return SegmentScan(_from_checkpoint(log.directory, recorded, self.now_ms), recorded.size)
         verify_from = state.recovery_position if recorded and base == state.recovery_base else 0
         scan = self.read(log, base, recorded, verify_from)
         if scan.segment.damage and verify_from:
@@ -150,6 +150,7 @@ class SegmentScanner:
         """
         index = SegmentIndex(self.index_interval_bytes)
         segment = Segment(log.directory, base, index, recorded.created_ms if recorded else self.now_ms)
+        segment.written_ms = self.now_ms
         segment.on_disk = True
         segment.synced_bytes = -1  # sync even an empty segment, to make its truncation durable
         size, epoch = log.sizes.get(base, 0), -1
@@ -181,12 +182,14 @@ class SegmentScanner:
             segment.damage += (Damage(offset, segment.next_offset, position, segment.size),)
 
 
-def _from_checkpoint(directory: str, recorded: SegmentState) -> Segment:
+def _from_checkpoint(directory: str, recorded: SegmentState, now_ms: int) -> Segment:
     segment = Segment(directory, recorded.base_offset, None, recorded.created_ms)
     segment.size = segment.synced_bytes = recorded.size
     segment.next_offset = recorded.next_offset
     segment.max_timestamp = recorded.max_timestamp
     segment.max_timestamp_offset = recorded.max_timestamp_offset
+    segment.timestamps_verified = not recorded.size
+    segment.written_ms = now_ms
     segment.on_disk = True
     segment.index_saved = True
     segment.damage = recorded.damage

@@ -5,7 +5,7 @@ cached.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TypeVar
 
 from engine.base.bounded import BoundedDict
@@ -19,7 +19,7 @@ from engine.tiered.manifest import (
     decode_aborted,
     decode_segments,
     find,
-    find_time,
+    time_candidates,
 )
 from engine.tiered.read.segment_reader import SegmentObject, SegmentReader
 
@@ -80,20 +80,34 @@ class ArchiveReader:
         self, manifest: PartitionManifest, timestamp: int, start_offset: int
     ) -> TimestampOffset | None:
         """Return the first record from `start_offset` on that is not older than `timestamp` ms."""
-        entries: list[Segment | Spillover] = [*manifest.spillovers, *manifest.segments]
-        for entry in entries:
-            if entry.max_timestamp < timestamp or entry.next_offset <= start_offset:
-                continue
-            listed = (entry,) if isinstance(entry, Segment) else await self._spilled_segments(manifest, entry)
-            while (segment := find_time(listed, timestamp)) is not None:
-                if segment.next_offset > start_offset:
-                    record = await self._segments.first_record_at_timestamp(
-                        _segment_object(manifest.partition, segment), timestamp, start_offset
-                    )
-                    if record is not None:
-                        return record
-                listed = listed[listed.index(segment) + 1 :]
+        async for segment in self._time_candidates(manifest, timestamp, start_offset):
+            record = await self._segments.first_record_at_timestamp(segment, timestamp, start_offset)
+            if record is not None:
+                return record
         return None
+
+    async def max_timestamp(self, manifest: PartitionManifest, start_offset: int) -> int:
+        """Return the largest timestamp of the segments from `start_offset` on, or -1."""
+        entries = (entry for entry in manifest.entries if entry.next_offset > start_offset)
+        newest = max((entry.max_timestamp for entry in entries), default=-1)
+        async for segment in self._time_candidates(manifest, newest + 1, start_offset):
+            newest = max(newest, await self._segments.max_timestamp(segment))
+        return newest
+
+    async def _time_candidates(
+        self, manifest: PartitionManifest, timestamp: int, start_offset: int
+    ) -> AsyncIterator[SegmentObject]:
+        for entry in time_candidates(manifest.entries, timestamp):
+            if entry.next_offset <= start_offset:
+                continue
+            listed = (
+                [entry]
+                if isinstance(entry, Segment)
+                else time_candidates(await self._spilled_segments(manifest, entry), timestamp)
+            )
+            for segment in listed:
+                if segment.next_offset > start_offset:
+                    yield _segment_object(manifest.partition, segment)
 
     async def count_segments(self, manifest: PartitionManifest) -> int:
         """Return the number of segments, including spilled ones."""

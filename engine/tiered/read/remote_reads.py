@@ -33,7 +33,7 @@ from engine.storage.errors import CorruptFile, StorageError
 from engine.storage.lookup import BatchSearch, Found
 from engine.tiered.cloud_topics.placeholder import stored_bytes
 from engine.tiered.cloud_topics.reader import SharedReader
-from engine.tiered.manifest import PartitionManifest, Segment, Spillover
+from engine.tiered.manifest import PartitionManifest
 from engine.tiered.read.manifest_cache import Manifests
 from engine.tiered.read.reader import ArchiveReader
 from engine.wire.batch_header import parse_header
@@ -267,9 +267,9 @@ class ArchivedReads:
     async def _max_timestamp_record(self, partition: Partition, local: ListedOffset) -> ListedOffset | None:
         """Return the record with the maximum timestamp if it precedes the local log, whose own candidate is `local`."""
         manifest = await self.manifest(partition)
-        entries: list[Segment | Spillover] = [*manifest.spillovers, *manifest.segments]
-        newest = max(entry.max_timestamp for entry in entries)
-        return None if newest < local.timestamp else await self._first_since(partition, newest)
+        records = self._location(partition).bucket.records
+        newest = await records.max_timestamp(manifest, partition.log.start_offset)
+        return None if newest < max(local.timestamp, 0) else await self._first_since(partition, newest)
 
     async def extent(self, partition: Partition) -> Extent | None:
         """Return the partition's size and offsets in the bucket, or None if it has nothing there. Raises `PartitionError`."""

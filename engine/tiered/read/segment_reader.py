@@ -15,13 +15,12 @@ from engine.objectstore.cache import Download, ObjectCache, Piece
 from engine.objectstore.errors import ObjectMissing
 from engine.partition.remote import SegmentBatches
 from engine.storage.errors import CorruptFile
-from engine.storage.lookup import TimestampOffset
+from engine.storage.lookup import TimestampOffset, may_match, search_batch
 from engine.storage.read_plan import FileSlice
 from engine.storage.scan import plausible, scan_batches
 from engine.storage.segment_index import SegmentIndex
 from engine.wire.batch_header import HEADER_BYTES, BatchHeader, crc_matches, parse_header
-from engine.wire.errors import DecodeError
-from engine.wire.records import first_record_at_timestamp
+from engine.wire.records import newest_timestamp
 
 INDEXES_MAX = 16
 """Number of cached segment indexes, each at most a few hundred KiB."""
@@ -147,20 +146,38 @@ class SegmentReader:
         def scan(chunks: _Chunks, position: int) -> _ScanResult:
             for at, header, batch in _batches(chunks, segment, position):
                 position = at + header.total_bytes
-                if header.max_timestamp < timestamp or header.next_offset <= start_offset:
+                if not may_match(header, timestamp, start_offset):
                     continue
                 _check(segment, at, header, batch)
-                result = _first_since(header, batch, timestamp, start_offset)
+                result = search_batch(header, batch, timestamp, start_offset)
                 if result is not None:
                     return _ScanResult(position, result)
             return _ScanResult(position)
 
-        index = await self._index(segment)
-        position = 0
-        if index is not None and len(index.positions):
-            position = index.positions[index.entry_for_timestamp(timestamp)]
-        _, result = await self._search(segment, position, scan)
+        _, result = await self._search(segment, await self._time_position(segment, timestamp), scan)
         return result if isinstance(result, TimestampOffset) else None
+
+    async def max_timestamp(self, segment: SegmentObject) -> int:
+        """Return the largest timestamp of the segment's records, or -1. Raises as `read`."""
+        newest = -1
+
+        def scan(chunks: _Chunks, position: int) -> _ScanResult:
+            nonlocal newest
+            for at, header, batch in _batches(chunks, segment, position):
+                position = at + header.total_bytes
+                _check(segment, at, header, batch)
+                newest = max(newest, newest_timestamp(batch, header))
+            return _ScanResult(position)
+
+        await self._search(segment, 0, scan)
+        return newest
+
+    async def _time_position(self, segment: SegmentObject, timestamp: int) -> int:
+        """Return the position from which to scan for the first record at or after `timestamp`."""
+        index = await self._index(segment)
+        if index is None or not len(index.positions):
+            return 0
+        return index.positions[index.entry_before_unknown_times(timestamp)]
 
     def prefetch_start(self, segment: SegmentObject) -> None:
         self._read_ahead(segment, 0)
@@ -260,18 +277,3 @@ def _batches(
 def _check(segment: SegmentObject, at: int, header: BatchHeader, batch: memoryview) -> None:
     if not crc_matches(batch, 0, header):
         raise CorruptFile(f"{segment.key}: the batch at byte {at} does not match its checksum")
-
-
-def _first_since(
-    header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int
-) -> TimestampOffset | None:
-    if header.is_control or not header.record_count:
-        return None
-    offset = max(header.base_offset, start_offset)
-    if header.log_append_time:
-        return TimestampOffset(offset, header.max_timestamp, header.leader_epoch)
-    try:
-        result = first_record_at_timestamp(batch, timestamp, start_offset)
-    except DecodeError:
-        return TimestampOffset(offset, header.max_timestamp, header.leader_epoch)
-    return None if result is None else TimestampOffset(*result, header.leader_epoch)

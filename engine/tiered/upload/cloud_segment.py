@@ -16,8 +16,16 @@ from engine.storage.open_files import OpenFile
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 from engine.tiered.cloud_topics.placeholder import Reference, reference, restored
 from engine.tiered.manifest import Segment, encode_aborted
-from engine.tiered.upload.segment import INDEX_INTERVAL_BYTES, SEGMENT_BYTES, Range, checked_range, open_files
+from engine.tiered.upload.segment import (
+    INDEX_INTERVAL_BYTES,
+    SEGMENT_BYTES,
+    Range,
+    checked_range,
+    dated_segment,
+    open_files,
+)
 from engine.wire.batch_header import BatchHeader
+from engine.wire.records import newest_timestamp
 
 PREFETCHED_READS = 4
 """Number of concurrent reads of shared objects."""
@@ -58,7 +66,7 @@ async def upload_shared(
     await store.put(partition.index_key(name), starts.encode(size), timeout_s=timeout_s)
     pieces = _pieces(store, batches, log_range.shared_folder, timeout_s)
     await store.put_parts(partition.segment_key(name), pieces, timeout_s=timeout_s)
-    return Segment(name, first.max_timestamp, newest if newest >= 0 else log_range.created_ms, len(aborted))
+    return dated_segment(name, first.max_timestamp, newest, log_range, len(aborted))
 
 
 def _batches(files: Sequence[OpenFile], log_range: Range) -> list[_Batch]:
@@ -67,6 +75,7 @@ def _batches(files: Sequence[OpenFile], log_range: Range) -> list[_Batch]:
     size = 0
     for _, header, batch in checked_range(files, log_range):
         location = reference(batch, header)
+        header.max_timestamp = newest_timestamp(batch, header)
         batch_info = _Batch(header, location, bytes(batch) if location is None else b"")
         if batches and size + batch_info.size > SEGMENT_BYTES:
             break

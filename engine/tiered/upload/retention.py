@@ -1,10 +1,12 @@
 """Applies trims and retention to the manifest, and deletes the objects that it no longer lists."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from engine.base.clock import expiry_ms
-from engine.tiered.manifest import Segment
+from engine.objectstore.errors import ObjectMissing
+from engine.tiered.manifest import Segment, may_hide_timestamps
 from engine.tiered.upload.ownership import check_owner
 from engine.tiered.upload.plan import start_after_retention
 from engine.tiered.upload.state import Job
@@ -36,12 +38,18 @@ async def apply_retention(job: Job) -> None:
         tail_bytes = sum(
             segment.size for segment in log.segments if segment.base_offset >= manifest.end_offset
         )
+        local_start = log.local_start_offset
+        if led.table_offset is not None:
+            local_start = min(local_start, led.table_offset)
+        segments = [segment for segment in oldest if segment.next_offset > start]
+        if config.retention_ms is not None:
+            await _date_by_upload(
+                job, segments, local_start, expiry_ms(job.context.clock) - config.retention_ms
+            )
         start = start_after_retention(
-            [segment for segment in oldest if segment.next_offset > start],
+            segments,
             start=start,
-            local_start=log.local_start_offset
-            if led.table_offset is None
-            else min(log.local_start_offset, led.table_offset),
+            local_start=local_start,
             total_bytes=manifest.size_bytes + tail_bytes,
             retention_ms=config.retention_ms,
             retention_bytes=config.retention_bytes,
@@ -50,6 +58,23 @@ async def apply_retention(job: Job) -> None:
     if start > manifest.start_offset:
         archive.manifest = await job.start_at(manifest, start)
         archive.is_changed = True
+
+
+async def _date_by_upload(
+    job: Job, segments: list[Segment], local_start: int, expired_before_ms: int
+) -> None:
+    """Let the oldest segments age from their upload if they seem expired but `may_hide_timestamps`."""
+    timeout_s = job.context.settings().segment_timeout_s
+    for at, segment in enumerate(segments):
+        if segment.next_offset > local_start or segment.max_timestamp >= expired_before_ms:
+            return
+        if may_hide_timestamps(segments, at):
+            with suppress(ObjectMissing):
+                key = job.led.partition.segment_key(segment.name)
+                uploaded_ms = await job.store.modified_ms(key, timeout_s=timeout_s)
+                if uploaded_ms >= expired_before_ms:
+                    segments[at] = segment._replace(max_timestamp=uploaded_ms)
+                    return
 
 
 async def delete_replaced(job: Job) -> None:

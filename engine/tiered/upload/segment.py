@@ -19,6 +19,7 @@ from engine.storage.scan import checked_batches
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 from engine.tiered.manifest import Segment, encode_aborted
 from engine.wire.batch_header import BatchHeader
+from engine.wire.records import newest_timestamp
 
 INDEX_INTERVAL_BYTES = 64 << 10
 """Minimum number of bytes between two entries of a segment's index."""
@@ -44,8 +45,8 @@ class Range(NamedTuple):
     first_offset: int
     """Base offset of the first batch; below `start` if `start` is inside that batch."""
     parts: tuple[Part, ...]
-    created_ms: int
-    """The fallback timestamp for records that have none."""
+    written_ms: int
+    """The time of the last write, from which the range ages if no record has a timestamp."""
     aborted: Sequence[tuple[int, int, int]]
     """Aborted transactions as (producer ID, first offset, marker offset)."""
     archiver_term: int
@@ -89,8 +90,15 @@ async def upload(
         await store.put_parts(partition.segment_key(name), _pieces(files, log_range), timeout_s=timeout_s)
     else:
         await store.put(partition.segment_key(name), b"", timeout_s=timeout_s)
-    newest = examined.max_timestamp if examined.max_timestamp >= 0 else log_range.created_ms
-    return Segment(name, examined.base_timestamp, newest, len(aborted))
+    return dated_segment(name, examined.base_timestamp, examined.max_timestamp, log_range, len(aborted))
+
+
+def dated_segment(
+    name: SegmentName, first: int, newest: int, log_range: Range, aborted_bytes: int
+) -> Segment:
+    """Return the manifest entry for a range whose first batch and newest record have these timestamps, or -1."""
+    newest = newest if newest >= 0 else log_range.written_ms
+    return Segment(name, first if first > 0 else newest, newest, aborted_bytes)
 
 
 def open_files(log_range: Range) -> list[OpenFile]:
@@ -132,10 +140,11 @@ def _summarize(files: Sequence[OpenFile], log_range: Range) -> _SegmentSummary:
     for at, header, batch in checked_range(files, log_range):
         if log_range.is_compacted:
             checksum = crc32(batch, checksum)
+        timestamp = newest_timestamp(batch, header)
         if not len(starts.positions):
-            term, base_timestamp = header.leader_epoch, header.max_timestamp
+            term, base_timestamp = header.leader_epoch, timestamp
         starts.add(header.base_offset, at, newest)
-        newest = max(newest, header.max_timestamp)
+        newest = max(newest, timestamp)
     return _SegmentSummary(starts, term, base_timestamp, newest, checksum)
 
 

@@ -9,6 +9,7 @@ from engine.objectstore.errors import StoreError
 from engine.storage.errors import CorruptFile
 from engine.storage.log import Log
 from engine.storage.read_plan import LogRead
+from engine.storage.retention import last_write_ms
 from engine.storage.segment import Segment as LocalFile
 from engine.tiered.manifest import Segment
 from engine.tiered.upload.plan import LocalSegment, next_upload
@@ -95,7 +96,7 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
     led, context = job.led, job.context
     log, is_compacted = led.log, led.log.config.compacted
     first = max(start, log.local_start_offset)
-    parts, created_ms, next_offset, first_offset = [], 0, first, -1
+    parts, written_ms, next_offset, first_offset = [], 0, first, -1
     held = []  # keep the files open so that their inodes are not reused
     for local, read in local_reads(log, first, end):
         next_offset = read.next_offset
@@ -108,7 +109,7 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
             parts.append(Part(local.path, inode, part.position, part.length))
             held.append(part.file)
             first_offset = read.first_base_offset if first_offset < 0 else first_offset
-        created_ms = max(created_ms, local.created_ms)
+        written_ms = max(written_ms, last_write_ms(log.segments, log.segment_number(local.base_offset)))
     if next_offset <= start or (not parts and not is_compacted):
         raise StoreError(f"cannot read offsets {first} to {end} from the local log")
     log_range = Range(
@@ -116,7 +117,7 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
         end=next_offset,
         first_offset=first_offset,
         parts=tuple(parts),
-        created_ms=created_ms,
+        written_ms=written_ms,
         aborted=led.aborted(start, next_offset),
         archiver_term=led.term,
         is_compacted=is_compacted,

@@ -51,7 +51,7 @@ class FaultyStore:
     def __init__(self, rng, clock):
         self.objects = {}
         self.clock = clock
-        self.modified_ms = {}
+        self.written_ms = {}
         self.merged = 0
         self.rng = rng
         self.faults = 0.0
@@ -66,7 +66,7 @@ class FaultyStore:
             await self._maybe_fail()
         assert self.objects.get(key, data) == data, f"{key} is overwritten with other bytes"
         self.objects[key] = bytes(data)
-        self.modified_ms[key] = self.clock.wall_ms()
+        self.written_ms[key] = self.clock.wall_ms()
         await self._maybe_fail()
 
     async def create(self, key, data, *, timeout_s):
@@ -74,7 +74,7 @@ class FaultyStore:
         is_new = key not in self.objects
         if is_new:
             self.objects[key] = bytes(data)
-            self.modified_ms[key] = self.clock.wall_ms()
+            self.written_ms[key] = self.clock.wall_ms()
         await self._maybe_fail()
         return is_new
 
@@ -92,6 +92,10 @@ class FaultyStore:
     async def size(self, key, *, timeout_s):
         return len(await self.get(key, timeout_s=timeout_s))
 
+    async def modified_ms(self, key, *, timeout_s):
+        await self.get(key, timeout_s=timeout_s)
+        return self.written_ms[key]
+
     async def delete(self, keys, *, timeout_s):
         for key in keys:
             await self._maybe_fail()
@@ -100,7 +104,7 @@ class FaultyStore:
     async def list(self, folder, *, timeout_s):
         await self._maybe_fail()
         yield [
-            ObjectInfo(key, len(data), self.modified_ms[key])
+            ObjectInfo(key, len(data), self.written_ms[key])
             for key, data in self.objects.items()
             if key.startswith(folder)
         ]

@@ -87,7 +87,7 @@ def test_placeholder_keeps_the_batch_header_and_restores_the_batch(
     with pytest.raises(DecodeError):
         first_record_at_timestamp(stub, 0, 0)
     with pytest.raises(Exception, match="record"):
-        check_body(stub, 61, header.record_count, None)
+        check_body(stub, 61, header.record_count, 0, None)
     with pytest.raises(CorruptFile):
         restored(bytearray(batch[:-1]) + b"\0\1", actual, header)
 
@@ -122,7 +122,7 @@ class CloudSimulation(Simulation):
         data = b"other" + b"".join(batches)
         identity = object_id(self.clock.wall_ms(), self.random.randbytes(8))
         key = FOLDER + identity.hex()
-        self.store.objects[key], self.store.modified_ms[key] = data, self.clock.wall_ms()
+        self.store.objects[key], self.store.written_ms[key] = data, self.clock.wall_ms()
         if self.random.random() < 0.2:
             return  # the broker was killed before it appended them
         position = 5

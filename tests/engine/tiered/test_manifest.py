@@ -20,6 +20,7 @@ from engine.tiered.manifest import (
     decode_segments,
     encode_aborted,
     find,
+    time_candidates,
 )
 from tests.support.properties import examples
 
@@ -94,11 +95,13 @@ def test_manifest_round_trips_and_finds_each_added_offset(history, term, number)
 
 @settings(max_examples=examples(10))
 @given(histories(), TIMES)
-def test_find_time_returns_the_first_entry_at_or_after_the_timestamp(history, timestamp):
+def test_time_candidates_include_every_entry_at_or_after_the_timestamp(history, timestamp):
     manifest, _, _ = history
-    entries = (*manifest.spillovers, *manifest.segments)
-    later = [entry for entry in entries if entry.max_timestamp >= timestamp]
-    assert manifest.find_time(timestamp) == (later[0] if later else None)
+    later = [entry for entry in manifest.entries if entry.max_timestamp >= timestamp]
+    candidates = time_candidates(manifest.entries, timestamp)
+    assert [entry for entry in candidates if entry in later] == later
+    if all(entry.base_timestamp > 0 for entry in manifest.entries):
+        assert candidates == later
 
 
 def test_a_segment_that_leaves_a_gap_is_refused():

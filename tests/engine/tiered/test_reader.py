@@ -79,7 +79,6 @@ def test_remote_reads_return_the_original_batches(
     records = [
         (record.offset, record.timestamp, parse_header(batch).leader_epoch)
         for batch in expected
-        if not parse_header(batch).is_control
         for record in iter_records(batch)
         if record.offset >= offset and record.timestamp >= timestamp
     ]

@@ -29,7 +29,8 @@ from engine.wire.records import (
     NewRecord,
     build_batch,
     build_control_batch,
-    check_records,
+    check_body,
+    decompressed_records,
     iter_records,
     read_marker,
     rebuild_batch,
@@ -44,6 +45,13 @@ payloads = st.none() | st.binary(max_size=60)
 headers = st.lists(st.tuples(st.text(max_size=8), payloads), max_size=3)
 times = st.integers(0, 2**42)
 new_records = st.lists(st.builds(NewRecord, payloads, payloads, headers, times), min_size=1, max_size=8)
+
+
+def check_records(batch, key_required=None):
+    header = parse_header(batch)
+    check_body(
+        decompressed_records(batch, header), 0, header.record_count, header.base_timestamp, key_required
+    )
 
 
 @CODECS

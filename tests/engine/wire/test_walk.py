@@ -54,14 +54,15 @@ def test_compiled_and_interpreted_walks_agree(records, data):
     del batch[len(batch) - data.draw(st.sampled_from([0, 0, 1, 5])) :]
     count = len(records) + data.draw(st.sampled_from([0, 0, 0, 1, -1, 2**31]))
     key = data.draw(st.sampled_from([None, "needs a key"]))
-    result = outcome(lambda: check_body(batch, HEADER_BYTES, count, key))
-    assert result == outcome(lambda: RECORDS.check_body(batch, HEADER_BYTES, count, key))
+    base = data.draw(times | st.sampled_from([-1, 2**63 - 1, -(2**63)]))
+    result = outcome(lambda: check_body(batch, HEADER_BYTES, count, base, key))
+    assert result == outcome(lambda: RECORDS.check_body(batch, HEADER_BYTES, count, base, key))
     since = data.draw(times)
     assert outcome(lambda: first_record_at_timestamp(batch, since, 0)) == outcome(
         lambda: RECORDS.first_record_at_timestamp(batch, since, 0)
     )
     assert outcome(lambda: check_stored(batch)) == outcome(lambda: RECORDS.check_stored(batch))
-    if result is None and key is None and count == len(records):
+    if isinstance(result, tuple) and key is None and count == len(records):
         assert len(list(iter_records(batch))) == count  # an accepted batch can be read
 
 
@@ -80,8 +81,16 @@ def test_first_since_finds_the_first_record_at_or_after_a_timestamp(records, sta
     assert first_record_at_timestamp(batch, since, 10 + start) == expected
 
 
+@given(st.lists(times | st.just(-1), min_size=1, max_size=6))
+def test_walk_finds_the_oldest_and_newest_timestamp(timestamps):
+    batch = build_batch([NewRecord(None, None, (), each) for each in timestamps])
+    oldest = min((each for each in timestamps if each != -1), default=python_walk.LONG_MAX)
+    assert check_body(batch, HEADER_BYTES, len(timestamps), timestamps[0], None) == (oldest, max(timestamps))
+    assert check_stored(batch) == max(timestamps)
+
+
 @given(st.binary(max_size=60), st.integers(0, 2**31 - 1))
 def test_walk_of_arbitrary_bytes_stays_in_bounds_or_fails(body, count):
-    status, at, *_ = python_walk.walk(body, 0, 0, -1, count, python_walk.DENSE, 0)
+    status, at, *_ = python_walk.walk(body, 0, 0, -1, count, python_walk.DENSE, 0, 0)
     assert status <= 0
     assert status < 0 or (at <= len(body) and count * 7 <= len(body))

@@ -5,7 +5,7 @@ import time
 
 from crc32c import crc32c
 
-from engine.wire.batch_header import ATTRIBUTES_AT, CRC_AT, HEADER_BYTES
+from engine.wire.batch_header import ATTRIBUTES_AT, CRC_AT, HEADER_BYTES, stamp_max_timestamp
 from engine.wire.compression import compress
 from engine.wire.records import build_batch
 
@@ -27,6 +27,12 @@ def valid_batch(*values: bytes, codec: int = 0) -> bytes:
     return bytes(
         build_batch([(b"k", value) for value in values], codec=codec, timestamp_ms=int(time.time() * 1000))
     )
+
+
+def without_max_timestamp(batch: bytearray) -> bytearray:
+    """Return the batch as Sarama before 1.45.1 sends it."""
+    stamp_max_timestamp(batch, 0, -1)
+    return batch
 
 
 def malformed_batches(codec: int) -> dict[str, bytes]:

@@ -4,11 +4,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from engine.model.topic_config import TopicConfig
+from engine.partition.append_checks import BatchRules, check_batch
 from engine.transforms.code import Code, Language, Limits, Problem, TransformError
 from engine.transforms.worker.outputs import RECORDS_MAX, OutputRecord, Outputs, payload
 from engine.wire.compression import decompress
 from engine.wire.packed_batch import pack_batch
-from engine.wire.records import check_records, iter_records
+from engine.wire.records import iter_records
 from tests.support.properties import examples
 
 DATA = st.none() | st.binary(max_size=200)
@@ -31,7 +33,7 @@ def test_packed_records_decode_in_order(records, batch_bytes):
     actual = {0: [], 1: []}
     for head, body in zip(packed.finish(), packed.bodies, strict=True):
         batch = pack_batch(body, head["record_count"], codec=4, timestamp_ms=5)
-        check_records(batch)  # as the leader of the output partition does
+        check_batch(batch, BatchRules(TopicConfig()), 9, 5)  # as the leader of the output partition does
         assert (
             head["record_count"] == 1 or len(decompress(4, body)) <= batch_bytes + 20 * head["record_count"]
         )
