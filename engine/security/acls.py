@@ -1,14 +1,15 @@
 """Kafka ACLs and their evaluation, without I/O.
 
 An ACL allows or denies one operation on the resources that match its pattern, for one principal or all
-(``User:*``), from one host or all (``*``). A deny takes precedence, and an operation without a matching allow
+(``User:*``), from one host, a range, or all (``*``). A deny takes precedence, and an operation without a matching allow
 is denied.
 """
 
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import IntEnum
-from ipaddress import IPv6Address, ip_address
+from functools import lru_cache
+from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 ANY = 1
 """Filter value that matches any value of the field."""
@@ -93,15 +94,18 @@ class Acl:
     principal: str
     """``User:alice``, or ``User:*`` for all clients, including anonymous ones."""
     host: str
-    """An IP address normalized by `normalize_host`, or an asterisk."""
+    """An IP address normalized by `normalize_host`, a range in CIDR notation, or an asterisk."""
     operation: int
     permission: int
 
     def applies_to_client(self, principal: str, host: str, roles: Collection[str] = ()) -> bool:
         """Return whether the ACL applies to this client. `roles` lists its role principals."""
-        return self.host in {host, "*"} and (
-            self.principal in {principal, WILDCARD_PRINCIPAL} or self.principal in roles
-        )
+        is_principal = self.principal in {principal, WILDCARD_PRINCIPAL} or self.principal in roles
+        return is_principal and self.applies_to_host(host)
+
+    def applies_to_host(self, host: str) -> bool:
+        """Return whether the ACL applies to a normalized address, or to every address of a range."""
+        return self.host in {host, "*"} or ("/" in self.host and _contains(self.host, host))
 
     def applies_to_operation(self, operation: Operation) -> bool:
         """Return whether the ACL denies the operation, or allows it directly or by implication."""
@@ -156,6 +160,40 @@ def normalize_host(text: str) -> str:
     if isinstance(address, IPv6Address) and address.ipv4_mapped is not None:
         address = address.ipv4_mapped
     return str(address)
+
+
+def normalize_acl_host(text: str) -> str:
+    """Return an ACL's host as it is stored. As in Apache Kafka, a range stays as written. Raises ValueError."""
+    if text == "*":
+        return text
+    if "/" not in text:
+        return normalize_host(text)
+    address, _, length = text.partition("/")
+    # Clients are compared by normalized address, so a range of IPv4-mapped addresses would never match.
+    if (
+        not length.isdecimal()
+        or len(length) > 3
+        or "%" in address
+        or (":" in normalize_host(address)) != (":" in address)
+    ):
+        raise ValueError(f"{text!r} is not in CIDR notation")
+    ip_network(text, strict=False)
+    return text
+
+
+@lru_cache(maxsize=4_096)
+def _network(text: str) -> IPv4Network | IPv6Network | None:
+    try:
+        return ip_network(text.partition("%")[0], strict=False)
+    except ValueError:
+        return None
+
+
+def _contains(cidr: str, host: str) -> bool:
+    outer, inner = _network(cidr), _network(host)
+    if outer is None or inner is None:
+        return False
+    return inner.network_address in outer and inner.prefixlen >= outer.prefixlen
 
 
 def are_enforced(*, switch: bool | None, sasl: bool, superusers: Collection[str]) -> bool:

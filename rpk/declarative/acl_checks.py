@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from engine.security.acls import normalize_host
+from engine.security.acls import normalize_acl_host
 from engine.security.roles import principal_error
 from engine.security.user_names import user_name_error
 from rpk.client.kafka import client as kafka
@@ -42,10 +42,12 @@ def _invalid_acls(desired: Desired, observed: Observed) -> Iterator[Refusal]:
         if is_new and acl.principal not in accepted and (problem := principal_error(acl.principal or "")):
             yield Refusal("acls", acl, problem, "correct the principal", ("principal",))
         try:
-            host = "*" if acl.host == "*" else normalize_host(acl.host or "")
+            host = normalize_acl_host(acl.host or "")
         except ValueError:
             if is_new:
-                yield Refusal("acls", acl, "is not an IP address", 'use one address, or "*"', ("host",))
+                yield Refusal(
+                    "acls", acl, "is not an IP address", 'use an address, a CIDR range, or "*"', ("host",)
+                )
             continue
         if host != acl.host:  # the ACL would never match, and pruning would delete it as undeclared
             problem = f"the cluster writes this address as {host}"

@@ -177,7 +177,7 @@ class Access:
         for acl in self.index.acls:
             fits = (
                 acl.principal in {principal, WILDCARD_PRINCIPAL} or acl.principal in roles,
-                acl.host in {host, ANY_HOST},
+                acl.applies_to_host(host),
                 acl.resource_type == access_request.resource_type,
                 matches_resource_name(acl, access_request.name),
                 acl.applies_to_operation(access_request.operation),

@@ -13,7 +13,7 @@ from engine.security.acls import (
     Pattern,
     Permission,
     Resource,
-    normalize_host,
+    normalize_acl_host,
 )
 from engine.security.roles import principal_error
 from engine.wire.error_codes import ErrorCode
@@ -76,7 +76,7 @@ def acl_error(acl: Acl) -> str | None:
     if (reason := principal_error(acl.principal)) is not None:
         return reason
     try:
-        is_plain = acl.host == "*" or normalize_host(acl.host) == acl.host
+        is_plain = normalize_acl_host(acl.host) == acl.host
     except ValueError:
         is_plain = False
-    return None if is_plain else "an ACL's host is one IP address, or * for all"
+    return None if is_plain else "an ACL's host is an IP address, a range such as 10.0.0.0/8, or * for all"

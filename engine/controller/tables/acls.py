@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, field
 from msgspec import convert
 
 from engine.controller.tables.records import Json, Record, RecordKind
-from engine.controller.tables.versions import ACLS, FEATURES, REGISTRY_ACLS, ROLES
+from engine.controller.tables.versions import ACLS, CIDR_ACLS, FEATURES, REGISTRY_ACLS, ROLES
 from engine.security.acls import REGISTRY_RESOURCES, Acl, AclIndex
 from engine.security.roles import ROLE_TYPE
 
@@ -40,9 +40,11 @@ class AclRemoved:
 
 
 def _needs(record: Record) -> int:
-    """Return the cluster version that the record needs. Older brokers would ignore deny ACLs for roles or
-    registry resources.
+    """Return the cluster version that the record needs. Older brokers would ignore deny ACLs for roles,
+    registry resources or address ranges.
     """
+    if isinstance(record, AclAdded) and "/" in record.acl.host:
+        return FEATURES[CIDR_ACLS]
     if isinstance(record, AclAdded) and record.acl.resource_type in REGISTRY_RESOURCES:
         return FEATURES[REGISTRY_ACLS]
     is_role = isinstance(record, AclAdded) and record.acl.principal.startswith(f"{ROLE_TYPE}:")

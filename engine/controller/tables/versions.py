@@ -34,6 +34,8 @@ Until then an upgrade can be rolled back.
 | 23 | liveness and gossip through one hub per host | host_hubs |
 | 24 | static members of streams groups | static_streams_members |
 | 24 | changes to single items of list properties, merged by the controller | list_edits |
+| 24 | the cluster property default_min_insync_replicas | min_insync_default |
+| 24 | ACL hosts in CIDR notation | cidr_acls |
 """
 
 from collections.abc import Iterable
@@ -89,6 +91,8 @@ TRIM_MARKS = "trim_marks"
 HOST_HUBS = "host_hubs"
 ON_WRITE = "on_write_transforms"
 LIST_EDITS = "list_edits"
+MIN_INSYNC_DEFAULT = "min_insync_default"
+CIDR_ACLS = "cidr_acls"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
 FEATURES = {
     HOST_SHARDS: 15,
@@ -120,6 +124,8 @@ FEATURES = {
     HOST_HUBS: 23,
     ON_WRITE: 23,
     LIST_EDITS: 24,
+    MIN_INSYNC_DEFAULT: 24,
+    CIDR_ACLS: 24,
     STATIC_STREAMS_MEMBERS: 24,
 }
 """Feature → the version that introduced it."""

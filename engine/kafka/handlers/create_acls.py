@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.controller.errors import ControllerError
 from engine.kafka.dispatch import ColdApi
-from engine.security.acls import Acl, normalize_host
+from engine.security.acls import Acl, normalize_acl_host
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
@@ -38,10 +38,8 @@ async def handle(request: "CreateAclsRequest", context: "RequestContext") -> Map
 
 def _host(text: str) -> str:
     """Normalize an IP address to the form used for client addresses. Invalid hosts are rejected later."""
-    if text == "*":
-        return text
     try:
-        return normalize_host(text)
+        return normalize_acl_host(text)
     except ValueError:
         return text
 
@@ -51,5 +49,7 @@ API = ColdApi(
     versions=(1, 3),
     handle=handle,
     kips=(140, 290),
-    deviations=("hosts that are not IP addresses, and unsupported principal types, return INVALID_REQUEST",),
+    deviations=(
+        "hosts that are neither IP addresses nor CIDR ranges, and unsupported principal types, return INVALID_REQUEST",
+    ),
 )

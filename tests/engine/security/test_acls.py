@@ -214,3 +214,27 @@ def test_host_addresses_are_normalized():
 )
 def test_enforcement_depends_on_the_switch_sasl_and_superusers(switch, sasl, superusers, enforced):
     assert are_enforced(switch=switch, sasl=sasl, superusers=superusers) is enforced
+
+
+@pytest.mark.parametrize(
+    ("cidr", "inside", "outside"),
+    [
+        (
+            "10.0.0.1/8",
+            ["10.0.0.0", "10.255.255.255", "10.1.0.0/16"],
+            ["11.0.0.0", "10.0.0.0/7", "::a00:1", "*", ""],
+        ),
+        ("0.0.0.0/0", ["1.2.3.4"], ["::1"]),
+        ("fe80::/10", ["fe80::1", "fe80::1%eth0"], ["fec0::1", "10.0.0.1"]),
+    ],
+)
+def test_a_denied_address_range_covers_exactly_its_addresses(cidr, inside, outside):
+    index = AclIndex()
+    target = {"resource_type": Resource.TOPIC, "resource_name": "t", "pattern": Pattern.LITERAL}
+    for host, permission in (("*", Permission.ALLOW), (cidr, Permission.DENY)):
+        index.add(
+            Acl(**target, principal="User:a", host=host, operation=Operation.READ, permission=permission)
+        )
+    assert [
+        host for host in inside + outside if index.allow("User:a", host, Operation.READ, Resource.TOPIC, "t")
+    ] == outside

@@ -150,11 +150,11 @@ def test_legacy_acl_commands_and_flags_work(invoke, broker, monkeypatch):
     assert (granted.status, granted.stdout) == (0, 'Created user "app".\n')
     assert invoke("acl", "user", "list", "--no-headers").stdout.split() == ["admin", "app"]
     words = ("acl", "create", "--operation", "read", "--allow-principal", '"CN=app,OU=shop"')
-    partly = invoke(*words, "--topic", "t,app-*", "--allow-host", "*,10.0.0.0/8")
+    partly = invoke(*words, "--topic", "t,app-*", "--allow-host", "*,example.com")
     assert partly.status == 1
     header, *rows = partly.stdout.splitlines()
     assert header.split()[-1] == "ERROR"
-    assert [("one IP address" in row) for row in rows] == [False, True, False, True]
+    assert [("an IP address" in row) for row in rows] == [False, True, False, True]
     assert "to match a prefix, use app- with --resource-pattern-type prefixed" in partly.stderr
     listed = json.loads(invoke("acl", "list", "-f", "--topic", "t", "--format", "json").stdout)
     assert [each["resource_name"] for each in listed["filters"]] == ["t"]

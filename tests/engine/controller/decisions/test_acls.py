@@ -43,7 +43,11 @@ def test_acls_are_created_once_and_deleted_by_filter(state):
         {"principal": "RedpandaRole:*"},
         {"principal": "RedpandaRole:"},
         {"principal": "Group:ops"},
-        {"host": "10.0.0.0/8"},
+        {"host": "10.0.0.0/33"},
+        {"host": "10.0.0.0/"},
+        {"host": "10.0.0.0/255.0.0.0"},
+        {"host": "10.0/8"},
+        {"host": "::ffff:10.0.0.0/104"},
         {"host": "::ffff:10.0.0.1"},
     ],
 )
@@ -51,6 +55,14 @@ def test_invalid_acls_are_rejected(state, fields):
     (outcome,) = execute(state, CreateAcls(acls=(acl(**fields),))).acls
     assert outcome.error is ErrorCode.INVALID_REQUEST
     assert not state.acls.index.acls
+
+
+def test_address_ranges_need_cluster_version_24():
+    command = CreateAcls(acls=(acl(host="10.0.0.1/8"), acl(host="2001:db8::/32")))
+    assert "upgrade all brokers" in execute(single_broker_cluster(23), command).refusal
+    assert [record.acl for record in execute(single_broker_cluster(24), command).records] == list(
+        command.acls
+    )
 
 
 def test_delete_limits_filters_without_a_resource_name_only(state):
