@@ -112,6 +112,14 @@ def config_entry(row, **more: str | None) -> str:
     return entry(row.name, row.documentation.partition(WITHOUT_EFFECT)[0], facts | more)
 
 
+def inert_table(rows) -> str:
+    """Render the topic configs or group configs that have no effect."""
+    return table(
+        ("Config", "Type", "Valid values", "Why it has no effect"),
+        ((code(r.name), r.type, config_values(r.validate), escape(r.inert)) for r in rows if r.inert),
+    )
+
+
 def topic_configs() -> list[str]:
     rows = sorted(TOPIC_PROPERTIES.values(), key=lambda row: row.name)
     return [
@@ -125,18 +133,18 @@ def topic_configs() -> list[str]:
         ),
         "## Accepted without effect",
         "These configs are validated and stored so that tools written for Kafka or Redpanda can set them.",
-        table(
-            ("Config", "Type", "Valid values", "Why it has no effect"),
-            ((code(r.name), r.type, config_values(r.validate), escape(r.inert)) for r in rows if r.inert),
-        ),
+        inert_table(rows),
     ]
 
 
 def group_configs() -> list[str]:
+    rows = sorted(GROUP_PROPERTIES.values(), key=lambda row: row.name)
     return [
         "Configs of one consumer, share or streams group, set with IncrementalAlterConfigs on a `GROUP` resource.",
         "## Configs",
-        *(config_entry(row) for _, row in sorted(GROUP_PROPERTIES.items())),
+        *(config_entry(row) for row in rows if row.inert is None),
+        "## Accepted without effect",
+        inert_table(rows),
     ]
 
 

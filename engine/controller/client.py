@@ -80,7 +80,7 @@ from engine.controller.submissions import Submission, record_submission
 from engine.controller.tables.mounts import MountChanged, MountedTopic
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
-from engine.controller.tables.versions import LIST_EDITS
+from engine.controller.tables.versions import LIST_EDITS, MIN_INSYNC_DEFAULT
 from engine.controller.writer import Writer
 from engine.model.ids import NO_TOPIC_ID, ProducerId, TopicId
 from engine.model.topic_name import STATE_TOPICS
@@ -96,6 +96,7 @@ LEADERS_WAIT_S_MAX = 5.0
 PARTITIONS_PER_ITERATION = 1_000
 """New partitions whose leaders are looked up per event loop iteration."""
 ARCHIVE_ATTEMPTS_MAX = 10
+MIN_INSYNC = "default_min_insync_replicas"
 
 
 class ControllerClient(ControllerQueries):
@@ -246,6 +247,11 @@ class ControllerClient(ControllerQueries):
         This broker's copy of the properties may be stale. Callers must neither omit a change that seems to be in
         effect already, nor compute a list from that copy instead of passing `edits`.
         """
+        # Checked here, because a leader of an earlier release would store it as an unknown property.
+        if upserts.get(MIN_INSYNC, 1) != 1 and not self.state.features.has(MIN_INSYNC_DEFAULT):
+            raise CommandRefused(
+                f"{MIN_INSYNC}: some brokers run a release that ignores it: upgrade them first"
+            )
         command = SetClusterConfig(
             upserts=dict(upserts), removes=tuple(removes), is_first_start=is_first_start
         )

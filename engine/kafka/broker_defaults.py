@@ -16,8 +16,9 @@ from engine.config.list_edits import ListEdit
 from engine.controller.decisions.commands import ConfigOperation, TopicConfigChanges
 from engine.controller.errors import ControllerError
 from engine.controller.tables.records import as_json
-from engine.model.config_value import INT_MAX
+from engine.model.config_value import INT_MAX, LONG_MAX
 from engine.model.topic_config import format_topic_config
+from engine.model.topic_properties import DAY_MS
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -36,6 +37,14 @@ class BrokerConfig(NamedTuple):
     """The value reported when the property is null."""
 
 
+class IgnoredConfig(NamedTuple):
+    """A Kafka broker config without effect. DescribeConfigs always reports `value`."""
+
+    type: str
+    value: str
+    reason: str
+
+
 BROKER_CONFIGS: Mapping[str, BrokerConfig] = MappingProxyType(
     {
         "log.segment.bytes": BrokerConfig("log_segment_size", "int"),
@@ -46,6 +55,8 @@ BROKER_CONFIGS: Mapping[str, BrokerConfig] = MappingProxyType(
         "log.message.timestamp.type": BrokerConfig("log_message_timestamp_type", "string"),
         "log.message.timestamp.before.max.ms": BrokerConfig("log_message_timestamp_before_max_ms", "long"),
         "log.message.timestamp.after.max.ms": BrokerConfig("log_message_timestamp_after_max_ms", "long"),
+        "log.cleaner.delete.retention.ms": BrokerConfig("tombstone_retention_ms", "long", unset=str(DAY_MS)),
+        "min.insync.replicas": BrokerConfig("default_min_insync_replicas", "int"),
         "message.max.bytes": BrokerConfig("kafka_batch_max_bytes", "int"),
         "compression.type": BrokerConfig("log_compression_type", "string"),
         "max.connections": BrokerConfig("kafka_connections_max", "int", unset=str(INT_MAX)),
@@ -116,18 +127,30 @@ _LEADER_THROTTLES_REASON = (
     "partition moves are throttled by the sending broker's leader.replication.throttled.rate"
 )
 _NO_TICKET_RENEWAL_REASON = "brokers only validate Kerberos tickets and hold none to renew"
-IGNORED_CONFIGS: Mapping[str, str] = MappingProxyType(
+_THREAD_POOL = IgnoredConfig("int", "1", "a broker has no such thread pool; it scales by shards")
+IGNORED_CONFIGS: Mapping[str, IgnoredConfig] = MappingProxyType(
     {
         # Kafka's tools set these two during a reassignment and clear them afterwards.
-        "follower.replication.throttled.rate": _LEADER_THROTTLES_REASON,
-        "replica.alter.log.dirs.io.max.bytes.per.second": _LEADER_THROTTLES_REASON,
-        "sasl.kerberos.kinit.cmd": _NO_TICKET_RENEWAL_REASON,
-        "sasl.kerberos.min.time.before.relogin": _NO_TICKET_RENEWAL_REASON,
-        "sasl.kerberos.ticket.renew.jitter": _NO_TICKET_RENEWAL_REASON,
-        "sasl.kerberos.ticket.renew.window.factor": _NO_TICKET_RENEWAL_REASON,
+        "follower.replication.throttled.rate": IgnoredConfig("long", str(LONG_MAX), _LEADER_THROTTLES_REASON),
+        "replica.alter.log.dirs.io.max.bytes.per.second": IgnoredConfig(
+            "long", str(LONG_MAX), _LEADER_THROTTLES_REASON
+        ),
+        "sasl.kerberos.kinit.cmd": IgnoredConfig("string", "/usr/bin/kinit", _NO_TICKET_RENEWAL_REASON),
+        "sasl.kerberos.min.time.before.relogin": IgnoredConfig("long", "60000", _NO_TICKET_RENEWAL_REASON),
+        "sasl.kerberos.ticket.renew.jitter": IgnoredConfig("double", "0.05", _NO_TICKET_RENEWAL_REASON),
+        "sasl.kerberos.ticket.renew.window.factor": IgnoredConfig("double", "0.8", _NO_TICKET_RENEWAL_REASON),
+        "unclean.leader.election.enable": IgnoredConfig(
+            "boolean", "false", "Raft elects only replicas that have every committed record"
+        ),
+        "background.threads": _THREAD_POOL,
+        "log.cleaner.threads": _THREAD_POOL,
+        "num.io.threads": _THREAD_POOL,
+        "num.network.threads": _THREAD_POOL,
+        "num.recovery.threads.per.data.dir": _THREAD_POOL,
+        "num.replica.fetchers": _THREAD_POOL,
     }
 )
-"""Dynamic Kafka broker configs that are accepted but have no effect, each with the reason."""
+"""Dynamic Kafka broker configs that are accepted, but neither stored nor applied."""
 
 
 class BrokerConfigRefused(Exception):
@@ -143,7 +166,7 @@ async def alter_brokers(
 ) -> tuple[ErrorCode, str | None]:
     """Atomically set and unset configs of one broker, or of all brokers if the resource name is empty."""
     reasons = dict.fromkeys(
-        IGNORED_CONFIGS[change.name] for change in update.changes if change.name in IGNORED_CONFIGS
+        IGNORED_CONFIGS[change.name].reason for change in update.changes if change.name in IGNORED_CONFIGS
     )
     message = f"accepted without effect: {'; '.join(reasons)}" if reasons else None
     try:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from engine.config.broker_overrides import BROKER_OVERRIDES
 from engine.config.cluster_config import overrides_of
-from engine.kafka.broker_defaults import BROKER_CONFIGS, BrokerConfig
+from engine.kafka.broker_defaults import BROKER_CONFIGS, IGNORED_CONFIGS, BrokerConfig
 from engine.model.group_config import GROUP_PROPERTIES
 from engine.model.state_topic_policy import with_safe_policy
 from engine.model.topic_config import (
@@ -16,6 +16,7 @@ from engine.model.topic_config import (
     effective_value,
     format_topic_config,
 )
+from engine.model.topic_properties import WITHOUT_EFFECT
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
@@ -52,7 +53,8 @@ def topic_entries(
     """Yield a topic's configs in the order of `TOPIC_PROPERTIES`. `cluster` holds the effective, typed
     cluster properties.
 
-    Configs that have no default, or that are accepted but ignored, are omitted unless the topic sets them.
+    Unset configs are included, because clients look a config up before they set it. Values are never null, and
+    the cluster accepts them all, so that a client can create a topic from them.
     """
     configs = with_safe_policy(topic.name, topic.configs)
     for name, entry in TOPIC_PROPERTIES.items():
@@ -68,7 +70,7 @@ def topic_entries(
             )
             continue
         override = configs.get(name)
-        if override is None and (entry.default is None or entry.effect == "ignored"):
+        if override is None and (entry.default is None or entry.since > controller.state.features.version):
             continue
         synonyms = list(_synonyms(entry, override, controller, cluster))
         yield ConfigEntry(
@@ -140,6 +142,15 @@ def broker_entries(services: "Services") -> Iterator[ConfigEntry]:
     overrides = overrides_of(controller.cluster_config.get(BROKER_OVERRIDES), services.node_id)
     for name, config in BROKER_CONFIGS.items():
         yield _cluster_entry(services, controller, name, config, is_overridden=config.property in overrides)
+    for name, ignored in IGNORED_CONFIGS.items():
+        yield ConfigEntry(
+            name=name,
+            value=ignored.value,
+            source=SOURCE_DEFAULT,
+            type=TYPES[ignored.type],
+            documentation=f"An Apache Kafka broker config.{WITHOUT_EFFECT}{ignored.reason}.",
+            synonyms=((name, ignored.value, SOURCE_DEFAULT),),
+        )
     yield _static_entry("log.dirs", str(node.data_directory), "The data directory.")
     for name in ("broker.id", "node.id"):
         yield _static_entry(name, str(services.node_id), "The broker's id.", "int")

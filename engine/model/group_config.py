@@ -8,17 +8,19 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from engine.model.config_value import (
+    INT_MAX,
     ConfigValue,
     InvalidConfig,
     Validator,
     boolean,
     integer,
+    matching,
     one_of,
     refuse,
     shown,
 )
 from engine.model.topic_name import topic_name_error
-from engine.model.topic_properties import PropertyType
+from engine.model.topic_properties import WITHOUT_EFFECT, PropertyType
 
 DAY_MS = 86_400_000
 GROUP_CONFIGS_MAX = 10_000
@@ -37,6 +39,8 @@ class GroupProperty:
     documentation: str
     cluster_default: str | None = None
     """The cluster property that supplies the default."""
+    inert: str | None = None
+    """Why the config has no effect; None if it has one."""
 
 
 BY_DURATION = "by_duration:"
@@ -76,6 +80,22 @@ def _dead_letter_queue(name: str, raw: str) -> ConfigValue:
         raise refuse(name, raw, f"empty, or a topic name with the prefix {DEAD_LETTER_PREFIX!r}")
     return value
 
+
+def _inert(
+    name: str, kind: PropertyType, default: ConfigValue, validate: Validator, reason: str
+) -> GroupProperty:
+    return GroupProperty(
+        name=name,
+        type=kind,
+        default=default,
+        validate=validate,
+        documentation=f"An Apache Kafka group config.{WITHOUT_EFFECT}{reason}.",
+        inert=reason,
+    )
+
+
+_AT_ONCE = "the coordinator computes each assignment immediately"
+_DELAY_MS = integer(0, INT_MAX)
 
 GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
     one.name: one
@@ -191,6 +211,24 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             default=0,
             validate=integer(0, 2),
             documentation="The number of standby replicas of each stateful task.",
+        ),
+        _inert("consumer.assignment.interval.ms", "int", 0, _DELAY_MS, _AT_ONCE),
+        _inert(
+            "consumer.assignor.offload.enable", "boolean", default=False, validate=boolean, reason=_AT_ONCE
+        ),
+        _inert("share.assignment.interval.ms", "int", 0, _DELAY_MS, _AT_ONCE),
+        _inert("share.assignor.offload.enable", "boolean", default=False, validate=boolean, reason=_AT_ONCE),
+        _inert("streams.assignment.interval.ms", "int", 0, _DELAY_MS, _AT_ONCE),
+        _inert("streams.initial.rebalance.delay.ms", "int", 0, _DELAY_MS, _AT_ONCE),
+        _inert(
+            "streams.assignor.name", "string", "sticky", one_of("sticky"), "there is only one task assignor"
+        ),
+        _inert(
+            "streams.rack.aware.assignment.tags",
+            "list",
+            "",
+            matching(r".{0,1000}", "a list of client tags"),
+            "tasks are assigned without regard to client tags",
         ),
     )
 }

@@ -5,7 +5,13 @@ from dataclasses import dataclass, replace
 
 from engine.model.config_value import LONG_MAX, ConfigValue, InvalidConfig, shown
 from engine.model.topic_name import OWN_TOPICS, STATE_TOPICS
-from engine.model.topic_properties import IMPORT_SOURCE, RECORD_BYTES_MAX, TOPIC_PROPERTIES, TopicProperty
+from engine.model.topic_properties import (
+    BATCH_BYTES_DEFAULT,
+    IMPORT_SOURCE,
+    RECORD_BYTES_MAX,
+    TOPIC_PROPERTIES,
+    TopicProperty,
+)
 
 __all__ = [
     "TOPIC_PROPERTIES",
@@ -127,7 +133,7 @@ class TopicConfig:
     retention_bytes: int | None = None
     segment_bytes: int = 134_217_728
     segment_ms: int | None = 1_209_600_000
-    max_message_bytes: int = 1_048_576
+    max_message_bytes: int = BATCH_BYTES_DEFAULT
     max_decompressed_message_bytes: int = RECORD_BYTES_MAX
     message_timestamp_type: str = "CreateTime"
     message_timestamp_before_max_ms: int = LONG_MAX
@@ -243,13 +249,13 @@ class TopicConfig:
             return configured if isinstance(configured, int) and configured >= 0 else None
 
         def local_target(name: str, kafka_name: str) -> int | None:
-            return limit(name if name in overrides or value(kafka_name) in {None, -2} else kafka_name)
+            return limit(name if name in overrides or value(kafka_name) == -2 else kafka_name)
 
         def subjects(side: str) -> str | None:
             mode = str(cluster.get("enable_schema_id_validation"))
             for switch, strategy in SCHEMA_CHECKS[side][: SCHEMA_MODES.get(mode, 0)]:
                 if value(switch) is True:
-                    return str(value(strategy) or "TopicNameStrategy").rpartition(".")[2]
+                    return str(value(strategy)).rpartition(".")[2]
             return None
 
         segment_ms = limit("segment.ms")
@@ -273,7 +279,7 @@ class TopicConfig:
             )
 
         # Kafka's flush.messages is a durability promise, which the cluster's default must not weaken.
-        must_sync = "write.caching" not in overrides and value("flush.messages") not in {None, LONG_MAX}
+        must_sync = "write.caching" not in overrides and value("flush.messages") != LONG_MAX
         is_copy_disabled = mode != "cloud" and value("remote.log.copy.disable") is True
         return cls(
             cleanup_policy=frozenset(policy) if isinstance(policy, (tuple, list)) else frozenset({"delete"}),
@@ -283,7 +289,7 @@ class TopicConfig:
             segment_bytes=_clamped(segment_bytes, cluster, "log_segment_size_min", "log_segment_size_max"),
             segment_ms=segment_ms,
             max_message_bytes=number("max.message.bytes"),
-            max_decompressed_message_bytes=number("max.decompressed.message.bytes") or RECORD_BYTES_MAX,
+            max_decompressed_message_bytes=number("max.decompressed.message.bytes"),
             message_timestamp_type=str(value("message.timestamp.type")),
             message_timestamp_before_max_ms=number("message.timestamp.before.max.ms"),
             message_timestamp_after_max_ms=number("message.timestamp.after.max.ms"),

@@ -23,10 +23,12 @@ from engine.model.config_value import (
 )
 
 PropertyType: TypeAlias = Literal["boolean", "string", "int", "short", "long", "double", "list"]
-Effect: TypeAlias = Literal["honoured", "stored", "create_only", "ignored"]
+Effect: TypeAlias = Literal["honoured", "create_only", "ignored"]
 
 MEBIBYTE = 2**20
 DAY_MS = 86_400_000
+BATCH_BYTES_DEFAULT = MEBIBYTE + 12
+"""Apache Kafka's max.message.bytes: 1 MiB, plus a batch's offset and length fields."""
 RECORD_BYTES_MAX = INT_MAX - 8
 """The default and the maximum of max.decompressed.message.bytes in Apache Kafka."""
 IMPORT_SOURCE = "import.source"
@@ -51,7 +53,10 @@ class TopicProperty:
     type: PropertyType
     """The type that DescribeConfigs reports."""
     default: ConfigValue | None
-    """Used when neither the topic nor the cluster sets a value. -1 disables a tristate config; None is not shown."""
+    """Used when neither the topic nor the cluster sets a value. -1 disables a tristate config.
+
+    Every config that can be added to an existing topic needs one: DescribeConfigs omits an unset config without it.
+    """
     cluster_default: str | None
     """The cluster property that supplies the default."""
     validate: Validator
@@ -62,8 +67,7 @@ class TopicProperty:
     effect: Effect = "honoured"
     """How the config is used.
 
-    "honoured" takes effect, and "create_only" does so at topic creation. "stored" and "ignored" have no
-    effect; the former is always shown, the latter only if it is set.
+    "honoured" takes effect, and "create_only" does so at topic creation. "ignored" has no effect.
     """
     inert: str | None = None
     """Why the config has no effect; None if it has one."""
@@ -142,6 +146,7 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 boolean,
                 f"Whether to reject records whose {side} lacks the ID of a schema registered under its subject.",
                 since=14,
+                default=False,
             )
         )
         properties.append(
@@ -149,8 +154,9 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 f"{prefix}.{side}.subject.name.strategy",
                 "string",
                 _SUBJECT_STRATEGY,
-                f"The subject name strategy for validating record {side}s. If unset, TopicNameStrategy is used.",
+                f"The subject name strategy for validating record {side}s.",
                 since=14,
+                default="TopicNameStrategy",
             )
         )
     return properties
@@ -222,7 +228,7 @@ _TABLE: list[TopicProperty] = [
         integer(0, INT_MAX),
         "The maximum size of a record batch, after compression.",
         since=14,
-        default=MEBIBYTE,
+        default=BATCH_BYTES_DEFAULT,
         cluster_default="kafka_batch_max_bytes",
     ),
     _property(
@@ -346,6 +352,7 @@ _TABLE: list[TopicProperty] = [
         "What schema ID validation checks: only the schema ID (id), or also that the record conforms to"
         " its schema (record).",
         since=20,
+        default="id",
     ),
     _property(
         "initial.retention.local.target.bytes",
@@ -355,7 +362,7 @@ _TABLE: list[TopicProperty] = [
         since=14,
         default=-1,
         cluster_default="initial_retention_local_target_bytes_default",
-        effect="stored",
+        effect="ignored",
         inert="a new replica always copies the whole local log",
     ),
     _property(
@@ -367,7 +374,7 @@ _TABLE: list[TopicProperty] = [
         since=14,
         default=-1,
         cluster_default="initial_retention_local_target_ms_default",
-        effect="stored",
+        effect="ignored",
         inert="a new replica always copies the whole local log",
     ),
     _property(
@@ -383,9 +390,10 @@ _TABLE: list[TopicProperty] = [
         "placement.racks",
         "list",
         matching(r"|[^\s,][^,\n]*(,\s*[^\s,][^,\n]*)*", "empty or a list of racks"),
-        "The only racks that can hold the topic's replicas. If unset or empty, any broker can hold them."
+        "The only racks that can hold the topic's replicas. If empty, any broker can hold them."
         " It does not apply to object storage.",
         since=22,
+        default="",
     ),
     _property(
         "redpanda.iceberg.delete",
@@ -401,23 +409,28 @@ _TABLE: list[TopicProperty] = [
         "string",
         one_of("drop", "dlq_table"),
         "Whether records that cannot be written to the Iceberg table are dropped or written to the"
-        " dead-letter table TOPIC~dlq. If unset, dlq_table is used.",
+        " dead-letter table TOPIC~dlq.",
         since=14,
+        default="dlq_table",
     ),
     _property(
         "redpanda.iceberg.partition.spec",
         "string",
         _PARTITION_SPEC,
-        "The partition spec of the Iceberg table. If unset, iceberg_default_partition_spec is used.",
+        "The partition spec of the Iceberg table.",
         since=14,
+        default="(hour(redpanda.timestamp))",
+        cluster_default="iceberg_default_partition_spec",
     ),
     _property(
         "redpanda.iceberg.target.lag.ms",
         "long",
-        integer(10_000, LONG_MAX),
-        "The target time by which the Iceberg table lags behind the topic. If unset,"
-        " iceberg_catalog_commit_interval_ms is used.",
+        integer(10, LONG_MAX),
+        "The target time by which the Iceberg table lags behind the topic.",
         since=14,
+        earlier_minimum=EarlierMinimum(before_version=24, value=10_000),
+        default=60_000,
+        cluster_default="iceberg_catalog_commit_interval_ms",
     ),
     _property(
         "redpanda.remote.allowgaps",
@@ -425,7 +438,8 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether to allow gaps in tiered storage while uploads are paused.",
         since=14,
-        effect="stored",
+        default=False,
+        effect="ignored",
         inert="uploads never leave gaps",
     ),
     _property(
@@ -444,7 +458,8 @@ _TABLE: list[TopicProperty] = [
         text,
         "The Schema Registry context of the topic's subjects.",
         since=14,
-        effect="stored",
+        default=".",
+        effect="ignored",
         inert="schema IDs are always looked up in the default context",
     ),
     _property(
@@ -497,6 +512,7 @@ _TABLE: list[TopicProperty] = [
         " A majority is always required. Such writes are rejected while fewer replicas are in sync.",
         since=14,
         default=1,
+        cluster_default="default_min_insync_replicas",
     ),
     _property(
         "replication.factor",
@@ -535,8 +551,8 @@ _TABLE: list[TopicProperty] = [
     ),
 ]
 
-_KafkaRow: TypeAlias = tuple[str, int, PropertyType, Validator, str]
-"""Name, `since`, type, validator, and the documentation or the reason why the config has no effect."""
+_KafkaRow: TypeAlias = tuple[str, int, PropertyType, Validator, ConfigValue | None, str]
+"""Name, `since`, type, validator, default, and the documentation or the reason why the config has no effect."""
 
 _FIXED_LEVEL_REASON = "the broker recompresses at a fixed level"
 _NO_UPLOAD_LAG_REASON = "segments are uploaded without delay"
@@ -547,24 +563,34 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
         14,
         "boolean",
         boolean,
+        False,
         "Raft elects only replicas that have every committed record; after losing a majority, use rpk cluster partitions unsafe-recover",
     ),
-    ("message.downconversion.enable", 14, "boolean", boolean, "records are never down-converted"),
-    ("segment.index.bytes", 14, "int", integer(4, INT_MAX), "indexes grow with their segments"),
-    ("segment.jitter.ms", 14, "long", _DURATION_MS, "segments are rolled without jitter"),
+    ("message.downconversion.enable", 14, "boolean", boolean, False, "records are never down-converted"),
+    (
+        "segment.index.bytes",
+        14,
+        "int",
+        integer(4, INT_MAX),
+        10 * MEBIBYTE,
+        "indexes grow with their segments",
+    ),
+    ("segment.jitter.ms", 14, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
     (
         "message.timestamp.difference.max.ms",
         14,
         "long",
         _DURATION_MS,
+        LONG_MAX,
         "replaced by message.timestamp.before.max.ms and message.timestamp.after.max.ms",
     ),
-    ("message.format.version", 14, "string", text, "only message format v2 is stored"),
+    ("message.format.version", 14, "string", text, "3.0-IV1", "only message format v2 is stored"),
     (
         "leader.replication.throttled.replicas",
         14,
         "list",
         _THROTTLED_REPLICAS,
+        "",
         "the sending broker's leader.replication.throttled.rate throttles all partitions",
     ),
     (
@@ -572,34 +598,45 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
         14,
         "list",
         _THROTTLED_REPLICAS,
+        "",
         "the sending broker's leader.replication.throttled.rate throttles all partitions",
     ),
-    ("index.interval.bytes", 14, "int", integer(0, INT_MAX), "the index interval is fixed"),
-    ("file.delete.delay.ms", 14, "long", _DURATION_MS, "files are deleted as soon as they have no readers"),
-    ("preallocate", 14, "boolean", boolean, "the write-ahead log is preallocated"),
+    ("index.interval.bytes", 14, "int", integer(0, INT_MAX), 4096, "the index interval is fixed"),
+    (
+        "file.delete.delay.ms",
+        14,
+        "long",
+        _DURATION_MS,
+        60_000,
+        "files are deleted as soon as they have no readers",
+    ),
+    ("preallocate", 14, "boolean", boolean, False, "the write-ahead log is preallocated"),
     (
         "compression.gzip.level",
         22,
         "int",
         matching(r"-1|[1-9]", "-1 or an integer from 1 to 9"),
+        "-1",
         _FIXED_LEVEL_REASON,
     ),
-    ("compression.lz4.level", 22, "int", integer(1, 17), _FIXED_LEVEL_REASON),
-    ("compression.zstd.level", 22, "int", integer(-131_072, 22), _FIXED_LEVEL_REASON),
+    ("compression.lz4.level", 22, "int", integer(1, 17), 9, _FIXED_LEVEL_REASON),
+    ("compression.zstd.level", 22, "int", integer(-131_072, 22), 3, _FIXED_LEVEL_REASON),
     (
         "internal.segment.bytes",
         22,
         "int",
         integer(-INT_MAX - 1, INT_MAX),
+        None,
         "segment.bytes sets the segment size",
     ),
-    ("remote.copy.lag.ms", 22, "long", _ANY_LONG, _NO_UPLOAD_LAG_REASON),
-    ("remote.copy.lag.bytes", 22, "long", _ANY_LONG, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.ms", 22, "long", _ANY_LONG, 0, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.bytes", 22, "long", _ANY_LONG, -1, _NO_UPLOAD_LAG_REASON),
     (
         "remote.log.delete.on.disable",
         22,
         "boolean",
         boolean,
+        False,
         "disabling tiered storage deletes nothing from the bucket",
     ),
 )
@@ -610,6 +647,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         14,
         "boolean",
         boolean,
+        False,
         "Whether to enable tiered storage for the topic. Sets both redpanda.remote.write and"
         " redpanda.remote.read.",
     ),
@@ -618,6 +656,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         22,
         "boolean",
         boolean,
+        False,
         "Whether to stop uploading segments to tiered storage. Uploaded segments stay readable, and"
         " local retention no longer applies.",
     ),
@@ -626,6 +665,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         14,
         "long",
         integer(-2, LONG_MAX),
+        -2,
         "Kafka's name for retention.local.target.ms, which takes precedence. The value -2 is the same"
         " as unset.",
     ),
@@ -634,6 +674,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         14,
         "long",
         integer(-2, LONG_MAX),
+        -2,
         "Kafka's name for retention.local.target.bytes, which takes precedence. The value -2 is the"
         " same as unset.",
     ),
@@ -642,6 +683,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         14,
         "long",
         integer(1, LONG_MAX),
+        LONG_MAX,
         "Any limit disables write caching, so that every write is flushed before it is acknowledged,"
         " unless the topic itself sets write.caching.",
     ),
@@ -650,6 +692,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         22,
         "int",
         integer(1, RECORD_BYTES_MAX),
+        RECORD_BYTES_MAX,
         "The maximum decompressed size of a record in a compressed batch. Checked on produce, not"
         " during compaction or timestamp lookups.",
     ),
@@ -658,21 +701,28 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
         22,
         "boolean",
         boolean,
-        "Whether share groups can use the topic as a dead-letter queue. If unset, they can, whereas"
-        " Kafka requires true.",
+        True,
+        "Whether share groups can use the topic as a dead-letter queue. Apache Kafka's default is false.",
     ),
 )
 
 _KAFKA = [
     *(
         _property(
-            name, kind, validate, "An Apache Kafka topic config.", since=since, effect="ignored", inert=why
+            name,
+            kind,
+            validate,
+            "An Apache Kafka topic config.",
+            since=since,
+            default=default,
+            effect="ignored",
+            inert=why,
         )
-        for name, since, kind, validate, why in _KAFKA_INERT
+        for name, since, kind, validate, default, why in _KAFKA_INERT
     ),
     *(
-        _property(name, kind, validate, documentation, since=since)
-        for name, since, kind, validate, documentation in _KAFKA_IMPLEMENTED
+        _property(name, kind, validate, documentation, since=since, default=default)
+        for name, since, kind, validate, default, documentation in _KAFKA_IMPLEMENTED
     ),
 ]
 
@@ -680,6 +730,7 @@ TOPIC_PROPERTIES: dict[str, TopicProperty] = {entry.name: entry for entry in _TA
 """Name → property, in the order DescribeConfigs reports them."""
 
 __all__ = [
+    "BATCH_BYTES_DEFAULT",
     "RECORD_BYTES_MAX",
     "TOPIC_PROPERTIES",
     "WITHOUT_EFFECT",

@@ -4,13 +4,18 @@ reason).
 
 DIFFERENCES: list[tuple[str, str]] = [
     # Topics
-    (r"/configs/flush\.ms/", "Redpanda's default"),
-    (r"/configs/max\.message\.bytes/", "Redpanda's default, without the 12 bytes of overhead"),
-    (r"/configs/segment\.(bytes|ms)/", "Redpanda's default"),
-    (r"/configs/min\.insync\.replicas/", "a Raft majority plays this part: no cluster-wide default to show"),
+    (r"/configs/flush\.ms/", "applies only with write.caching; otherwise every write is flushed"),
+    (r"/configs/segment\.(bytes|ms)/", "other defaults, listed in docs/clients.md"),
+    (
+        r"/configs/errors\.deadletterqueue\.group\.enable/",
+        "the prefix dlq. is enough for a dead-letter topic",
+    ),
+    (
+        r"/configs/min\.insync\.replicas/(config_source|synonyms)",
+        "Apache Kafka stores its default as a dynamic config",
+    ),
+    (r"/configs/max\.message\.bytes/synonyms/0/name", "the synonym is the cluster property"),
     (r"only checked/topics/0/topic_id", "a topic that is not made has no id"),
-    (r"CREATE_TOPICS 7 config twice/", "a config given twice is refused rather than one of the two taken"),
-    (r"METADATA 0 all or none/topics", "the internal topic above is not there"),
     (r"METADATA 1[01] by ", "versions 10 and 11 have topic ids, and answer for them"),
     (r"METADATA 1[23] by neither/", "a topic that is not named is unknown; Apache Kafka fails on it (-1)"),
     (
@@ -67,7 +72,7 @@ DIFFERENCES: list[tuple[str, str]] = [
     (r"DESCRIBE_CONFIGS 4 after altered \d (null value|unknown .*)/", "follows from the null before"),
     (
         r"DESCRIBE_CONFIGS \d (group|client metrics)/results/0/configs/",
-        "fewer settings of single groups, and none of telemetry",
+        "assignments are never delayed, and there is no telemetry",
     ),
     # Share groups
     (
@@ -103,28 +108,3 @@ DIFFERENCES: list[tuple[str, str]] = [
         "filled in beside an error too",
     ),
 ]
-
-ONLY_APACHE_CONFIGS: set[str] = {
-    "compression.gzip.level",
-    "compression.lz4.level",
-    "compression.zstd.level",
-    "errors.deadletterqueue.group.enable",
-    "file.delete.delay.ms",
-    "flush.messages",
-    "follower.replication.throttled.replicas",
-    "index.interval.bytes",
-    "leader.replication.throttled.replicas",
-    "local.retention.bytes",
-    "local.retention.ms",
-    "max.decompressed.message.bytes",
-    "preallocate",
-    "remote.copy.lag.bytes",
-    "remote.copy.lag.ms",
-    "remote.log.copy.disable",
-    "remote.log.delete.on.disable",
-    "remote.storage.enable",
-    "segment.index.bytes",
-    "segment.jitter.ms",
-    "unclean.leader.election.enable",
-}
-"""Topic configs that the bundled engine describes only when a topic sets them."""

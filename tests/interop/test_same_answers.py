@@ -6,7 +6,7 @@ import pytest
 
 from engine.controller.decisions.topic_configs import checked_configs
 from engine.wire.api_keys import ApiKey
-from tests.interop.deliberate_differences import DIFFERENCES, ONLY_APACHE_CONFIGS
+from tests.interop.deliberate_differences import DIFFERENCES
 from tests.interop.exchanges import Recorder, run
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.clients.raw_kafka import RawKafka
@@ -47,12 +47,8 @@ def differences(path: str, ours: object, theirs: object):
 
 
 def expected(path: str, ours: object, theirs: object) -> bool:
-    if "/configs/" in path:
-        name = path.rsplit("/", 1)[1]
-        if ours == "(absent)" and name in ONLY_APACHE_CONFIGS:
-            return True
-        if theirs == "(absent)":
-            return True  # more configs than Apache Kafka has do no harm
+    if "/configs/" in path and theirs == "(absent)":
+        return True  # more configs than Apache Kafka has do no harm
     is_epoch = re.search(r"^(CONSUMER|SHARE)_GROUP_.*/(member|group|assignment)_epoch$", path)
     if is_epoch and isinstance(ours, int) and theirs == ours + 1:
         return True  # a new group has epoch 0 here and 1 in Apache Kafka; clients only echo epochs
@@ -114,7 +110,7 @@ def test_every_topic_config_of_apache_kafka_is_accepted_with_its_default(engine_
         if result["resource_type"] == 2
     ]
     configs = {config["name"]: config["value"] for result in results for config in result["configs"]}
-    assert configs.keys() >= ONLY_APACHE_CONFIGS
+    assert "unclean.leader.election.enable" in configs
     assert checked_configs(list(configs.items())) == configs
 
 

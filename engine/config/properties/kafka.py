@@ -12,6 +12,7 @@ from engine.config.properties.make import (
     without_effect,
 )
 from engine.config.property import PropertyValue
+from engine.model.topic_properties import BATCH_BYTES_DEFAULT
 
 
 def _require_odd(value: PropertyValue) -> str | None:
@@ -73,8 +74,15 @@ TOPICS = (
 
 REQUESTS = (
     integer_property(
+        "default_min_insync_replicas",
+        1,
+        "The default for the topic config min.insync.replicas. A topic with fewer replicas requires all of them.",
+        minimum=1,
+        maximum=INT_MAX,
+    ),
+    integer_property(
         "kafka_batch_max_bytes",
-        MEBIBYTE,
+        BATCH_BYTES_DEFAULT,
         "The maximum size of a record batch, after compression. The default for the topic config"
         " max.message.bytes.",
         minimum=1,
@@ -184,7 +192,7 @@ GROUPS = (
     ),
     integer_property(
         "group_max_session_timeout_ms",
-        300_000,
+        1_800_000,
         "The maximum session timeout that a group member can request.",
         minimum=1,
         maximum=INT_MAX,

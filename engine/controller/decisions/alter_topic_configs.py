@@ -47,6 +47,10 @@ from engine.model.topic_properties import IMPORT_SOURCE
 from engine.wire.error_codes import ErrorCode
 
 _STORAGE_CONFIGS = {*REMOTE, STORAGE_MODE, COPY_DISABLE, "cleanup.policy"}
+_KEPT_ON_REPLACE = {
+    IMPORT_SOURCE,
+    *(name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only"),
+}
 
 
 def decide_alter_topic_configs(
@@ -175,8 +179,8 @@ def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str
                 configs.pop(change.name, None)
             case _:
                 _alter_list(configs, change)
-    if request.replace and IMPORT_SOURCE in topic.configs:  # only an explicit deletion ends an import
-        configs.setdefault(IMPORT_SOURCE, topic.configs[IMPORT_SOURCE])
+    if request.replace:  # omitting them must not end an import or make a read replica writable
+        configs = {name: value for name, value in topic.configs.items() if name in _KEPT_ON_REPLACE} | configs
     if configs.get(IMPORT_SOURCE) not in (None, topic.configs.get(IMPORT_SOURCE)):
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG, f"{IMPORT_SOURCE} can be set only when a topic is created"

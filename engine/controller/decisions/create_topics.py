@@ -32,6 +32,7 @@ from engine.controller.tables.topics import (
 )
 from engine.model.ids import TopicId
 from engine.model.state_topic_policy import with_safe_policy
+from engine.model.topic_config import parse_topic_config
 from engine.model.topic_name import OWN_TOPICS, SCHEMAS, topic_name_error
 from engine.wire.error_codes import ErrorCode
 
@@ -69,12 +70,13 @@ def decide_create_topics(
         except TopicChangeRefused as refusal:
             outcomes.append(TopicOutcome(name=topic.name, error=refusal.code, message=refusal.message))
             continue
+        warnings = config_warnings(state, created.configs), _factor_warning(topic, created)
         outcomes.append(
             TopicOutcome(
                 name=topic.name,
                 topic_id=topic.topic_id,
                 topic=created,
-                message=config_warnings(state, created.configs),
+                message="; ".join(filter(None, warnings)) or None,
             )
         )
         if not command.validate_only:
@@ -127,10 +129,6 @@ def _create(
     allowed = placement.within(configs)
     if topic.assignments:
         replica_lists = _manual_assignment(topic, allowed)
-        if requested is not None and int(requested) != len(replica_lists[0]):
-            raise TopicChangeRefused(
-                ErrorCode.INVALID_CONFIG, f"{REPLICATION_FACTOR}={requested} contradicts the assignment"
-            )
         allowed.check_capacity(len(replica_lists), len(replica_lists[0]), limits)
     else:
         partitions = _partition_count(topic, limits)
@@ -163,6 +161,17 @@ def _create(
         configs=configs,
         origin=None if topic.archived is None else topic.archived.origin,
     )
+
+
+def _factor_warning(request: NewTopic, created: TopicMetadata) -> str | None:
+    """Return a warning if the request's own replication factor or assignment overrode the config.
+
+    That is no error, because clients copy the config from the description of another topic.
+    """
+    configured = dict(request.configs).get(REPLICATION_FACTOR)
+    if configured is None or parse_topic_config(REPLICATION_FACTOR, configured) == created.replication_factor:
+        return None
+    return f"{REPLICATION_FACTOR}={configured} is ignored: the topic has replication factor {created.replication_factor}"
 
 
 def _with_inherited_epochs(
@@ -242,12 +251,7 @@ def _partition_count(topic: NewTopic, limits: Limits) -> int:
 def _replication_factor(
     requested: int, configured: str | None, placement: Placement, limits: Limits, *, internal: bool
 ) -> int:
-    if configured is not None:
-        if requested not in {UNSET, int(configured)}:
-            raise TopicChangeRefused(
-                ErrorCode.INVALID_CONFIG,
-                f"{REPLICATION_FACTOR}={configured} contradicts the requested replication factor {requested}",
-            )
+    if requested == UNSET and configured is not None:
         requested = int(configured)
     if internal:
         factor_limit = limits.internal_replication_factor if requested == UNSET else requested

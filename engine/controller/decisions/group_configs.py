@@ -43,13 +43,22 @@ def decide_group_configs(state: ClusterState, command: AlterGroupConfigs) -> Dec
             continue
         count += bool(configs) - bool(before)
         after[request.name] = configs
-        outcomes.append(TopicOutcome(name=request.name))
+        outcomes.append(TopicOutcome(name=request.name, message=_warnings(request)))
     records = [
         GroupConfigsSet(group_id=group_id, configs=configs)
         for group_id, configs in after.items()
         if configs != known.get(group_id, {})
     ]
     return Decision(records=[] if command.validate_only else [*records], topics=outcomes)
+
+
+def _warnings(request: TopicConfigChanges) -> str | None:
+    warnings = [
+        f"{change.name} is accepted without effect: {reason}"
+        for change in request.changes
+        if change.operation == ConfigOperation.SET and (reason := GROUP_PROPERTIES[change.name].inert)
+    ]
+    return "; ".join(warnings) or None
 
 
 def _altered(configs: dict[str, str], request: TopicConfigChanges) -> dict[str, str]:

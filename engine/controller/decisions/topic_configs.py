@@ -48,13 +48,12 @@ TOMBSTONES_KEPT_WARNING = (
 
 
 def checked_configs(configs: Sequence[tuple[str, str | None]]) -> dict[str, str]:
-    """Validate the configs and return them by name. Raises `TopicChangeRefused`: 40 if one is invalid, 42 if
-    repeated.
+    """Validate the configs and return them by name. Raises `TopicChangeRefused` (40).
+
+    As in Apache Kafka, the last value of a repeated name counts.
     """
     checked: dict[str, str] = {}
-    for name, value in configs:
-        if name in checked:
-            raise TopicChangeRefused(ErrorCode.INVALID_REQUEST, f"config {name[:200]!r} is given twice")
+    for name, value in dict(configs).items():
         if value is None:
             raise TopicChangeRefused(ErrorCode.INVALID_CONFIG, f"config {name[:200]!r} has no value")
         checked[name] = check_config(name, value)

@@ -8,7 +8,9 @@ from engine.model.group_config import GROUP_PROPERTIES, group_number, with_share
 
 LOCKS, CLUSTER_LOCKS = "share.partition.max.record.locks", "group_share_partition_max_record_locks"
 SHARE_INTEGERS = [
-    entry for entry in GROUP_PROPERTIES.values() if entry.name.startswith("share.") and entry.type == "int"
+    entry
+    for entry in GROUP_PROPERTIES.values()
+    if entry.name.startswith("share.") and entry.type == "int" and not entry.inert
 ]
 
 

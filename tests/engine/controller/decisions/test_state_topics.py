@@ -86,7 +86,7 @@ def test_a_stored_policy_and_the_cluster_default_are_ignored(brokers, name):
 def test_limits_for_producers_do_not_reject_the_brokers_own_records(brokers, name):
     state = with_topic(brokers(), name, stored={"message.timestamp.before.max.ms": "0"})
     config = effective(state, name, kafka_batch_max_bytes=1)
-    assert (config.max_message_bytes, config.message_timestamp_before_max_ms) == (2**20, 2**63 - 1)
+    assert (config.max_message_bytes, config.message_timestamp_before_max_ms) == (2**20 + 12, 2**63 - 1)
 
 
 def test_a_stored_cloud_topic_is_neither_compacted_nor_trimmed(brokers):

@@ -282,7 +282,7 @@ def test_describe_configs_every_version(world, version):
         assert names[:4] == ["compression.type", "cleanup.policy", "segment.bytes", "retention.ms"]
         assert "replication.factor" in names
         assert "preallocate" in names
-        assert "flush.messages" not in names
+        assert "flush.messages" in names
         retention = entry(topic, "retention.ms")
         assert (retention.value, retention.config_source, retention.is_sensitive) == ("5", 1, False)
         assert [(s.name, s.value, s.source) for s in retention.synonyms] == [
