@@ -52,5 +52,8 @@ API = ColdApi(
     versions=(0, 2),
     handle=handle,
     kips=(584, 1022),
-    deviations=("feature levels are raised automatically and never lowered",),
+    deviations=(
+        "feature levels are raised automatically and never lowered",
+        "the feature metadata.version, which consoles show as the broker's version, is 4.2-IV1",
+    ),
 )
