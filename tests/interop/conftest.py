@@ -12,10 +12,10 @@ import pytest
 from tests.interop.scenario import go_files
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
-from tests.support.cache import locked
 from tests.support.directory_scope import shared_in_directory
 from tests.support.external import apache_kafka
 from tests.support.external.apache_kafka import QUICK_JAVA, ApacheKafka
+from tests.support.external.packages import go_module_with, node_modules
 
 KAFKAJS = "kafkajs@2.2.4"
 SCHEMAS_JS = "@confluentinc/schemaregistry@1.10.1"
@@ -96,31 +96,13 @@ def java_client(java_class_path, tmp_path_factory) -> tuple[str, ...]:
 @pytest.fixture(scope="session")
 def kafkajs_home() -> Path:
     """The folder whose node_modules hold kafkajs, installed on first use."""
-    return _node_modules("kafkajs", KAFKAJS)
+    return node_modules("kafkajs", KAFKAJS)
 
 
 @pytest.fixture(scope="session")
 def schemas_js_home() -> Path:
     """The folder whose node_modules hold Confluent's Schema Registry client, installed on first use."""
-    return _node_modules("schemas-js", SCHEMAS_JS)
-
-
-def _node_modules(name: str, package: str) -> Path:
-    if shutil.which("npm") is None:
-        pytest.skip("node and npm are not installed")
-    with locked(name) as cache:
-        home = cache / name
-        if not (home / "complete").exists():
-            home.mkdir(exist_ok=True)
-            (home / "package.json").write_text('{"private": true}')
-            subprocess.run(
-                ["npm", "install", "--silent", "--no-audit", "--no-fund", package],
-                cwd=home,
-                check=True,
-                timeout=180,
-            )
-            (home / "complete").touch()
-        return home
+    return node_modules("schemas-js", SCHEMAS_JS)
 
 
 @pytest.fixture(scope="session")
@@ -128,16 +110,7 @@ def go_module() -> Path:
     """The folder of a Go module that requires the Go clients, fetched on first use. Use it as the directory
     of `go run`.
     """
-    if shutil.which("go") is None:
-        pytest.skip("go is not installed")
-    with locked("go-clients") as cache:
-        home = cache / "go-clients"
-        if not (home / "complete").exists():
-            home.mkdir(exist_ok=True)
-            (home / "go.mod").write_text("module interop\n")
-            subprocess.run(["go", "get", *GO_CLIENTS], cwd=home, check=True, timeout=300)
-            (home / "complete").touch()
-        return home
+    return go_module_with("go-clients", *GO_CLIENTS)
 
 
 @pytest.fixture(scope="session")
