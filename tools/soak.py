@@ -42,6 +42,7 @@ PARTS = {
     "chaos": Part(("tests/chaos",), packages=("seaweedfs",)),
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "clients": Part(("tests/interop",), packages=("seaweedfs",)),
+    "deployed": Part(("tests/interop/deployed",), workers=3),
     "ecosystem": Part(
         (
             "tests/interop/test_debezium.py",

@@ -26,6 +26,7 @@ jobs:
           - chaos
           - nemesis
           - clients
+          - deployed
           - ecosystem
           - servers
           - guest
