@@ -56,14 +56,14 @@ class LogRead:
 
     def __init__(
         self,
-        slices: tuple[FileSlice, ...],
+        slices: tuple[FileSlice | builtins.bytes, ...],
         size: int,
         first_base_offset: int,
         next_offset: int,
         data: builtins.bytes | None = None,
     ) -> None:
         self.slices: tuple[Any, ...] = slices
-        """`FileSlice`s, or just `data` after `release_files`."""
+        """`FileSlice`s, or just `data` if the read is a copy."""
         self.bytes = size
         self.first_base_offset = first_base_offset
         self.next_offset = next_offset
