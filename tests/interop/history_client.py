@@ -1,6 +1,8 @@
 """Applies the steps of `histories` to one broker, and reads what a consumer would find there."""
 
+import threading
 import zlib
+from collections import defaultdict
 from dataclasses import dataclass
 
 from engine.wire.api_keys import ApiKey
@@ -37,14 +39,22 @@ class Effects:
 
 
 class HistoryClient:
-    """One connection to the only broker of a cluster. `segment_config` is its name for a small segment size."""
+    """A client of a cluster's only broker, with one connection per thread. `segment_config` is its name for a small segment size."""
 
     def __init__(self, bootstrap, segment_config):
-        self.raw = RawKafka(bootstrap, seconds=60)
+        self._connections = defaultdict(lambda: RawKafka(bootstrap, seconds=60))
         self.segment_config = segment_config
         self._producers = {}
         self._barriers = 0
         self.create({BARRIER: {}})
+
+    @property
+    def raw(self):
+        return self._connections[threading.get_ident()]
+
+    def close(self):
+        for connection in self._connections.values():
+            connection.close()
 
     # --- topics
 

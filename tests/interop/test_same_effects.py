@@ -6,6 +6,8 @@ A chunk of seeds runs in lockstep, with one topic each, so that they share the w
 
 import random
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 
@@ -48,6 +50,7 @@ PROMPT_KAFKA = {
     "log.segment.delete.delay.ms": 5_000,
     "transaction.state.log.num.partitions": 1,
 }
+CONCURRENT_STEPS = 16
 SENTINEL = b"sentinel"
 
 
@@ -63,7 +66,7 @@ def brokers(tmp_path_factory):
             HistoryClient(ours.bootstrap, "segment.bytes"),
             HistoryClient(theirs.bootstrap, "internal.segment.bytes"),
         )
-        with clients[0].raw, clients[1].raw:
+        with closing(clients[0]), closing(clients[1]):
             yield clients
         assert "Traceback" not in ours.log_path.read_text(errors="replace"), ours.log_tail()
 
@@ -79,8 +82,13 @@ class Comparison:
     def apply(self, step_of):
         """Apply `step_of(history)` to each history, unless it is None."""
         steps = [(each, step) for each in self.histories if (step := step_of(each)) is not None]
-        for each, step in steps:
-            ours, theirs = (broker.apply(each.topic, step) for broker in self.brokers)
+        with ThreadPoolExecutor(CONCURRENT_STEPS) as pool:
+            results = [
+                [pool.submit(broker.apply, each.topic, step) for broker in self.brokers]
+                for each, step in steps
+            ]
+        for (each, step), pair in zip(steps, results, strict=True):
+            ours, theirs = (future.result() for future in pair)
             if ours != theirs:
                 self._diverged(each, {f"{step!r:.600}": (ours, theirs)})
         if any(isinstance(step, Configure) for _, step in steps):
