@@ -102,13 +102,26 @@ def may_hide_timestamps(entries: Sequence[Segment | Spillover], at: int) -> bool
     return any(entry.base_timestamp <= 0 for entry in entries[at : at + 2])
 
 
+def _follows_in_time(entry: Segment | Spillover, following: Segment | Spillover) -> bool:
+    """Return whether all records of `entry` were written before the `max_timestamp` of the next one.
+
+    A creation time shows that only for the same leader's next segment: each replica rolls its own segments.
+    """
+    is_same_log = (
+        isinstance(entry, Segment)
+        and isinstance(following, Segment)
+        and entry.name.archiver_term == following.name.archiver_term
+    )
+    return following.max_timestamp > entry.max_timestamp and (following.base_timestamp > 0 or is_same_log)
+
+
 def time_candidates(entries: Sequence[Entry], timestamp: int) -> list[Entry]:
     """Return the entries that may have a record at or after `timestamp` (ms), in order."""
     candidates = []
     written_before = inf
     for at in reversed(range(len(entries))):
         entry = entries[at]
-        if at + 1 < len(entries) and entries[at + 1].max_timestamp > entry.max_timestamp:
+        if at + 1 < len(entries) and _follows_in_time(entry, entries[at + 1]):
             written_before = entries[at + 1].max_timestamp
         if entry.max_timestamp >= timestamp or (
             timestamp <= written_before and may_hide_timestamps(entries, at)

@@ -5,6 +5,8 @@ from dataclasses import replace
 import pytest
 
 from engine.base.clock import ManualClock
+from engine.objectstore.names import SegmentName
+from engine.tiered.manifest import Segment, time_candidates
 from engine.tiered.upload import segment as uploads
 from engine.wire.batch_header import parse_header
 from engine.wire.compression import GZIP
@@ -45,11 +47,20 @@ async def test_lookups_find_records_that_an_earlier_release_uploaded(tmp_path, s
     await archive.cache.close()
 
 
+def test_creation_time_of_another_leaders_segment_bounds_no_record():
+    def uploaded(offset, term, created_ms):
+        return Segment(SegmentName(offset, offset + 9, 100, 1, term), -1, created_ms)
+
+    entries = [uploaded(0, 1, 1000), uploaded(10, 1, 2000), uploaded(20, 2, 2007), uploaded(30, 2, 9000)]
+    assert time_candidates(entries, 5000) == entries[1:]
+    assert time_candidates(entries, 9001) == entries[3:]
+
+
 @pytest.mark.parametrize("kind", ["earlier release", "no max timestamp", "no timestamps"])
 async def test_retention_keeps_an_object_until_its_last_record_has_expired(tmp_path, monkeypatch, kind):
     if kind == "earlier release":
         monkeypatch.setattr(
-            uploads, "dated_segment", lambda name, *rest: uploads.Segment(name, -1, START_MS, rest[-1])
+            uploads, "dated_segment", lambda name, *rest: Segment(name, -1, START_MS, rest[-1])
         )
     clock = ManualClock(START_MS)
     storage = await open_storage(tmp_path, clock)
