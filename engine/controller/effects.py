@@ -282,21 +282,17 @@ class Effects:
 
     async def _remove_unused_logs(self) -> None:
         """Delete logs whose partition was deleted or moved away according to the controller's records; set others aside."""
-        holders = {
-            partition.log_id: (topic, partition)
+        partitions = {
+            (partition.log_id, topic.name, partition.index): partition
             for topic in self._state.topics.by_name.values()
             for partition in topic.partitions
         }
         for log_id, name in sorted(self._backend.logs().items()):
-            topic, partition = holders.get(log_id, (None, None))
+            # Metadata that was rolled back may have given the log id to another partition.
+            partition = partitions.get((log_id, *name))
             if partition is not None and self._node_id in partition.holders:
                 continue
-            moved = (
-                topic is not None
-                and partition is not None
-                and (topic.name, partition.index) == name
-                and self._node_id not in partition.given_up
-            )
+            moved = partition is not None and self._node_id not in partition.given_up
             try:
                 if moved or self._state.topics.was_deleted(name.topic, log_id):
                     logger.info(
@@ -306,7 +302,7 @@ class Effects:
                         "its replica was moved to another broker" if moved else "the topic was deleted",
                     )
                     await self._backend.delete_log(log_id)
-                elif topic is not None:
+                elif partition is not None:
                     await self._backend.set_aside(log_id, "the partition was recovered without this replica")
                 else:
                     await self._backend.set_aside(
