@@ -15,7 +15,7 @@ from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.base.startup import StartFailed
-from engine.base.tasks import TaskSet
+from engine.base.tasks import TaskSet, settle
 from engine.config.raft_timing import RaftTiming
 from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
@@ -30,6 +30,7 @@ from engine.controller.local_partitions import (
 from engine.controller.members.formation import MetadataStatus
 from engine.controller.members.gossip import Gossip, Report
 from engine.controller.peers.balancer_requests import BalancerRequests
+from engine.controller.peers.metadata_check import MetadataCheck
 from engine.controller.peers.requests import PeerRequests
 from engine.controller.peers.stale_terms import StaleTerms
 from engine.controller.peers.unsafe_recovery import UnsafeRecovery
@@ -39,13 +40,18 @@ from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
-from engine.controller.tables.state_copy import StateCopy
+from engine.controller.tables.state_copy import StateCopy, read_copy
 from engine.controller.tables.versions import TRIM_MARKS
 from engine.model.ids import NO_NODE, NodeId, TopicId
 from engine.node.controller_group import ControllerGroup
 from engine.node.find_cluster import DiscoveredCluster
 from engine.node.local_parts import LocalParts
-from engine.node.lost_metadata import corrupt_metadata_error, local_metadata_state, lost_metadata_hint
+from engine.node.lost_metadata import (
+    UNREPLICATED,
+    corrupt_metadata_error,
+    local_metadata_state,
+    lost_metadata_hint,
+)
 from engine.node.missing_files import handle_missing_files
 from engine.node.own_report import own_report, with_replication
 from engine.node.peers.addresses import PeerAddresses, set_peer
@@ -118,11 +124,11 @@ class Cluster:
         )
         self._raft_timing = RaftTimingUpdater(self.groups, loop, timing)
         self.partitions = PartitionManager(storage, self.clock, self.groups)
-        self._started_without_metadata = CONTROLLER_LOG_ID in storage.lost
+        self._distrusts_metadata = CONTROLLER_LOG_ID in storage.lost
         self._replicated = (
             membership.founders != (membership.node_id,)
             or was_in_group(storage, CONTROLLER_LOG_ID)
-            or (bool(membership.peers) and self._started_without_metadata)  # its Raft state may be lost too
+            or (bool(membership.peers) and self._distrusts_metadata)  # its Raft state may be lost too
         )
         self.log = open_controller_log(storage, self.clock, loop, replicated=self._replicated)
         backend = backend_type(self.partitions, storage)
@@ -162,6 +168,13 @@ class Cluster:
         )
         self.balancer_requests = BalancerRequests(self.network, self.controller, self.leader_tasks)
         self.unsafe_recovery = UnsafeRecovery(self.network, self.controller, self.log, self.groups)
+        self._metadata_check = MetadataCheck(
+            self.network,
+            self.controller,
+            self.log,
+            self.groups,
+            lambda: storage.in_background(partial(read_copy, local.disk, local.config.data_directory)),
+        )
         self._tasks = TaskSet()
         self._controller_group = ControllerGroup(self.log, self.groups, NodeId(membership.node_id))
         self._addresses = PeerAddresses(
@@ -186,6 +199,8 @@ class Cluster:
         partitions.raise_archive_start = self.trims.record
         controller.save_age = self._storage.set_age
         controller.on_stale_copy = self._on_older_directory_copy
+        self._metadata_check.on_older_copy = self._distrust_metadata
+        self._metadata_check.on_conflict = lambda message: settle(self.expelled, StartFailed(message))
         controller.route.remote = self._remote_controller
         controller.alive = self.gossip.alive
         controller.is_relayed = self.gossip.is_relayed
@@ -210,8 +225,12 @@ class Cluster:
         membership = self._discovered.membership
         for peer, (host, port) in membership.peers.items():
             set_peer(self.network, peer, host, port)
+        self._metadata_check.serve()
         if self._replicated:
             await self._controller_group.join(membership)
+            # A directory that never registered has nothing to compare, and a sole voter no one to compare with.
+            if self._storage.age > 1 and local_metadata_state(self._storage) != UNREPLICATED:
+                self._metadata_check.begin(self._storage.age, self._identity.process)
         self._remote_controller.serve(self.controller)
         self.gossip.start()
         is_first_shard = self._identity.place is None or self._identity.place.index == 0
@@ -270,19 +289,24 @@ class Cluster:
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
-        storage = self._storage
-        if not self._started_without_metadata:  # otherwise recovery has reported the lost files
-            logger.error(
-                "this data directory is an older copy of this broker's (age %d, the cluster has recorded %d): its "
-                "replicas take part again after catching up from other brokers; partitions without other replicas are "
-                "missing their latest records",
-                storage.age,
-                age - 1,
-            )
-            if self.log.partition.group is not None:
-                self.log.partition.group.mark_log_lost()
-        storage.lost.mark_suspect({*storage.logs, *log_ids} - {CONTROLLER_LOG_ID})
-        await storage.set_age(age)
+        self._distrust_metadata(age - 1)
+        self._storage.lost.mark_suspect({*self._storage.logs, *log_ids} - {CONTROLLER_LOG_ID})
+        await self._storage.set_age(age)
+
+    def _distrust_metadata(self, recorded_age: int) -> None:
+        """Keep the controller log of an older copy of the data directory from voting."""
+        if self._distrusts_metadata:  # already reported, by recovery or for another peer
+            return
+        self._distrusts_metadata = True
+        logger.error(
+            "this data directory is an older copy of this broker's (age %d, the cluster has recorded %d): its "
+            "replicas take part again after catching up from other brokers; partitions without other replicas are "
+            "missing their latest records",
+            self._storage.age,
+            recorded_age,
+        )
+        if self.log.partition.group is not None:
+            self.log.partition.group.mark_log_lost()
 
     async def _advance_directory_age(self) -> None:
         """Increment the data directory's age counter every hour, so that the cluster can detect a restored
@@ -446,6 +470,7 @@ class Cluster:
         await self.controller.close()
         await self.gossip.close()
         await self._metadata_copy.close()
+        await self._metadata_check.close()
         await self._tasks.stop()
 
     async def close_groups(self) -> None:

@@ -23,6 +23,7 @@ from engine.raft.heartbeat import NodeLiveness
 from engine.raft.hubs import Hubs
 from engine.raft.instability import InstabilityDetector
 from engine.raft.membership import Configuration
+from engine.raft.messages import Message
 from engine.raft.opening import known_commit, needs_rewrite, restore, stored_integrity
 from engine.raft.outbox import Outbox
 from engine.raft.ports import CONTROLLER_GROUP, Assignment, DriverConfig, GroupOwner
@@ -70,6 +71,8 @@ class GroupManager:
         """Called when the known leader or term of a group changed."""
         self.assignment: Callable[[Log], Assignment | None] = lambda _log: None
         """Returns the controller's current record of a log's replicas, or None if it is not known."""
+        self.admits_controller_message: Callable[[Message], bool] | None = None
+        """Filters the messages of the controller's group while a starting broker checks its metadata."""
         self.full_nodes: frozenset[NodeId] = frozenset()
         """Other nodes that refuse clients' records because their disks are full; `PartitionManager` sets it."""
         self.stepping_down: dict[Group, int] = {}
@@ -356,9 +359,10 @@ class GroupManager:
             if node not in self._by_node and self._may_lead_a_group(node):
                 self._heartbeat_once.add(node)
             deferred = self._wakeups.deferred
+            admits = self.admits_controller_message
             for group_id, message, payload in messages:
                 group = self.groups.get(group_id)
-                if group is not None:
+                if group is not None and (admits is None or group_id != CONTROLLER_GROUP or admits(message)):
                     if group in deferred:
                         self._wakeups.notify(group)
                     group.step(message, payload, node)

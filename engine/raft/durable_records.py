@@ -5,6 +5,7 @@
     key 3              i64: tombstones and transaction markers below this offset may have been removed
     key 4              i64: `LEARNING`, or for a log that has used write caching, `Storage.crashes` when it was last
                        known to be complete
+    key 7              i64: the controller log is committed up to this offset; earlier releases drop the key
     key 2³² + ordinal  one mark
 
 Key 0 is written before anything else, so a log without it never was a group's on this broker. Cluster version 22
@@ -27,6 +28,7 @@ HARD_STATE_KEY = 1
 PURGED_KEY = 3
 VERIFIED_KEY = 4
 _JOINED_KEY = 5
+COMMITTED_KEY = 7
 MARKS_KEY = 1 << 32
 LEARNING = ADDED, REPLACED = -2, -3
 """The values of key 4 for a learning log. Health reports only one that replaced another as a fault."""
@@ -52,6 +54,8 @@ class StoredGroup:
     """Tombstones and transaction markers below this offset may be missing from the log; -1 if an earlier release wrote the records."""
     verified_at: int | None = None
     """The value of key 4."""
+    committed_offset: int = 0
+    """The value of key 7."""
 
     @property
     def last_configuration(self) -> Configuration:
@@ -93,6 +97,8 @@ class StoredGroup:
             records[PURGED_KEY] = encode_number(self.purged_offset)
         if self.verified_at is not None:
             records[VERIFIED_KEY] = encode_number(self.verified_at)
+        if self.committed_offset:
+            records[COMMITTED_KEY] = encode_number(self.committed_offset)
         records.update((mark_key(mark.ordinal), encode_mark(mark)) for mark in self.marks)
         return records
 
@@ -110,7 +116,7 @@ def encode_hard_state(term: int, vote: NodeId | None) -> bytes:
 
 
 def encode_number(number: int) -> bytes:
-    """The value of key 3 or 4."""
+    """The value of key 3, 4 or 7."""
     return _NUMBER.pack(number)
 
 
@@ -136,6 +142,8 @@ def load(records: Mapping[int, bytes]) -> StoredGroup | None:
         (stored.purged_offset,) = Reader(records[PURGED_KEY]).take(_NUMBER)
     if VERIFIED_KEY in records:
         (stored.verified_at,) = Reader(records[VERIFIED_KEY]).take(_NUMBER)
+    if COMMITTED_KEY in records:
+        (stored.committed_offset,) = Reader(records[COMMITTED_KEY]).take(_NUMBER)
     for key in sorted(key for key in records if key >= MARKS_KEY):
         mark = Reader(records[key]).mark()
         if mark.ordinal != key - MARKS_KEY:

@@ -15,6 +15,7 @@ from engine.base.os_conditions import report_cause
 from engine.base.tasks import settle
 from engine.raft.durable_records import (
     ADDED,
+    COMMITTED_KEY,
     HARD_STATE_KEY,
     PURGED_KEY,
     START_KEY,
@@ -112,6 +113,17 @@ class GroupStorage:
     def purged_offset(self) -> int:
         """Tombstones and transaction markers below this offset may be missing from the log."""
         return self._stored.purged_offset
+
+    @property
+    def committed_offset(self) -> int:
+        """The offset of the last `save_committed`, also of an earlier run."""
+        return self._stored.committed_offset
+
+    def save_committed(self, offset: int) -> None:
+        """Store that the log is committed up to `offset`. Raft does not depend on it, so a failure is ignored."""
+        if offset > self._stored.committed_offset:
+            self._stored.committed_offset = offset
+            self._storage.key_value.put(self.log.log_id, {COMMITTED_KEY: encode_number(offset)})
 
     @property
     def is_added(self) -> bool:

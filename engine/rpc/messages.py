@@ -162,6 +162,29 @@ class BrokerDescription(Struct, frozen=True, kw_only=True):
     """The broker's share of the cluster secret during bootstrap; empty afterwards."""
 
 
+class CommittedBatch(Struct, frozen=True):
+    """The last batch of the controller log that a broker knows to be committed."""
+
+    term: int
+    end: int
+    """The offset after its last record."""
+    crc: int
+    known_term: int
+    """The broker's current term. Every leader from that term on must have the batch."""
+
+
+class MetadataComparison(Struct, frozen=True, kw_only=True):
+    """What a broker knows about a starting broker's data directory, and about the controller log."""
+
+    age: int
+    """The directory's recorded age, or 0."""
+    process: str
+    """The start that recorded it."""
+    committed: CommittedBatch | None
+    agrees: bool | None
+    """Whether the log has the starting broker's `CommittedBatch`. None unless this is the controller leader."""
+
+
 class Gossip(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A broker's status and changes to its partition leaderships."""
 

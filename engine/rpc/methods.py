@@ -21,6 +21,7 @@ from engine.rpc.messages import (
     ClosedLog,
     CommandRequest,
     CommandResponse,
+    CommittedBatch,
     CommittedRange,
     ConditionPeriod,
     ContainsRequest,
@@ -32,6 +33,7 @@ from engine.rpc.messages import (
     LostLog,
     Marker,
     MarkerResult,
+    MetadataComparison,
     PartitionOffsets,
     PurgedOffset,
     PurgedOffsetRequest,
@@ -188,6 +190,10 @@ class Method:
     """Wait until the broker has applied all committed metadata. Cluster versions before 23 reject it."""
     STALE_TERMS = Call(124, json(list[tuple[int, int]]), NOTHING)
     """Make the leader of each (log id, term) continue after that term. Cluster versions before 23 reject it."""
+    COMPARE_METADATA = Call(127, or_none(json(CommittedBatch)), json(MetadataComparison))
+    """Check a starting broker's metadata; see `engine.controller.peers.metadata_check`. Cluster versions before 24
+    reject it.
+    """
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
     """Serve a Kafka request on behalf of a client of another broker's HTTP Proxy. Earlier releases reject it."""
 

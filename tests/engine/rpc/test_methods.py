@@ -24,6 +24,7 @@ from engine.rpc.messages import (
     ClosedLog,
     CommandRequest,
     CommandResponse,
+    CommittedBatch,
     CommittedRange,
     ConditionPeriod,
     ContainsRequest,
@@ -35,6 +36,7 @@ from engine.rpc.messages import (
     LostLog,
     Marker,
     MarkerResult,
+    MetadataComparison,
     PartitionOffsets,
     PurgedOffset,
     PurgedOffsetRequest,
@@ -73,6 +75,7 @@ NODE, OPTIONAL_NODE = st.integers(-1, 2**31 - 1), st.none() | st.integers(0, 2**
 TEXTS, NONE = st.text(max_size=20), st.none()
 PORTS = st.integers(1, 65_535)
 ADDRESSES = st.lists(st.tuples(NODE, TEXTS, PORTS), max_size=3)
+COMMITTED = st.none() | st.builds(CommittedBatch, I64, I64, I64, I64)
 COMMANDS = st.builds(CommandRequest, st.integers(0, 2**32 - 1), BYTES)
 COMMAND_RESPONSES = st.builds(CommandResponse, st.booleans(), BYTES)
 SECRETS = st.builds(SecretMessage, NONE | TEXTS, st.booleans())
@@ -149,6 +152,12 @@ MESSAGES = {
     Method.FORWARD_COMMAND: (COMMANDS, COMMAND_RESPONSES),
     Method.ACCEPT_DATA_LOSS: (st.lists(I64, max_size=4).map(tuple), NONE),
     Method.STALE_TERMS: (st.lists(st.tuples(I64, I64), max_size=4), NONE),
+    Method.COMPARE_METADATA: (
+        COMMITTED,
+        st.builds(
+            MetadataComparison, age=I64, process=TEXTS, committed=COMMITTED, agrees=NONE | st.booleans()
+        ),
+    ),
     Method.CATCH_UP: (NONE, NONE),
     Method.PROBE_DISK: (NONE, st.lists(I64, max_size=1).map(tuple)),
     Method.LIST_CONDITIONS: (NONE, st.lists(CONDITION, max_size=2)),

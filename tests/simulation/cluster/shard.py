@@ -13,6 +13,7 @@ from uuid import UUID
 
 from engine.admin.services.operations import ClusterOperations
 from engine.base.errors import OperatingError
+from engine.base.startup import StartFailed
 from engine.config.cluster_config import ClusterConfig
 from engine.config.node_config import Address, NodeConfig
 from engine.controller.errors import ControllerError
@@ -88,6 +89,9 @@ class Shard:
         self.operations: ClusterOperations | None = None
         self.is_gone = False
         """Whether it is permanently lost or decommissioned, and never starts again."""
+        self.expects_refusal = False
+        """Whether a failed start ends the process and is kept in `refusal`, instead of failing the run."""
+        self.refusal: Exception | None = None
         has_siblings = world.settings.shards[host] > 1
         self._place = ShardPlace(index=index, host_id=UUID(int=host + 1)) if has_siblings else None
         self._stopping = asyncio.Event()
@@ -124,8 +128,11 @@ class Shard:
         cluster = await self._open_cluster(local)
         try:
             await cluster.start()
-        except ControllerError as error:
-            if not self.is_gone:
+        except (ControllerError, StartFailed) as error:
+            if self.expects_refusal:
+                self.refusal = error
+                self.kill()
+            elif not self.is_gone:
                 self._failed(error)
             return
         if not CURRENT.get().alive:

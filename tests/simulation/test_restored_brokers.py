@@ -1,0 +1,97 @@
+"""Scripted schedules in which a broker starts from a backup while the others disagree about the metadata."""
+
+import asyncio
+
+import pytest
+
+from engine.base.conditions import TABLE
+from engine.base.startup import StartFailed
+from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script
+from tests.simulation.cluster.world import Settings, World
+
+RESTORED, COMPLETE, LAGGING = 0, 1, 2
+SHARDS = pytest.mark.parametrize("shards", [(1, 1, 1), (2, 2, 2)])
+
+
+def hosts(cluster, *numbers):
+    return [shard for number in numbers for shard in cluster.world.on_host(number)]
+
+
+def start(cluster, *numbers):
+    for shard in hosts(cluster, *numbers):
+        shard.start()
+
+
+async def lose_the_newest_topic(cluster, *, is_noticed):
+    """Stop all brokers, so that only `COMPLETE` has the topic. `LAGGING` may know that `RESTORED` runs on a backup."""
+    restored = hosts(cluster, RESTORED)
+    if is_noticed:
+        for shard in restored:
+            await cluster.back_up(shard.node)
+        await asyncio.sleep(1)
+    else:
+        cluster.world.faults.backups |= {
+            shard: (shard.storage.age, shard.disk.snapshot()) for shard in restored
+        }
+    cluster.kill(*(shard.node for shard in hosts(cluster, LAGGING)))
+    await asyncio.sleep(5)
+    await cluster.create_topic((0, 1, 2) if is_noticed else (COMPLETE,))
+    await cluster.produce(10)
+    await asyncio.sleep(1)
+    cluster.kill(*(shard.node for shard in hosts(cluster, COMPLETE)))
+    for shard in restored:
+        cluster.restore(shard.node)
+
+
+@SHARDS
+@pytest.mark.parametrize("seed", range(2))
+def test_restored_broker_elects_no_controller_with_a_peer_that_knows_its_age(shards, seed):
+    async def body(cluster):
+        await lose_the_newest_topic(cluster, is_noticed=True)
+        start(cluster, RESTORED, LAGGING)
+        await asyncio.sleep(20)
+        assert not cluster.world.ready()
+        await cluster.start(*range(len(cluster.world.shards)))
+        assert len(await cluster.consume()) == 10
+
+    run_script(body, seed, shards=shards)
+
+
+def run_without_final_checks(body, seed, shards):
+    """The final checks expect every broker to start, and the metadata never to roll back."""
+    world = World(seed, Settings(shards=shards, properties=NO_BALANCERS), traced=True)
+    world.run(lambda: body(Script(world)))
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_no_candidate_wins_without_metadata_that_a_reachable_broker_has_committed(seed):
+    async def body(cluster):
+        await lose_the_newest_topic(cluster, is_noticed=False)
+        start(cluster, COMPLETE)
+        await asyncio.sleep(0.5)
+        await cluster.start(COMPLETE, RESTORED, LAGGING)
+        assert len(await cluster.consume()) == 10
+
+    run_script(body, seed)
+
+
+@SHARDS
+@pytest.mark.parametrize("seed", range(2))
+def test_broker_with_newer_metadata_stops_and_keeps_its_data(shards, seed):
+    async def body(cluster):
+        await lose_the_newest_topic(cluster, is_noticed=False)
+        await cluster.start(*(shard.node for shard in hosts(cluster, RESTORED, LAGGING)))
+        complete = cluster.world.shards[COMPLETE]
+        for _ in range(2):
+            complete.refusal = None
+            complete.expects_refusal = True
+            complete.start()
+            await cluster.until(lambda: complete.refusal)
+            assert isinstance(complete.refusal, StartFailed)
+            assert "may hold the only copy" in str(complete.refusal)
+        assert complete.disk.list_directory("/simulated/kafka/t")
+        assert [each.subject for each in TABLE.active() if each.kind.name == "metadata_conflict"] == [
+            str(COMPLETE)
+        ]
+
+    run_without_final_checks(body, seed, shards)
