@@ -22,7 +22,7 @@ from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.plans import plan_moves
 from engine.controller.decisions.commands import MoveOutcome, ReplicaMove
-from engine.controller.decisions.force_recovery import lost_majority
+from engine.controller.decisions.force_recovery import lost_majority, recovery_command
 from engine.controller.local_partitions import ControllerLog
 from engine.controller.members.gossip import Gossip
 from engine.controller.peers.balancer_requests import BalancerRequests
@@ -274,17 +274,7 @@ class ClusterOperations:
         """
         alive = {node for node in dead if self.controller.is_running(node)}
         lost_logs = {node: self._lost_logs(node) for node in alive}
-        views = []
-        group = self.controller_log.partition.group
-        if group is not None:
-            voters = tuple(int(node) for node in group.configuration.voters)
-            dead_members = tuple(
-                node
-                for node in voters
-                if node in dead and (node not in alive or CONTROLLER_LOG_ID in lost_logs[node])
-            )
-            if 2 * len(dead_members) >= len(voters):
-                views.append(LostMajorityView(*CONTROLLER_PARTITION, 0, voters, dead_members))
+        views = [controller] if (controller := self._lost_controller(dead)) else []
         for lost in lost_majority(self.controller.state, dead, lost_logs):
             metadata = lost.partition
             if metadata.previous and leader_of(self.controller, metadata) >= 0:
@@ -298,6 +288,12 @@ class ClusterOperations:
         return views + [
             view for view in self._blocked_by_unverified(set(dead) - alive) if view.group not in listed
         ]
+
+    def _lost_controller(self, dead: Collection[int]) -> LostMajorityView | None:
+        is_running = self.controller.is_running
+        lost = [node for node in dead if not is_running(node) or CONTROLLER_LOG_ID in self._lost_logs(node)]
+        members = self.unsafe_recovery.lost_members(lost)
+        return None if members is None else LostMajorityView(*CONTROLLER_PARTITION, 0, *members)
 
     def _blocked_by_unverified(self, dead: Collection[int]) -> Iterator[LostMajorityView]:
         """Yield the partitions that keep a majority without `dead`, but cannot elect a leader because those
@@ -335,6 +331,7 @@ class ClusterOperations:
                     400, f"broker {node} is alive: only a permanently lost broker can be declared dead"
                 )
         planned = {(view.namespace, view.topic, view.partition): view for view in self.majority_lost(dead)}
+        self._require_controller_survivors(dead)
         for entry in filter(planned.__contains__, partitions):
             if reason := self._absent_survivor(planned[entry], dead):
                 results.append(MoveResult(*entry, reason))
@@ -368,6 +365,21 @@ class ClusterOperations:
             outcomes = await self.controller.force_recovery(others, dead=dead, timeout_ms=TIMEOUT_MS)
             results += [_result(entry) for entry in outcomes]
         return results
+
+    def _require_controller_survivors(self, named: Collection[int]) -> None:
+        """Raise `ChangeRefused` if the controller cannot be recovered because of brokers that are down and not named."""
+        down = [
+            node
+            for node in sorted(self.controller.brokers)
+            if node not in named and not self.controller.is_running(node)
+        ]
+        if down and self._lost_controller([*named, *down]):
+            raise ChangeRefused(
+                400,
+                "the controller has no majority, and these brokers are down too and may have the newest metadata: "
+                f"{', '.join(map(str, down))}. Start them or, if they are permanently lost, run "
+                f"{recovery_command({*named, *down})}",
+            )
 
     def _absent_survivor(self, view: LostMajorityView, named: Collection[int]) -> str | None:
         """Return an error if replicas that lost their logs could elect a leader while a survivor is down."""

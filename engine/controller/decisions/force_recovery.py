@@ -34,6 +34,11 @@ class Lost:
     """The surviving replicas; empty: its data is lost."""
 
 
+def recovery_command(nodes: Collection[int]) -> str:
+    """Return the command that gives up these brokers, for messages."""
+    return f"rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, sorted(nodes)))}"
+
+
 def lost_majority(
     state: ClusterState, dead: Collection[int], lost_logs: Mapping[int, Collection[int]] = NO_LOST_LOGS
 ) -> Iterator[Lost]:

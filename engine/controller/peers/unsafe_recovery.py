@@ -18,7 +18,7 @@ from engine.rpc.methods import Method
 from engine.rpc.network import RpcNetwork
 
 REQUEST_TIMEOUT_MS = 2_000
-FORCED_LEADER_SECONDS_MAX = 5.0
+FORCED_LEADER_SECONDS_MAX = 8.0
 FORCED_LEADER_PAUSE_S = 0.1
 
 
@@ -38,28 +38,50 @@ class UnsafeRecovery:
         Method.FORCE_CONTROLLER.serve(self._network, self._handle_force)
         Method.ACCEPT_DATA_LOSS.serve(self._network, self._handle_accept_loss)
 
+    def lost_members(self, lost: Collection[int]) -> tuple[tuple[int, ...], tuple[int, ...]] | None:
+        """Return the controller's members and those of them in `lost`, if it cannot elect a leader without these."""
+        group = self._log.partition.group
+        if group is None:
+            return None
+        members = {*group.configuration.members}
+        remaining = [node for node in group.configuration.voters if not self._is_gone(node, lost)]
+        if self._controller.controller_id < 0 and not group.given_up.isdisjoint(lost):
+            members |= group.given_up  # an earlier request did not reach every survivor
+        elif 2 * len(remaining) > len(group.configuration.voters) or members.isdisjoint(lost):
+            return None
+        return tuple(sorted(members)), tuple(sorted(members.intersection(lost)))
+
+    def _is_gone(self, node: int, lost: Collection[int]) -> bool:
+        """Return whether a member was declared lost, or cannot be because it is down and not registered."""
+        return node in lost or not (node in self._controller.brokers or self._controller.is_running(node))
+
     async def force_controller(self, dead: Collection[int]) -> str | None:
-        """Force the controller group to continue without its lost majority `dead`. Return the reason for a
-        failure, or None.
+        """Force the controller group to continue without `dead`. Return the reason for a failure, or None.
+
+        A learner may have committed entries that the surviving voters lack, so it votes in this election.
+        The new leader then returns to one voter per host.
         """
         group = self._log.partition.group
-        voters = group.configuration.voters if group is not None else ()
-        survivors = [int(node) for node in voters if node not in dead]
-        if not survivors or 2 * len(survivors) > len(voters):
-            return (
-                "the controller's Raft group still has its majority"
-                if survivors
-                else "none of its voters is left"
-            )
-        reasons = []
-        for node in survivors:
-            reasons.append(await self._force_at(node, survivors))
-        if all(reasons):
-            return "; ".join(reason for reason in reasons if reason)
+        if group is None or self.lost_members(dead) is None:
+            return "the controller's Raft group still has its majority"
+        survivors = [
+            int(node)
+            for node in sorted({*group.configuration.members, *self._controller.brokers})
+            if not self._is_gone(node, dead)
+        ]
+        reasons = await asyncio.gather(*(self._force_at(node, survivors) for node in survivors))
+        failures = [
+            f"broker {node}: {reason}" for node, reason in zip(survivors, reasons, strict=True) if reason
+        ]
+        if len(failures) == len(survivors):
+            return failures[0]
         deadline = asyncio.get_running_loop().time() + FORCED_LEADER_SECONDS_MAX
         while self._controller.controller_id not in survivors:
             if asyncio.get_running_loop().time() > deadline:
-                return "the remaining brokers have not elected a leader yet: check the cluster's health and try again"
+                return (
+                    f"the remaining brokers have not elected a leader{''.join(f' ({each})' for each in failures[:1])}: "
+                    "check that all of them are running and connected, and repeat the command"
+                )
             await asyncio.sleep(FORCED_LEADER_PAUSE_S)
         return None
 
@@ -82,6 +104,8 @@ class UnsafeRecovery:
             group.force_members(NodeId(node) for node in survivors)
         except RaftRefusal as refusal:
             return str(refusal)
+        if group.core.lost_log:
+            group.accept_loss()  # the election needs every survivor's vote
         return None
 
     async def accept_loss(self, node: int, log_ids: Collection[int]) -> str | None:
