@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from engine.base.errors import invariant
 from engine.model.ids import NodeId
 from engine.raft.catch_up import Recovery
-from engine.raft.codec import CodecError, decode
+from engine.raft.codec import CodecError, Trim, decode
 from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
 from engine.raft.group import Group
@@ -362,7 +362,13 @@ class GroupManager:
             admits = self.admits_controller_message
             for group_id, message, payload in messages:
                 group = self.groups.get(group_id)
-                if group is not None and (admits is None or group_id != CONTROLLER_GROUP or admits(message)):
+                # A trim needs no filter: it counts only from a leader whose messages were admitted.
+                if group is not None and (
+                    admits is None
+                    or group_id != CONTROLLER_GROUP
+                    or isinstance(message, Trim)
+                    or admits(message)
+                ):
                     if group in deferred:
                         self._wakeups.notify(group)
                     group.step(message, payload, node)

@@ -6,7 +6,7 @@ import pytest
 
 from engine.base.conditions import TABLE
 from engine.base.startup import StartFailed
-from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script
+from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script, schedule
 from tests.simulation.cluster.world import Settings, World
 
 RESTORED, COMPLETE, LAGGING = 0, 1, 2
@@ -95,3 +95,16 @@ def test_broker_with_newer_metadata_stops_and_keeps_its_data(shards, seed):
         ]
 
     run_without_final_checks(body, seed, shards)
+
+
+@schedule()
+async def test_a_starting_broker_accepts_the_log_start_of_a_trimmed_controller_log(cluster):
+    await cluster.create_topic((0, 1, 2))
+    assert await cluster.admin.snapshot_controller()
+    await cluster.until(
+        lambda: all(each.cluster.log.partition.log.start_offset for each in cluster.world.shards)
+    )
+    cluster.kill(2)
+    await cluster.produce(1)
+    assert await cluster.admin.set_config("retention.ms", 600_000)
+    await cluster.start(2)
