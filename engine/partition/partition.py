@@ -22,6 +22,7 @@ import engine.partition.verification as txn_verification
 import engine.partition.waiters as partition_waiters
 import engine.wire.batch_header as batch_header
 from engine.base.clock import Clock, expiry_ms, stamp_ms
+from engine.base.errors import InvariantError
 from engine.metrics.kafka import PartitionCounters
 from engine.model.ids import LeaderEpoch, NodeId, TopicPartition
 from engine.model.topic_config import TopicConfig
@@ -156,13 +157,12 @@ class Partition:
             log.on_failure = self._log_failed
         if self.producers.transactions is not None:
             self.producers.transactions.committed(self.high_watermark)
-        log.take_snapshot = self.producers.to_bytes
         log.transactions = self
         if replicated and log.damage:  # producers after the damage are unknown until it is repaired
             self._replay.is_stale = True
-            log.take_snapshot = None
             self.producers.transactions = self.producers.transactions or Transactions()
             self.producers.transactions.unreadable(log.damage[0].start)
+        self._update_snapshot_source()
 
     # Watermarks.
 
@@ -696,9 +696,42 @@ class Partition:
         self.failed = True
         self.log.on_durable = None
         self.log.on_failure = None
-        self.log.take_snapshot = None
         self.log.transactions = None
+        self._update_snapshot_source()
         self.waiters.fail(code)
+
+    def check_invariants(self) -> None:
+        """Raise `InvariantError` unless the state is consistent, as it must be between two callbacks of the loop."""
+        if self.failed:
+            return
+        log, group, replay = self.log, self.group, self._replay
+        # A follower's reset empties the log and moves its start before the high watermark follows.
+        if self.high_watermark > log.end_offset and (group is None or not group.store.busy):
+            broken = "high watermark ≤ log end"
+        elif self.leads and not log.start_offset <= self.last_stable_offset <= self.high_watermark:
+            broken = "on a leader, log start ≤ last stable offset ≤ high watermark"
+        elif self.leads and group is None and self.high_watermark != log.durable_offset:
+            broken = "an only replica has committed exactly its durable records"
+        elif (
+            self.leads and group is not None and (group.leader, group.term) != (group.node, self.leader_epoch)
+        ):
+            broken = "a leader leads its Raft group, and its epoch is the term"
+        elif self.leads and replay.is_stale:
+            broken = "a leader's producer state is current"
+        elif self.verifications and not self.leads:
+            broken = "only a leader verifies transactions"
+        elif replay.unsynced and not (
+            replay.is_stale and replay.unsynced[-1][0].next_offset <= log.end_offset
+        ):
+            broken = "batches are kept for a replay only while the state is stale and the log has them"
+        elif log.take_snapshot not in (
+            None,
+            self._rebuild_and_snapshot if replay.is_stale else self.producers.to_bytes,
+        ):
+            broken = "snapshots are taken of the current producer state"
+        else:
+            return
+        raise InvariantError(f"{log!r} with high watermark {self.high_watermark} violates: {broken}")
 
     def _log_failed(self, log: "Log", error: StorageError) -> None:
         """Roll back the producer state and fail waiting requests after a full or failing disk lost appends."""
@@ -793,7 +826,19 @@ class Partition:
         self._replay.truncate(end_offset)
         if len(self.producers) and not self._replay.is_stale:
             self._replay.is_stale = True
-            self.log.take_snapshot = self._rebuild_and_snapshot
+            self._update_snapshot_source()
+
+    def _update_snapshot_source(self) -> None:
+        """Decide what the log saves as a snapshot. Call after replacing or invalidating the producer state."""
+        is_closed = self.log.transactions is not self
+        source: Callable[[], bytes] | None
+        if is_closed or (self._replay.is_stale and producer_replay.has_unknown_transactions(self.producers)):
+            source = None
+        elif self._replay.is_stale:
+            source = self._rebuild_and_snapshot
+        else:
+            source = self.producers.to_bytes
+        self.log.take_snapshot = source
 
     def _rebuild_and_snapshot(self) -> bytes:
         """Rebuild the stale producer state for a snapshot, before retention deletes the batches that it comes from.
@@ -848,8 +893,8 @@ class Partition:
         self.producers = producers
         if producers.transactions is not None:
             producers.transactions.committed(self.high_watermark)
-        self.log.take_snapshot = producers.to_bytes
         self._replay.reset()
+        self._update_snapshot_source()
 
     def group_stepped_down(self) -> None:
         """Stop serving clients, but keep produce requests waiting until their batches are committed or

@@ -46,6 +46,9 @@ class ReadReplicaLog(Log):
         if self.on_durable is not None:
             self.on_durable(self)
 
+    def check_invariants(self) -> None:
+        """Do nothing: there are no segments."""
+
     def set_archive(self, start: int, end: int) -> None:
         """Do nothing: the offsets come from `follow`."""
 

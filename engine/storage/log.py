@@ -10,12 +10,13 @@ After a disk error it is `failed` until the next start.
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Protocol
 
 # A module, not names: its .pxd file binds the same names to C when compiled.
 import engine.storage.read_plan as read_plan
 from engine.base.clock import Clock, stamp_ms
-from engine.base.errors import invariant
+from engine.base.errors import InvariantError, invariant
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.chunk import Chunk
@@ -103,8 +104,12 @@ class LogContext:
     """Called when a log rolled, moved its start offset or got a new topic config, which may make retention due."""
 
 
+def _are_ordered(segments: list[Segment]) -> bool:
+    return all(one.base_offset < other.base_offset >= one.next_offset for one, other in pairwise(segments))
+
+
 class Log:
-    """The segments and offsets of one replica. Invariant: start ≤ local start ≤ durable ≤ end."""
+    """The segments and offsets of one replica. `check_invariants` states how they relate."""
 
     __slots__ = (
         "_cursors",
@@ -249,6 +254,27 @@ class Log:
 
     def __repr__(self) -> str:
         return f"Log({self.partition}, id={self.log_id}, {self.start_offset}..{self.end_offset})"
+
+    def check_invariants(self) -> None:
+        """Raise `InvariantError` unless the state is consistent, as it must be between two callbacks of the loop."""
+        segments, active, durable = self.segments, self.active, self.durable_segment
+        if not self.start_offset <= self.local_start_offset <= self.durable_offset <= self.end_offset:
+            broken = "start ≤ local start ≤ durable ≤ end"
+        elif self.recovery_offset > self.durable_offset:
+            broken = "the recovery point is durable"
+        elif active is not segments[-1] or active.next_offset != self.end_offset:
+            broken = "the last segment is the active one, and ends where the log does"
+        elif self.bases != [segment.base_offset for segment in segments]:
+            broken = "`bases` has the base offset of each segment"
+        elif not _are_ordered(segments):
+            broken = "segments ascend and do not overlap"
+        elif self.segment_at(durable.base_offset) is not durable or self.durable_position > durable.size:
+            broken = "the durable position is within a segment of the log"
+        elif self.epochs.epoch_at(self.end_offset) != self.epochs.latest:
+            broken = "no leader epoch starts after the end"
+        else:
+            return
+        raise InvariantError(f"{self!r}, durable to {self.durable_offset}, violates: {broken}")
 
     # --- writing ---
 

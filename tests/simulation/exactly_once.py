@@ -144,6 +144,7 @@ class Replica:
         if offset > self.high_watermark:
             self.high_watermark = offset
             self.partition.group_committed(offset)
+        self.partition.check_invariants()
 
     def follow(self, leader):
         """Truncate and append until the log matches the leader's."""
@@ -202,6 +203,7 @@ class Quorum:
         self.end_offsets = {chosen.node: chosen.log.end_offset, voter.node: chosen.log.end_offset}
         chosen.commit(chosen.log.end_offset)
         chosen.partition.group_became_leader(self.term)
+        chosen.partition.check_invariants()
         self.schedule_replication(chosen)
 
     def schedule_replication(self, leader):

@@ -292,6 +292,7 @@ def run_machine(disk_class):
         @invariant()
         def bounds(self):
             if hasattr(self, "log"):
+                self.log.check_invariants()
                 assert (self.log.start_offset, self.log.end_offset) == (self.start, self.end)
                 assert (
                     self.start <= self.log.durable_offset <= self.end or self.log.durable_offset <= self.start

@@ -22,6 +22,8 @@ class Process:
     def __init__(self, name: str) -> None:
         self.name = name
         self.alive = True
+        self.after_step: Callable[[], None] | None = None
+        """Called after each loop iteration in which this process ran and survived."""
         self.context = Context()
         self.context.run(CURRENT.set, self)
 
@@ -95,14 +97,19 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         assert self._iterations < ITERATIONS_MAX, "livelock: callbacks keep running while no time passes"
         while timers and timers[0][0] <= self.now:
             ready.append(heapq.heappop(timers)[2])
+        ran: dict[Process, None] = {}
         for _ in range(len(ready)):
             handle = ready.popleft()
             if handle.callback is not None and (process := handle.context[CURRENT]).alive:
+                ran[process] = None
                 try:
                     handle.context.run(handle.callback, *handle.args)
                 except Exception:
                     if process.alive:
                         raise
+        for process in ran:
+            if process.alive and process.after_step is not None:
+                process.after_step()
 
     def _unwind(self) -> None:
         """End the remaining coroutines now; the garbage collector would run their cleanup during another simulation."""

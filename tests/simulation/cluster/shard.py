@@ -126,6 +126,7 @@ class Shard:
         world = self.world
         local = await self._open_data_directory()
         cluster = await self._open_cluster(local)
+        CURRENT.get().after_step = partial(_check_invariants, local.storage)
         try:
             await cluster.start()
         except (ControllerError, StartFailed) as error:
@@ -243,6 +244,13 @@ class Shard:
                 report = await storage.housekeep()
                 world.counts["compacted"] += report.compacted
                 world.counts["segments removed"] += report.segments_removed
+
+
+def _check_invariants(storage: Storage) -> None:
+    for log in storage.logs.values():
+        log.check_invariants()
+        if (partition := log.transactions) is not None:
+            partition.check_invariants()
 
 
 def _operations(local: LocalParts, cluster: Cluster) -> ClusterOperations:
