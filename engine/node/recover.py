@@ -43,6 +43,7 @@ from engine.raft.membership import Configuration
 from engine.storage import layout
 from engine.storage.disk import Disk, HostDisk
 from engine.storage.errors import StorageError
+from engine.storage.recovery.scan import scan_directories
 from engine.storage.storage import Storage
 
 PLAN, REPLACE = "plan", "replace"
@@ -87,7 +88,8 @@ def _check_directory(config: NodeConfig) -> None:
 async def _plan(disk: Disk, config: NodeConfig) -> dict[str, object]:
     directory = str(config.data_directory)
     _check_directory(config)
-    logs = logs_in(disk, directory)
+    found, _ = scan_directories(disk, directory)
+    logs = {log.log_id: log.partition for log in found if log.log_id != CONTROLLER_LOG_ID}
     controller = f"{directory}/{layout.log_directory(CONTROLLER_PARTITION, CONTROLLER_LOG_ID)}"
     has_log = any(size and name.endswith(".log") for name, _, size in disk.list_directory(controller))
     surviving = _read_surviving_metadata(disk, config.data_directory)
@@ -216,17 +218,3 @@ def _report(recovery: Recovery, surviving: SurvivingMetadata, *, controller_log:
         ],
         "missing_partitions": recovery.missing,
     }
-
-
-def logs_in(disk: Disk, directory: str) -> dict[int, TopicPartition]:
-    """Return the partitions in a data directory by log id, from the directory names, without the controller log."""
-    logs = {}
-    for namespace, is_directory, _ in disk.list_directory(directory):
-        if not is_directory or namespace in layout.RESERVED:
-            continue
-        for topic, _, _ in disk.list_directory(f"{directory}/{namespace}"):
-            for name, _, _ in disk.list_directory(f"{directory}/{namespace}/{topic}"):
-                parsed = layout.parse_log_directory(namespace, topic, name)
-                if parsed is not None and parsed[1] != CONTROLLER_LOG_ID:
-                    logs[parsed[1]] = parsed[0]
-    return logs

@@ -11,6 +11,8 @@ def lost(home):
     log = home / "data" / "kafka" / "t" / "1_7"
     log.mkdir(parents=True)
     (log / f"{0:020d}.log").touch()
+    (home / "data" / "tls").mkdir()  # as on a secured cluster
+    (home / "data" / "tls" / "signer.pem").touch()
     file = home / "work" / "redpanda.yaml"
     file.write_text(json.dumps({"redpanda": {"data_directory": str(home / "data"), "node_id": 0}}))
     return file
