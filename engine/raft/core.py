@@ -31,10 +31,8 @@ from engine.raft.messages import (
     VoteResponse,
 )
 from engine.raft.ready import Leadership, Ready, Role
+from engine.raft.recovery import Step
 from engine.raft.replica import Replica
-
-CAMPAIGN_DELAY_ELECTIONS = 10
-"""Election timeouts for which an empty replica does not campaign after its data loss was accepted; others wait half."""
 
 # Looking a member up on its enum class is slow.
 _FOLLOWER = Role.FOLLOWER
@@ -212,9 +210,8 @@ class RaftCore(Replica):
             raise ChangeRefused(
                 f"node {self.leader} is an active leader: forced reconfiguration is not needed"
             )
-        self.log.force(new)
-        self.configuration_changed = self.is_survivor = True
-        self.is_removed = False
+        self.recovery.transition(Step.ONLY_SURVIVORS_VOTE)
+        self.force_members(new)
         self.become_follower(self.term, None)
         self._drop_stale_role_state()
         self.campaign()
@@ -270,23 +267,21 @@ class RaftCore(Replica):
         The waiver is kept in memory. It narrows to the first leader, and ends when the replica is complete.
         """
         if self.needs_refill:
-            self.waived_for = frozenset(nodes)
+            self.recovery.waive(nodes)
 
     def accept_loss(self, members: Configuration, term: int) -> None:
         """Continue with the entries that `members` have left, in a term after `term`: the missing ones are lost.
 
         This replica does not campaign for some time, so that a complete log is elected first, and an empty one last.
         """
-        if not self.needs_refill or self.waived_for == set(members.voters):
+        if not self.needs_refill or self.recovery.waived_for == set(members.voters):
             return  # a repeated request must not postpone the election
-        elections = CAMPAIGN_DELAY_ELECTIONS if self.log.end_offset == 0 else CAMPAIGN_DELAY_ELECTIONS // 2
-        self.campaigns_from = self.clock.now + elections * self.config.election_ticks
-        self.waive(members.voters)
+        self.recovery.accept_loss(
+            members.voters, self.clock.now, self.config.election_ticks, is_empty=self.log.end_offset == 0
+        )
         if self.lost_log and not self.trusts_leader():
             # Its own configuration and term may be missing, or from the group's past.
-            self.log.force(members)
-            self.configuration_changed = True
-            self.is_removed = False
+            self.force_members(members)
             self._enter_term(max(term, self.term))
 
     @property
@@ -314,7 +309,7 @@ class RaftCore(Replica):
         self._on_leader_message(message.sender)
         if isinstance(message, Heartbeat):
             following.acknowledge_nothing(self, message)
-        if message.sender in self.waived_for:
+        if message.sender in self.recovery.waived_for:
             self.replacement, self.has_ready = Replacement.WAIVED, True
         elif self._refilled_at is not None and message.commit >= self._refilled_at[1]:
             # A majority has committed without this replica since its loss. A leader alone may be deposed already.
@@ -600,7 +595,7 @@ class RaftCore(Replica):
             invariant(self.leader in (None, leader), f"two leaders in term {self.term}")
             self.become_follower(self.term, leader)
         if self.integrity is not _COMPLETE:
-            self.waived_for &= {leader}
+            self.recovery.follow(leader)
             if self.lost_log and self.vote is None:
                 # A vote in this term may be lost too. Voting for the elected leader is safe, and prevents a second.
                 self.set_hard_state(self.term, leader)

@@ -3,37 +3,30 @@
 from engine.model.ids import NodeId
 from engine.raft.integrity import Integrity
 from engine.raft.messages import VoteRequest, VoteResponse
-from engine.raft.quorum import elects
+from engine.raft.quorum import elects, survivors_elect
 from engine.raft.ready import Role
 from engine.raft.replica import Replica
-
-CANDIDATE_ELECTIONS = 5
-"""Minimum election timeouts for which a candidate is remembered; it campaigns again after at most two."""
 
 
 class Votes:
     """The votes, or pre-votes, of one election in which this replica is the candidate."""
 
-    __slots__ = ("_granted", "_is_forced", "_led_last_term", "_refused", "_replica", "prevote")
+    __slots__ = ("_elects", "_granted", "_led_last_term", "_refused", "_replica", "prevote")
 
     def __init__(self, replica: Replica, *, prevote: bool) -> None:
         self._replica = replica
         self.prevote = prevote
         self._granted: dict[NodeId, Integrity] = {}
         self._refused: set[NodeId] = set()
-        self._is_forced = replica.is_survivor and replica.log.forced is not None
+        self._elects = survivors_elect if replica.recovery.needs_all_votes else elects
         self._led_last_term = replica.led_term == (replica.term if prevote else replica.term - 1)
 
     def count(self, voter: NodeId, *, granted: bool, trust: Integrity = Integrity.COMPLETE) -> None:
         """Record a voter's response; later ones are ignored."""
         if voter in self._granted or voter in self._refused:
             return
-        # A survivor that has not accepted its loss yet grants its vote without comparing the logs.
-        if not granted or (self._is_forced and trust in (Integrity.LEARNING, Integrity.UNTRUSTED)):
+        if not granted:
             self._refused.add(voter)
-        elif self._is_forced:
-            # A majority of the survivors need not overlap one that committed an entry, so no log vouches for another.
-            self._granted[voter] = Integrity.UNVERIFIED
         elif trust is Integrity.UNVERIFIED and self._led_last_term:
             # The leader of the previous term has every committed entry, whatever the voter lost in its crash.
             self._granted[voter] = Integrity.COMPLETE
@@ -42,14 +35,14 @@ class Votes:
 
     @property
     def won(self) -> bool:
-        return elects(self._replica.configuration.voters, self._granted)
+        return self._elects(self._replica.configuration.voters, self._granted)
 
     @property
     def lost(self) -> bool:
         """Whether the outstanding votes can no longer elect this replica."""
         voters = self._replica.configuration.voters
         possible = {voter: Integrity.COMPLETE for voter in voters if voter not in self._refused}
-        return not elects(voters, possible | self._granted)
+        return not self._elects(voters, possible | self._granted)
 
 
 def start_prevote(replica: Replica) -> Votes:
@@ -138,8 +131,9 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
 
     If two pre-candidates have equal logs, one yields to avoid a split vote.
     """
-    if replica.integrity is not Integrity.COMPLETE and _is_longest_candidate(replica, request):
-        replica.longest_candidate = (request.last_term, request.last), replica.clock.now
+    if replica.integrity is not Integrity.COMPLETE:
+        end = request.last_term, request.last
+        replica.recovery.note_candidate(end, replica.clock.now, replica.config.election_ticks)
     is_precandidate = replica.role is Role.PRECANDIDATE
     granted = (
         request.term > replica.term
@@ -159,20 +153,11 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
 
 def _accepts_log(replica: Replica, request: VoteRequest) -> bool:
     """Return whether the candidate's log is acceptable. This log is compared only if it could be elected instead."""
-    if request.sender in replica.waived_for and not _is_longest_candidate(replica, request):
+    if replica.recovery.withholds_vote(request.sender, (request.last_term, request.last), replica.clock.now):
         return False
     if not replica.counts_for(replica.node):
         return True
     return is_up_to_date(replica, request)
-
-
-def _is_longest_candidate(replica: Replica, request: VoteRequest) -> bool:
-    """Return whether no longer log campaigned lately. A waived vote would otherwise go to whichever asks first."""
-    if replica.longest_candidate is None:
-        return True
-    end, tick = replica.longest_candidate
-    is_recent = replica.clock.now - tick < CANDIDATE_ELECTIONS * replica.config.election_ticks
-    return not is_recent or (request.last_term, request.last) >= end
 
 
 def _wins_tie(replica: Replica, request: VoteRequest) -> bool:

@@ -16,7 +16,7 @@ from engine.raft.messages import (
     Rejection,
     ResetRequest,
 )
-from engine.raft.ready import Reset, Truncation
+from engine.raft.ready import Truncation
 from engine.raft.replica import Replica
 
 # Looking a member up on its enum class is slow.
@@ -120,13 +120,7 @@ def receive_reset(replica: Replica, request: ResetRequest) -> None:
     log = replica.log
     if request.start > replica.commit:
         if not log.contains(request.start, request.start_term):
-            before = log.configuration
-            log.reset(request.start, request.start_term, request.configuration)
-            replica.marks.clear()
-            replica.truncation = None
-            replica.reset = Reset(request.start, request.start_term, request.configuration, log.generation)
-            replica.configuration_changed |= log.configuration != before
-            replica.has_ready = True
+            replica.reset_log(request.start, request.start_term, request.configuration)
         replica.matched = max(replica.matched, request.start)
         replica.advance_commit(request.start)
     _learn_commit(replica, request.commit)

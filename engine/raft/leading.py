@@ -79,12 +79,12 @@ class LeaderState:
         self._quorum_deadline = now + config.election_ticks
         self.active_at = now
         """Tick of the last activity."""
-        before, forced = log.end, log.forced
+        before = log.end
         mark = Mark(replica.term, before.marks, before.offset)
         replica.append_mark(mark)
-        if forced is not None:
+        if replica.recovery.is_forced:
             # Elected after a forced reconfiguration: write the new members to the log.
-            replica.append_mark(Mark(replica.term, mark.ordinal + 1, mark.offset, forced))
+            replica.append_mark(Mark(replica.term, mark.ordinal + 1, mark.offset, log.configuration))
         self.term_start = mark.after
         """The position after this term's mark: nothing is committed in this term before it."""
         self._update_followers(before, new_are_empty=False)

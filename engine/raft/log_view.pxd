@@ -7,7 +7,6 @@ cdef class LogView:
     cdef public object configuration
     cdef public object damaged_from
     cdef public object end_offset
-    cdef public object forced
     cdef public object generation
     cdef public list marks
     cdef public object start

@@ -23,7 +23,6 @@ class LogView:
         "configuration",
         "damaged_from",
         "end_offset",
-        "forced",
         "generation",
         "marks",
         "start",
@@ -53,9 +52,7 @@ class LogView:
         self._durable_offset = self.end_offset
         self._durable_marks = start.marks + len(self.marks)
         self.configuration = configuration
-        """The latest configuration in the log, committed or not (thesis 4.1)."""
-        self.forced: Configuration | None = None
-        """A forced configuration that is not in the log yet."""
+        """The latest configuration in the log, committed or not (thesis 4.1), unless `Replica.force_members` replaced it."""
         self.damaged_from: int | None = None
         """Data from this offset on is damaged: it does not count as durable. None: nothing is damaged."""
         self._find_configuration()
@@ -218,11 +215,6 @@ class LogView:
         self.marks.append(mark)
         if mark.configuration is not None:
             self.configuration = mark.configuration
-            self.forced = None
-
-    def force(self, configuration: Configuration) -> None:
-        """Apply `configuration` in memory until the next configuration mark."""
-        self.configuration = self.forced = configuration
 
     def append_run(self, run: Run) -> None:
         if not run.base_offset == self.end_offset < run.next_offset:
@@ -284,7 +276,6 @@ class LogView:
         return Position(max(min(offset, limit), self.start.offset), self.start.marks + at)
 
     def _find_configuration(self) -> None:
-        self.forced = None
         self.configuration = self.start_configuration
         for mark in reversed(self.marks):
             if mark.configuration is not None:

@@ -46,3 +46,14 @@ def elects(voters: Sequence[NodeId], support: Mapping[NodeId, Integrity]) -> boo
     if len(trust) == len(voters):
         reliable += trust.count(Integrity.UNVERIFIED)
     return reliable >= majority(len(voters))
+
+
+def survivors_elect(voters: Sequence[NodeId], support: Mapping[NodeId, Integrity]) -> bool:
+    """Return whether the voters in `support` elect a candidate after a forced reconfiguration (ADR 12).
+
+    A majority of the survivors need not overlap one that committed an entry, so every vote is needed. A survivor that lost
+    its log grants its vote without comparing the logs, which counts only once it has accepted the loss.
+    """
+    return bool(voters) and all(
+        support.get(voter) in (Integrity.COMPLETE, Integrity.UNVERIFIED) for voter in voters
+    )

@@ -53,7 +53,7 @@ class Replacements:
             )
             self._kept_bytes += group.log.size_bytes if keep else 0
             self.requested[group] = reason.value if keep else None
-            waiver = group.core.waived_for
+            waiver = group.core.recovery.waived_for
             if reason is Replacement.DIVERGED and group.leader is not None:
                 # This leader's election already broke the replica's promises, and it may have no majority without it.
                 waiver = frozenset({group.leader})
@@ -93,7 +93,7 @@ class Replacements:
         for group in groups:
             storage.lost.mark_complete(group.group_id)
         await storage.checkpointer.run()
-        self._waivers |= {group.group_id: group.core.waived_for for group in groups}
+        self._waivers |= {group.group_id: group.core.recovery.waived_for for group in groups}
         self._manager.new_incarnation()
 
     def take_waiver(self, group_id: int) -> frozenset[NodeId]:

@@ -6,7 +6,6 @@ cdef object _COMPLETE
 cdef class Replica:
     cdef public list _held
     cdef public object _timeout
-    cdef public object campaigns_from
     cdef public object clock
     cdef public object commit
     cdef public object config
@@ -22,17 +21,16 @@ cdef class Replica:
     cdef public object integrity
     cdef public bint is_quiet
     cdef public bint is_removed
-    cdef public bint is_survivor
     cdef public object leader
     cdef public object led_term
     cdef public LogView log
-    cdef public object longest_candidate
     cdef public list marks
     cdef public object matched
     cdef public list messages
     cdef public object node
     cdef public object random_below
     cdef public list read_indexes
+    cdef public object recovery
     cdef public object replacement
     cdef public object reset
     cdef public object role
@@ -40,7 +38,6 @@ cdef class Replica:
     cdef public object term
     cdef public object truncation
     cdef public object vote
-    cdef public frozenset waived_for
     cdef public bint wants_commits
 
     cpdef bint counts_for(self, node) except -1

@@ -9,10 +9,10 @@ from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
 from engine.raft.messages import Heartbeat, Message, VoteRequest
 from engine.raft.ready import HardState, ReadIndex, Reset, Role, Truncation
+from engine.raft.recovery import Recovery, Step
 
 HELD_MAX = 256
 """Messages held until the hard state is durable; beyond that the oldest are dropped."""
-NO_NODES: frozenset[NodeId] = frozenset()
 
 # Looking a member up on its enum class is slow.
 _COMPLETE = Integrity.COMPLETE
@@ -24,7 +24,6 @@ class Replica:
     __slots__ = (
         "_held",
         "_timeout",
-        "campaigns_from",
         "clock",
         "commit",
         "config",
@@ -39,18 +38,17 @@ class Replica:
         "integrity",
         "is_quiet",
         "is_removed",
-        "is_survivor",
         "last_contact_tick",
         "leader",
         "led_term",
         "log",
-        "longest_candidate",
         "marks",
         "matched",
         "messages",
         "node",
         "random_below",
         "read_indexes",
+        "recovery",
         "replacement",
         "reset",
         "role",
@@ -58,7 +56,6 @@ class Replica:
         "term",
         "truncation",
         "vote",
-        "waived_for",
         "wants_commits",
     )
 
@@ -96,18 +93,11 @@ class Replica:
         """The group is idle and no timer runs: the driver reports when the leader's node is down."""
         self.is_removed = False
         """A voter reported that this replica was removed from the group. It does not campaign until a leader contacts it."""
-        self.is_survivor = False
-        """The latest unsafe recovery left no lost broker among the voters, so its election waits for all (ADR 12)."""
         self.integrity = integrity
         """Changed only by `transition`."""
-        self.waived_for = NO_NODES
-        """The candidates and leaders that may rely on this replica although it is not complete; see `RaftCore.waive`."""
-        self.longest_candidate: tuple[tuple[int, Position], int] | None = None
-        """While not complete: the last term and end of the longest log that campaigned lately, and the tick."""
+        self.recovery = Recovery()
         self.led_term: int | None = None
         """The latest term that this replica led, if its log has lost nothing since."""
-        self.campaigns_from = 0
-        """Before this tick the replica votes but does not campaign."""
         self.wants_commits = False
         """Follower: request commit notices from the leader. Set by the driver."""
         self.election_deadline: int | None = None
@@ -147,19 +137,18 @@ class Replica:
 
     def integrity_for(self, candidate: NodeId) -> Integrity:
         """Return how far `candidate` can rely on this replica's vote."""
-        if candidate not in self.waived_for:
-            return self.integrity
-        return Integrity.UNVERIFIED if self.is_survivor else _COMPLETE
+        return self.recovery.integrity_for(candidate, self.integrity)
 
     def counts_for(self, node: NodeId) -> bool:
         """Return whether this replica counts towards the majorities of `node` as the leader."""
-        return self.integrity is _COMPLETE or not self.lost_log or node in self.waived_for
+        return self.integrity is _COMPLETE or not self.lost_log or node in self.recovery.waived_for
 
     def transition(self, event: Event) -> None:
         """Apply `event` to the integrity. Messages are held until a change is durable."""
         integrity = self.integrity.after(event)
         if integrity is not self.integrity:
-            self.integrity, self.waived_for = integrity, NO_NODES
+            self.integrity = integrity
+            self.recovery.integrity_changed()
             self.set_hard_state(self.term, self.vote)
 
     @property
@@ -168,7 +157,7 @@ class Replica:
 
         If only the removed voter has the change in its log, no other replica can be elected (thesis 4.2.2).
         """
-        if self.is_removed or not self.counts_for(self.node) or self.clock.now < self.campaigns_from:
+        if self.is_removed or not self.counts_for(self.node) or self.clock.now < self.recovery.campaigns_from:
             return False
         return self.is_voter or self.node in self.log.configuration_before(self.commit).voters
 
@@ -270,14 +259,33 @@ class Replica:
         self.marks.append(mark)
         if mark.configuration is not None:
             self.configuration_changed = True
+            self.recovery.transition(Step.MEMBERS_FROM_LOG)
         self.has_ready = True
+
+    def force_members(self, members: Configuration) -> None:
+        """Apply `members` in memory, until the log defines the members again."""
+        self.log.configuration = members
+        self.recovery.transition(Step.MEMBERS_FORCED)
+        self.configuration_changed = True
+        self.is_removed = False
 
     def truncate(self, end: Position) -> None:
         """Remove the uncommitted entries after `end`."""
         invariant(end >= self.commit, f"truncation at {end} below the commit {self.commit}")
         before = self.log.configuration
         self.log.truncate(end)
+        self.recovery.transition(Step.MEMBERS_FROM_LOG)
         self.matched = min(self.matched, end)
         self.marks = [mark for mark in self.marks if mark.ordinal < end.marks]
         self.configuration_changed |= self.log.configuration != before
+        self.has_ready = True
+
+    def reset_log(self, start: Position, start_term: int, members: Configuration) -> None:
+        """Remove all entries, and restart the log at `start`."""
+        self.configuration_changed |= members != self.log.configuration
+        self.log.reset(start, start_term, members)
+        self.recovery.transition(Step.MEMBERS_FROM_LOG)
+        self.marks.clear()
+        self.truncation = None
+        self.reset = Reset(start, start_term, members, self.log.generation)
         self.has_ready = True

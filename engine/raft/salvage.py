@@ -19,6 +19,7 @@ from engine.raft.errors import ChangeRefused
 from engine.raft.log_start import initial_state
 from engine.raft.membership import Configuration
 from engine.raft.ports import Assignment
+from engine.raft.recovery import Step
 from engine.storage.errors import CorruptFile, OffsetOutOfRange
 
 if TYPE_CHECKING:
@@ -36,11 +37,11 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
         return
     settled = set() if assignment.previous else set(map(NodeId, assignment.replicas))
     if group.node in assignment.survivors or settled == {group.node}:
-        if core.waived_for.isdisjoint(assignment.survivors or settled):
+        if core.recovery.waived_for.isdisjoint(assignment.survivors or settled):
             accept_loss(group, assignment)
-        elif core.is_survivor and core.leader is None:
+        elif core.recovery.is_survivor and core.leader is None:
             core.waive(map(NodeId, assignment.survivors or settled))  # the first leader may not win again
-    elif len(settled) == 2 and group.node in settled and not core.waived_for:
+    elif len(settled) == 2 and group.node in settled and not core.recovery.waived_for:
         # Each of two replicas has every committed entry, and took part in every election.
         core.waive(settled - {group.node})
 
@@ -52,13 +53,14 @@ def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None
         voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
         members, term = Configuration(voters=tuple(sorted(map(NodeId, voters)))), assignment.term
     # The controller removes lost brokers from a moving partition. Elsewhere, a lost minority stays a member.
-    core.is_survivor = assignment is not None and bool(assignment.previous or not assignment.down)
+    only_survivors = assignment is not None and bool(assignment.previous or not assignment.down)
+    core.recovery.transition(Step.ONLY_SURVIVORS_VOTE if only_survivors else Step.LOST_VOTER_REMAINS)
     if core.needs_refill:
         logger.warning(
             "%s: accepting the data loss of this replica by request of an operator", group.log.partition
         )
         core.accept_loss(members, term)
-    if core.is_survivor:
+    if only_survivors:
         # The longest log must be able to campaign, even as a learner or with outdated members.
         with suppress(ChangeRefused):  # it has a leader, or is not among the survivors
             core.force_configuration(members)

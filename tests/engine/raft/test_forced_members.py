@@ -7,9 +7,12 @@ import pytest
 from engine.model.ids import NodeId
 from engine.raft.entries import Position, Run
 from engine.raft.errors import ChangeRefused
+from engine.raft.integrity import Integrity
 from engine.raft.log_view import LogView
 from engine.raft.membership import Configuration
+from engine.raft.quorum import survivors_elect
 from engine.raft.ready import Role
+from engine.raft.recovery import Recovery, Stage, Step
 from tests.engine.raft.group import Group
 
 
@@ -88,7 +91,6 @@ def test_forced_configuration_is_restored_from_the_log():
         end_offset=log.end_offset,
     )
     assert restored.configuration == members(2)
-    assert restored.forced is None
 
 
 @pytest.mark.parametrize("first", [4, 5])
@@ -120,7 +122,7 @@ def test_survivor_with_the_longest_log_is_elected(first):
     assert group[5].end_offset == 8
     for number in (4, 5):
         assert group[number].configuration == members(4, 5)
-        assert group[number].log.forced is None
+        assert not group[number].recovery.is_forced
         assert group[number].commit == group[4].log.end
 
 
@@ -160,13 +162,45 @@ def test_removed_voter_follows_when_added_again():
     assert group[1].log.end == group[3].log.end
 
 
-def test_truncation_discards_an_unlogged_forced_configuration():
-    log = LogView(members(1, 2, 3))
-    log.force(members(1))
-    assert log.configuration == members(1)
-    log.truncate(log.end)
-    assert log.configuration == members(1, 2, 3)
-    assert log.forced is None
+@pytest.mark.parametrize("is_reset", [False, True])
+def test_truncation_or_reset_discards_an_unlogged_forced_configuration(is_reset):
+    core = Group()[1]
+    core.force_configuration(members(1, 2))
+    assert (core.configuration, core.recovery.stage) == (members(1, 2), Stage.FORCED_SURVIVOR)
+    if is_reset:
+        core.reset_log(Position(5, 1), 0, members(1, 2, 3))
+    else:
+        core.truncate(core.log.end)
+    assert (core.configuration, core.recovery.stage) == (members(1, 2, 3), Stage.SURVIVOR)
+
+
+@pytest.mark.parametrize("stage", Stage)
+@pytest.mark.parametrize("step", Step)
+def test_each_step_decides_one_property_and_keeps_the_other(stage, step):
+    recovery = Recovery()
+    recovery.stage = stage
+    is_forced = {Step.MEMBERS_FORCED: True, Step.MEMBERS_FROM_LOG: False}.get(step, recovery.is_forced)
+    is_survivor = {Step.ONLY_SURVIVORS_VOTE: True, Step.LOST_VOTER_REMAINS: False}.get(
+        step, recovery.is_survivor
+    )
+    recovery.transition(step)
+    assert (recovery.is_forced, recovery.is_survivor) == (is_forced, is_survivor)
+    assert recovery.needs_all_votes == (is_forced and is_survivor)
+
+
+@pytest.mark.parametrize(
+    ("third", "is_elected"),
+    [
+        (Integrity.COMPLETE, True),
+        (Integrity.UNVERIFIED, True),
+        (Integrity.LEARNING, False),
+        (Integrity.UNTRUSTED, False),
+        (None, False),
+    ],
+)
+def test_survivors_elect_only_with_every_vote_that_compared_the_logs(third, is_elected):
+    support = dict.fromkeys((1, 2), Integrity.COMPLETE) | ({3: third} if third else {})
+    assert survivors_elect((1, 2, 3), support) == is_elected
 
 
 def test_forcing_is_rejected_with_a_live_leader_or_without_self():

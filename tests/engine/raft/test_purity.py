@@ -24,6 +24,7 @@ PURE = [
     "quorum",
     "reads",
     "ready",
+    "recovery",
     "replica",
     "tail",
 ]

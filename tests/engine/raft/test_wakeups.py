@@ -151,7 +151,7 @@ def test_an_active_group_repeats_a_failed_election_before_idle_ones():
         # The nodes stay in contact, but no election succeeds until the first slots have expired.
         for node in (second, third):
             for group in node.groups():
-                group.core.campaigns_from = node.manager.clock.now + 100
+                group.core.recovery.campaigns_from = node.manager.clock.now + 100
             node.manager.node_disconnected(first.node_id)
         await until(lambda: any(node.group(GROUPS[-1]).leads for node in (second, third)), seconds=60)
         assert led_by(second, third) < len(GROUPS) // 2
@@ -217,7 +217,7 @@ def test_new_leaders_become_quiet_while_a_live_node_has_not_opened_their_groups(
             assert sum(group.leads and not group.core.is_quiet for group in node.groups()) <= 2 * WAKEUPS_MAX
         for group_id in GROUPS[1:]:
             group = await first.open(group_id)
-            group.core.campaigns_from = 10**9  # like a learner, it waits for its leader
+            group.core.recovery.campaigns_from = 10**9  # like a learner, it waits for its leader
         await until(lambda: all_quiet([first, *others]), seconds=60)
         assert all(group.leader is not None for group in first.groups())
 
