@@ -14,6 +14,7 @@ from engine.controller.balancer.continuous_plans import (
     plan_disk_moves,
     plan_replacements,
 )
+from engine.controller.balancer.degraded import Refilling
 from engine.controller.decisions.commands import ReplicaMove
 from engine.controller.members.gossip import Gossip
 from engine.controller.runtime import Controller
@@ -62,8 +63,18 @@ class Autobalancer:
         return tuple(
             int(node)
             for node in sorted(self._controller.brokers)
-            if not self._gossip.alive(node) and self._gossip.silent_s(node) >= limit_s
+            if not (self._gossip.alive(node) or self._gossip.is_relayed(node))
+            and self._gossip.silent_s(node) >= limit_s
         )
+
+    def refilling(self) -> Refilling:
+        """Return the replicas that live brokers report as being refilled."""
+        return {
+            (node, log_id)
+            for node in self._alive()
+            if (report := self._gossip.report_of(node)) is not None
+            for log_id in report.refilling
+        }
 
     def excluded(self) -> tuple[int, ...]:
         """Return the brokers that other plans must not assign replicas to."""
@@ -98,7 +109,14 @@ class Autobalancer:
         for node in full:
             sizes = await self._sizes(node)
             moves = plan_disk_moves(
-                state, alive, self._disks(), sizes, full=node, percent=percent, at_most=at_most
+                state,
+                alive,
+                self._disks(),
+                sizes,
+                full=node,
+                percent=percent,
+                at_most=at_most,
+                refilling=self.refilling(),
             )
             if moves:
                 return moves

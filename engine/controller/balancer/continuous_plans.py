@@ -11,7 +11,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
-from engine.controller.balancer.plans import MovePlan, has_majority, is_movable
+from engine.controller.balancer.degraded import Refilling, missing_replicas
+from engine.controller.balancer.plans import MovePlan, find_replacement, is_movable
 from engine.controller.decisions.commands import ReplicaMove
 from engine.controller.decisions.placement import Placement
 from engine.controller.tables.brokers import HostKey
@@ -47,10 +48,11 @@ def plan_disk_moves(
     full: int,
     percent: int,
     at_most: int,
+    refilling: Refilling = frozenset(),
 ) -> list[ReplicaMove]:
     """Plan up to `at_most` moves off the broker `full`; none if no broker can take a replica.
 
-    `sizes` gives its replicas' bytes by log id. Replicas of unknown size are not moved.
+    `sizes` gives its replicas' bytes by log id. Replicas of unknown size and of degraded partitions are not moved.
     """
     source = state.brokers.by_id.get(NodeId(full))
     if source is None or full not in disks:
@@ -69,6 +71,8 @@ def plan_disk_moves(
         size = sizes.get(partition.log_id, 0)
         if len(moves) == at_most or not size or not disk_after(full, 0).above(percent):
             break
+        if missing_replicas(partition, alive, refilling):
+            continue
         allowed = placement.within(state.topics.by_name[topic].configs)
         taken = {broker.host_key for broker in state.brokers.of(partition.replicas)}
         fitting = [
@@ -110,15 +114,12 @@ def plan_replacements(
     for topic, partition in _movable_replicas(state, sources):
         replicas = partition.replicas
         allowed = placement.within(state.topics.by_name[topic].configs)
-        for source in sorted(sources.intersection(replicas)) if has_majority(replicas, alive) else ():
-            destination = allowed.destination(replicas, source)
-            if destination is not None and allowed.keeps_spread(replicas, source, destination):
-                if len(moves) < at_most:
-                    moved = allowed.move(replicas, source, destination)
-                    moves.append(ReplicaMove(topic=topic, partition=partition.index, replicas=moved))
-                break  # one replica at a time
-        else:
+        found = find_replacement(replicas, sources, alive, allowed)
+        if found is None:
             stuck.append((topic, partition.index))
+        elif len(moves) < at_most:
+            moved = allowed.move(replicas, *found)
+            moves.append(ReplicaMove(topic=topic, partition=partition.index, replicas=moved))
     return MovePlan(moves=tuple(moves), stuck=tuple(stuck))
 
 

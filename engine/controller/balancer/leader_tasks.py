@@ -95,6 +95,8 @@ class LeaderTasks:
         """Whether to spread replicas and preferred leaders: an operator requested it, or a new broker joined."""
         self._broker_started = False
         """Whether to spread only replicas: a restart must not undo an operator's choice of preferred leaders."""
+        self._postponed = False
+        """Whether to go on spreading replicas, because the last rebalance skipped degraded partitions."""
         self._known_brokers: set[int] = set()
         self.plan = MovePlan()
         """The latest move plan computed on this broker."""
@@ -226,14 +228,24 @@ class LeaderTasks:
         state = self._controller.state
         settled = asyncio.get_running_loop().time() - self._cluster_changed_at > SETTLED_S / 2
         requested = self.rebalance_requested
-        even, avoid = (requested or self._broker_started) and settled, self._autobalancer.excluded()
+        triggered = requested or self._broker_started
+        even = (triggered or (self._postponed and self._is_automatic)) and settled
+        avoid = self._autobalancer.excluded()
+        unavailable, refilling = self._autobalancer.unavailable(), self._autobalancer.refilling()
         repair = (requested or self._is_automatic) and settled
         factor = Limits.of(self._properties()).internal_replication_factor if settled else 1
-        inputs = (self._controller.applied, alive, even, avoid, factor, repair)
+        inputs = (self._controller.applied, alive, even, avoid, factor, repair, unavailable, refilling)
         if self.plan.moves or inputs != self._plan_inputs:
             self._plan_inputs = inputs
             self.plan = plan_moves(
-                state, alive, even=even, avoid=avoid, internal_factor=factor, repair=repair
+                state,
+                alive,
+                even=even,
+                avoid=avoid,
+                internal_factor=factor,
+                repair=repair,
+                unavailable=unavailable,
+                refilling=refilling,
             )
         plan = self.plan
         if plan.moves:
@@ -244,10 +256,13 @@ class LeaderTasks:
         elif even and requested and (reorders := plan_preferred_leaders(state, alive, at_most=REORDERS_MAX)):
             logger.info("changing the preferred leader of %d partition(s)", len(reorders))
             await self._move(reorders)
-        elif even:
+        elif even and triggered:
             self.rebalance_requested = self._broker_started = False
+            self._postponed = plan.postponed
             self._suggest_replication()
         else:
+            if even:
+                self._postponed = plan.postponed
             await self._move_off_violating_brokers()
         for broker in list(self._controller.brokers.values()):
             if broker.draining and not state.topics.has_replicas_on(broker.node_id):

@@ -1,16 +1,17 @@
 """Pure planners of replica moves and leadership transfers, based on the cluster state and the live brokers.
 
-The reasons to move a replica are, in order of priority: its broker is being decommissioned; its broker is
-outside the topic's `placement.racks`; it shares a host with another replica; an internal topic can have more replicas
-now that there are more hosts; an operator requested a rebalance; a broker joined (`partition_autobalancing_mode`
-node_add) and has fewer replicas than the others. Plans are small and recomputed as moves finish, so they need no
-forecast.
+The reasons to move a replica are, in order of priority: it is missing and will not return (`degraded`); its broker is
+being decommissioned; its broker is outside the topic's `placement.racks`; it shares a host with another replica; an
+internal topic can have more replicas now that there are more hosts; an operator requested a rebalance; a broker joined
+(`partition_autobalancing_mode` node_add) and has fewer replicas than the others. Plans are small and recomputed as
+moves finish, so they need no forecast.
 """
 
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from engine.controller.balancer.degraded import Refilling, missing_replicas, replaced_brokers
 from engine.controller.decisions.allocator import odd_factor
 from engine.controller.decisions.commands import ReplicaMove
 from engine.controller.decisions.placement import Placement
@@ -54,7 +55,9 @@ class MovePlan:
 
     moves: tuple[ReplicaMove, ...] = ()
     stuck: tuple[tuple[str, int], ...] = ()
-    """(topic, partition) of replicas that must leave their broker but have no destination."""
+    """(topic, partition) of replicas that must leave their broker but have no destination, or wait for a dead broker."""
+    postponed: bool = False
+    """Whether replicas would be spread further if their partitions were not degraded."""
 
 
 def plan_moves(
@@ -65,21 +68,30 @@ def plan_moves(
     internal_factor: int = 1,
     avoid: Collection[int] = (),
     repair: bool = True,
+    unavailable: Collection[int] = (),
+    refilling: Refilling = frozenset(),
 ) -> MovePlan:
     """Plan moves off decommissioning brokers and, with `even`, towards brokers that have fewer replicas.
 
     `internal_factor` is the minimum replica count of internal topics (`internal_topic_replication_factor`).
-    Brokers in `avoid` receive no replicas. With `repair`, replicas that share a host are separated.
+    Brokers in `avoid` receive no replicas. With `repair`, replicas that share a host are separated, and those of replaced
+    brokers are restored. Brokers that have been `unavailable` for long lose their replicas to a rebalance, and
+    wherever those hold up a decommission.
     """
-    planner = _Planner(state, alive, avoid)
-    planner.drain_decommissioned()
+    planner = _Planner(state, alive, avoid, refilling)
+    replaced = replaced_brokers(state.brokers, alive)
+    lost = replaced.union(unavailable).difference(alive)
+    planner.replace_lost(lost if even else replaced if repair else ())
+    planner.drain_decommissioned(lost)
     planner.move_into_racks()
     if repair:
         planner.separate_colocated()
     planner.replicate_internal(internal_factor)
     if even and not planner.moves:
         planner.spread()
-    return MovePlan(moves=tuple(planner.moves.values()), stuck=tuple(planner.stuck))
+    return MovePlan(
+        moves=tuple(planner.moves.values()), stuck=tuple(planner.stuck), postponed=planner.postponed
+    )
 
 
 def is_movable(partition: PartitionMetadata) -> bool:
@@ -92,45 +104,74 @@ def has_majority(replicas: Sequence[int], alive: Collection[int]) -> bool:
     return 2 * sum(node in alive for node in replicas) > len(replicas)
 
 
+def find_replacement(
+    replicas: Sequence[int], lost: Collection[int], alive: Collection[int], allowed: Placement
+) -> tuple[int, int] | None:
+    """Return the source and destination of a move that replaces one replica on the `lost` brokers, if one is possible."""
+    for source in sorted(node for node in replicas if node in lost) if has_majority(replicas, alive) else ():
+        destination = allowed.destination(replicas, source)
+        if destination is not None and allowed.keeps_spread(replicas, source, destination):
+            return source, destination
+    return None
+
+
 class _Planner:
     """A plan under construction, with at most one move per partition."""
 
-    def __init__(self, state: ClusterState, alive: Collection[int], avoid: Collection[int]) -> None:
+    def __init__(
+        self, state: ClusterState, alive: Collection[int], avoid: Collection[int], refilling: Refilling
+    ) -> None:
         self.moves: dict[int, ReplicaMove] = {}
         """By log id."""
         self.stuck: list[tuple[str, int]] = []
+        self.postponed = False
         self._state = state
+        self._refilling = refilling
         self._alive = alive
         self._topics = state.topics.by_name.values()
         self._move_budget = MOVES_MAX - len(state.topics.moving)
         self._placement = Placement.of(state, only=set(alive).difference(avoid))
 
-    def drain_decommissioned(self) -> None:
-        """Move replicas off brokers that are being decommissioned."""
-        draining = {node for node, broker in self._state.brokers.by_id.items() if broker.draining}
+    def replace_lost(self, lost: Collection[int]) -> None:
+        """Move replicas off dead brokers that are not expected to return."""
+        for topic in self._topics if lost else ():
+            for partition, allowed in self._movable(topic):
+                if found := find_replacement(partition.replicas, lost, self._alive, allowed):
+                    self._add(topic, partition, allowed.move(partition.replicas, *found))
+
+    def drain_decommissioned(self, lost: Collection[int]) -> None:
+        """Move replicas off brokers that are being decommissioned. Degraded partitions are repaired first."""
+        draining: set[int] = {node for node, broker in self._state.brokers.by_id.items() if broker.draining}
+        held = []
         for topic in self._topics if draining else ():
             allowed = self._placement.within(topic.configs)
-            for partition in topic.partitions:
-                if draining.isdisjoint(partition.replicas) or partition.previous:
-                    continue
-                if partition.disabled or not self._move_off(draining, topic, partition, allowed):
-                    self.stuck.append((topic.name, partition.index))
+            held += [
+                (topic, each, allowed, self._missing(each))
+                for each in topic.partitions
+                if not (draining.isdisjoint(each.replicas) or each.previous or each.log_id in self.moves)
+            ]
+        leaving = draining.union(lost)
+        for topic, partition, allowed, missing in sorted(held, key=lambda entry: not entry[3]):
+            sources = leaving.intersection(missing) if missing else draining
+            is_refilling = not sources and all(node in self._alive for node in missing)
+            if partition.disabled or not (is_refilling or self._move_off(sources, topic, partition, allowed)):
+                self.stuck.append((topic.name, partition.index))
 
     def move_into_racks(self) -> None:
         """Move replicas that were placed before their topic got its `placement.racks`."""
         for topic in self._topics:
             if outside := misplaced_nodes(self._state, topic.configs):
                 for partition, allowed in self._movable(topic):
-                    self._move_off(outside, topic, partition, allowed)
+                    if not self._missing(partition):
+                        self._move_off(outside, topic, partition, allowed)
 
     def separate_colocated(self) -> None:
-        """Move replicas that share a host. A live replica stays, the preferred leader if possible."""
+        """Move replicas that share a host. The preferred leader stays."""
         brokers = self._state.brokers
         for topic in self._topics if brokers.sharded else ():
             for partition, allowed in self._movable(topic):
-                if brokers.colocated(partition.replicas) and has_majority(partition.replicas, self._alive):
-                    live_first = sorted(partition.replicas, key=lambda node: node not in self._alive)
-                    self._move_off(brokers.colocated(live_first), topic, partition, allowed)
+                if (surplus := brokers.colocated(partition.replicas)) and not self._missing(partition):
+                    self._move_off(surplus, topic, partition, allowed)
 
     def replicate_internal(self, factor: int) -> None:
         """Add replicas to internal topics, as far as there are hosts for them."""
@@ -160,8 +201,14 @@ class _Planner:
                         and held[source] - held[destination] >= 2
                         and allowed.keeps_spread(replicas, source, destination)
                     ):
-                        self._add(topic, partition, allowed.move(replicas, source, destination))
+                        if self._missing(partition):
+                            self.postponed = True
+                        else:
+                            self._add(topic, partition, allowed.move(replicas, source, destination))
                         break
+
+    def _missing(self, partition: PartitionMetadata) -> list[int]:
+        return missing_replicas(partition, self._alive, self._refilling)
 
     def _movable(self, topic: TopicMetadata) -> Iterator[tuple[PartitionMetadata, Placement]]:
         """Yield the partitions that may get a move, with the topic's placement, until the plan is full."""

@@ -25,6 +25,9 @@ class FakeGossip:
     def alive(self, node):
         return node not in self.silent
 
+    def is_relayed(self, _node):
+        return False
+
     def silent_s(self, node):
         return self.silent.get(node, 0.0)
 

@@ -77,7 +77,7 @@ def test_balancers_plan_again_only_after_a_change(brokers, monkeypatch):
 
         unused = dict.fromkeys(inspect.signature(LeaderTasks).parameters)
         gossip = SimpleNamespace(report_of=lambda _node: None)
-        autobalancer = SimpleNamespace(excluded=tuple, next_step=no_moves)
+        autobalancer = SimpleNamespace(excluded=tuple, unavailable=tuple, refilling=set, next_step=no_moves)
         used = {"controller": controller, "gossip": gossip, "autobalancer": autobalancer, "properties": dict}
         tasks = LeaderTasks(**unused | used)
         assert await planned(0, 1) == ["moves", "leaders"]
@@ -112,7 +112,11 @@ def test_preferred_leaders_change_only_in_a_rebalance(brokers, monkeypatch, even
 
     async def scenario():
         unused = dict.fromkeys(inspect.signature(LeaderTasks).parameters)
-        used = {"controller": controller, "autobalancer": SimpleNamespace(excluded=tuple), "properties": dict}
+        used = {
+            "controller": controller,
+            "autobalancer": SimpleNamespace(excluded=tuple, unavailable=tuple, refilling=set),
+            "properties": dict,
+        }
         tasks = LeaderTasks(**unused | used)
         tasks._leadership_changed(True)
         if event == "request":

@@ -120,11 +120,8 @@ def test_decommission_without_a_destination_is_stuck(brokers):
     state = with_topic(brokers, 4)
     execute(state, SetDecommission(node_id=2, enabled=True))
     plan = plan_moves(state, {0, 1, 2}, even=True)  # broker 3 is down
-    stuck = {
-        (topic.name, partition.index)
-        for topic, partition in state.topics.held_by(2)
-        if 3 not in partition.replicas
-    }
+    # Broker 3 is either the only destination, or has a replica, so that the partition is degraded.
+    stuck = {(topic.name, partition.index) for topic, partition in state.topics.held_by(2)}
     assert stuck
     assert set(plan.stuck) == stuck
     execute(state, SetDecommission(node_id=2, enabled=False))
