@@ -46,6 +46,8 @@ class Moves:
         """The terms in which this broker led those groups when it last caught up with the controller."""
         self._purged: dict[tuple[int, int], dict[int, int]] = {}
         """By group id and term, this leader's purged offset when each node was last seen as a member."""
+        self._handed_over: dict[int, int] = {}
+        """By group id, the revision of the assignment for which this broker has tried an `_early_successor`."""
         self._catch_up = BackgroundTask(self._catch_up_with_controller, "metadata for moves")
         self._reporting: set[Group] = set()
         self._reports = TaskSet()
@@ -62,7 +64,7 @@ class Moves:
             if self._controller.node_id in partition.holders
         ]
         if not self._moving:
-            self._current_terms = {}
+            self._current_terms, self._handed_over = {}, {}
             self._purged = {
                 (group_id, term): offsets
                 for (group_id, term), offsets in self._purged.items()
@@ -94,6 +96,10 @@ class Moves:
             self._catch_up.start()
         elif self._adds_outdated_replica(assignment, group):
             group.campaign_after(group.term)
+        elif (successor := self._early_successor(assignment, group)) is not None:
+            self._handed_over[group.group_id] = assignment.revision
+            with suppress(RaftRefusal):
+                group.transfer_leadership(successor)
         elif (
             reconfiguration.step(group, assignment.replicas, committed=committed)
             and group not in self._reporting
@@ -101,6 +107,25 @@ class Moves:
         ):
             self._reporting.add(group)
             self._reports.spawn(self._report_finished(topic, assignment, group))
+
+    def _early_successor(self, assignment: PartitionMetadata, group: Group) -> NodeId | None:
+        """Return a voter to take over now, if this leader's replica is moving to another shard of its host.
+
+        The host has two votes from the promotion of the new replica until the removal of the old one, and a transfer
+        in between would prolong that. There is one attempt, so that a failing transfer cannot block the move.
+        """
+        brokers = self._controller.state.brokers
+        if (
+            group.node in assignment.replicas
+            or self._handed_over.get(group.group_id) == assignment.revision
+            or group.node not in brokers.colocated((*assignment.replicas, group.node))
+        ):
+            return None
+        in_sync = set(group.followers.in_sync()).intersection(group.configuration.voters)
+        eligible = (
+            each for each in brokers.of(assignment.replicas) if not (each.maintenance or each.draining)
+        )
+        return next((each.node_id for each in eligible if each.node_id in in_sync), None)
 
     def _adds_outdated_replica(self, assignment: PartitionMetadata, group: Group) -> bool:
         """Return whether the move adds a replica that was removed in this term, before tombstones were purged.
