@@ -289,7 +289,7 @@ class PartitionLeaders:
         """Return why the leader cannot be called now, or empty bytes if it can."""
         if leader < 0:
             return b"the partition has no leader"
-        if not await self._network.reach(leader):
+        if not await self._network.has_route(leader):
             return b"broker %d, which leads the partition, cannot be reached" % leader
         return b""
 

@@ -44,7 +44,7 @@ class Remote(Protocol):
         ...
 
     async def relay(self, command: Command, timeout_ms: int) -> Decision:
-        """Forward the command through a broker that knows the leader. Raises the same errors as `submit`."""
+        """Execute the command on the leader that other brokers know, around a broken link. Raises the same errors as `submit`."""
         ...
 
 

@@ -23,6 +23,7 @@ from engine.controller.decisions.commands import Command, RegisterBroker
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
 from engine.controller.leader_route import LEADERLESS_S
+from engine.controller.tables.versions import RELAYED_CALLS
 from engine.rpc.errors import CallTimeout, MalformedMessage, PeerUnreachable, RpcError
 from engine.rpc.messages import CommandRequest, CommandResponse
 from engine.rpc.methods import Method
@@ -36,6 +37,8 @@ T = TypeVar("T")
 
 BYTES_MAX = 64 * 1024
 """Larger messages are decoded in a thread."""
+LOOKUP_TIMEOUT_MS = 1_000
+"""Timeout for learning the controller leader from another broker."""
 
 _KINDS = {
     kind.__name__: kind
@@ -67,6 +70,7 @@ class RemoteController:
         )
         Method.SUBMIT_COMMAND.serve(self._network, self._submit)
         Method.FORWARD_COMMAND.serve(self._network, self._forward)
+        Method.CONTROLLER_LEADER.serve(self._network, self._leader)
         Method.REGISTER_BROKER.serve(self._network, self._register)
 
     async def submit(self, leader: int, command: Command, timeout_ms: int) -> Decision:
@@ -80,15 +84,34 @@ class RemoteController:
 
     async def relay(self, command: Command, timeout_ms: int) -> Decision:
         refused = NotController("no reachable broker knows the controller leader")
-        for node_id in self._relays():
-            if await self._network.reach(node_id):
-                try:
-                    return await self._call(node_id, Method.FORWARD_COMMAND, command, timeout_ms)
-                except NotController as error:
-                    refused = error
+        has_relay = self._controller is not None and self._controller.state.features.has(RELAYED_CALLS)
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + timeout_ms / 1000
+        for node_id in self._neighbors():
+            if not await self._network.reach(node_id):
+                continue
+            callee = await self._leader_known_to(node_id) if has_relay else node_id
+            if callee < 0 or not await self._network.has_route(callee):
+                continue
+            if (left_ms := int((deadline - loop.time()) * 1000)) <= 0:
+                break
+            try:
+                method = Method.SUBMIT_COMMAND if has_relay else Method.FORWARD_COMMAND
+                return await self._call(callee, method, command, left_ms)
+            except NotController as error:
+                refused = error
         raise refused
 
-    def _relays(self) -> list[int]:
+    async def _leader_known_to(self, node_id: int) -> int:
+        """Return the controller leader according to another broker, or -1. Only Raft announces it, on the direct link."""
+        try:
+            return await Method.CONTROLLER_LEADER.call(
+                self._network, node_id, None, timeout_ms=LOOKUP_TIMEOUT_MS
+            )
+        except RpcError:
+            return -1
+
+    def _neighbors(self) -> list[int]:
         """Return the connected brokers, which may all be on this host, and then the first one at each address."""
         peers = self._network.peers()
         connected = [node_id for node_id in peers if self._network.is_up(node_id)]
@@ -119,6 +142,9 @@ class RemoteController:
         except RpcError as error:
             raise NotController(str(error)) from error
         return await _run(partial(decode_response, response), takes_long=len(response.result) > BYTES_MAX)
+
+    async def _leader(self, _sender: int, _request: None) -> int:
+        return -1 if self._controller is None else self._controller.controller_id
 
     async def _submit(self, _sender: int, request: CommandRequest) -> CommandResponse:
         return await self._respond(

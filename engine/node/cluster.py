@@ -29,6 +29,7 @@ from engine.controller.local_partitions import (
 )
 from engine.controller.members.formation import MetadataStatus
 from engine.controller.members.gossip import Gossip, Report
+from engine.controller.members.relays import relay_candidates
 from engine.controller.peers.balancer_requests import BalancerRequests
 from engine.controller.peers.metadata_check import MetadataCheck
 from engine.controller.peers.requests import PeerRequests
@@ -189,6 +190,7 @@ class Cluster:
         groups.on_leader_changed.append(self._leader_changed)
         network.on_down.append(groups.node_disconnected)
         network.on_up.append(groups.node_connected)
+        network.relay.candidates = partial(relay_candidates, controller)
         partitions.is_known = self._is_known
         groups.hubs.on_links = self.gossip.set_links
         controller.leaders.on_leader.append(self._leader_announced)

@@ -133,6 +133,43 @@ class CommandResponse(NamedTuple):
     """The decision or error, encoded by `engine.controller.command_codec`."""
 
 
+class RelayRequest(NamedTuple):
+    """A request that the receiver passes on to `target`."""
+
+    target: int
+    method: int
+    timeout_ms: int
+    data: memoryview | bytes
+
+
+class RelayedRequest(NamedTuple):
+    """A request that the sender passes on for `origin`."""
+
+    origin: int
+    method: int
+    data: memoryview | bytes
+
+
+class RelayOutcome(IntEnum):
+    """What became of a relayed request. An unknown value counts as `LOST`."""
+
+    RESPONSE = 0
+    NOT_SENT = 1
+    REMOTE_ERROR = 2
+    UNKNOWN_METHOD = 3
+    TIMED_OUT = 4
+    LOST = 5
+    """The target may or may not have executed it."""
+
+
+class RelayResponse(NamedTuple):
+    """The result of a relayed request."""
+
+    outcome: int
+    data: memoryview | bytes
+    """The target's response, or the text of the error."""
+
+
 class BrokerDescription(Struct, frozen=True, kw_only=True):
     """A broker's identity and its view of the cluster."""
 

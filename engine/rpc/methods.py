@@ -1,8 +1,8 @@
 """The table of RPC methods, with each one's number, message codecs, minimum protocol version and access.
 
-Numbers 1 … 99 are for Raft, 100 … 199 for the controller and joining, and 200 … 299 for partitions. A
-duplicate number fails at import. To add a method, add it here, its messages to `messages.py`, and an example
-to `tests/engine/rpc/test_methods.py`.
+Numbers 1 … 99 are for Raft, 100 … 199 for the controller and joining, 200 … 299 for partitions, and 300 … 399
+for the RPC layer itself. A duplicate number fails at import. To add a method, add it here, its messages to
+`messages.py`, and an example to `tests/engine/rpc/test_methods.py`.
 """
 
 import struct
@@ -43,6 +43,9 @@ from engine.rpc.messages import (
     ReadStatus,
     RecoveryEnd,
     RecoveryRequest,
+    RelayedRequest,
+    RelayRequest,
+    RelayResponse,
     SecretMessage,
     SecretRequest,
     SelfTestReport,
@@ -114,15 +117,17 @@ class Method:
 
     RAFT = OneWay(1, FRAMES)
     """Batched Raft messages for many groups."""
-    READ_BATCHES = Call(2, packed(BatchesRequest, ">6q"), packed(_batches, ">Bq", data=True))
+    READ_BATCHES = Call(2, packed(BatchesRequest, ">6q"), packed(_batches, ">Bq", data=True), direct=True)
     """Read batches to repair a replica whose copy is corrupt; see `engine.raft.repair`."""
-    RECOVERY_END = Call(3, Codec(_encode_recovery, _decode_recovery), packed_rows(RecoveryEnd, ">?qi"))
+    RECOVERY_END = Call(
+        3, Codec(_encode_recovery, _decode_recovery), packed_rows(RecoveryEnd, ">?qi"), direct=True
+    )
     """Get the positions up to which replicas that lost their logs must be refilled; see `engine.raft.refill`."""
-    HAS_ENTRY = Call(4, packed(HasEntryRequest, ">Qqqiq"), packed(EntryResponse, ">?"))
+    HAS_ENTRY = Call(4, packed(HasEntryRequest, ">Qqqiq"), packed(EntryResponse, ">?"), direct=True)
     """Check that a replica still has an entry that it acknowledged; see `engine.raft.refill`."""
-    CONTAINS = Call(5, packed(ContainsRequest, ">Qqqq"), packed(EntryResponse, ">?"))
+    CONTAINS = Call(5, packed(ContainsRequest, ">Qqqq"), packed(EntryResponse, ">?"), direct=True)
     """Check that a replica's log matches up to a position; see `engine.raft.tombstone_guard`. Earlier releases reject it."""
-    PURGED_OFFSET = Call(6, packed(PurgedOffsetRequest, ">Qq"), packed(PurgedOffset, ">q"))
+    PURGED_OFFSET = Call(6, packed(PurgedOffsetRequest, ">Qq"), packed(PurgedOffset, ">q"), direct=True)
     """Get the offset below which a leader's log may lack tombstones; see `engine.raft.tombstone_guard`. Earlier
     releases reject it.
     """
@@ -138,7 +143,7 @@ class Method:
     """Get a broker's identity and its view of the cluster."""
     REGISTER_BROKER = Call(102, _COMMAND, _COMMAND_RESPONSE, for_guests=True)
     """Register a broker that has no node id yet. Any member forwards the request."""
-    GOSSIP = Call(103, json(Gossip), json(GossipResponse))
+    GOSSIP = Call(103, json(Gossip), json(GossipResponse), direct=True)
     """Report a broker's liveness, status and leaderships."""
     TRANSFER_LEADERSHIP = Call(104, integers(TransferLeadership._make), TEXT)
     """Transfer a group's leadership. The response is the reason for a failure, or empty."""
@@ -153,9 +158,11 @@ class Method:
     REPLICA_SIZES = Call(108, NOTHING, json(list[tuple[int, int]]))
     """Get (group, size in bytes) for each replica on the broker."""
     GET_SECRET = Call(109, json(SecretRequest), json(SecretMessage), since=3, for_guests=True)
-    SET_SECRET = Call(110, json(SecretMessage), NOTHING, since=3)
-    FORWARD_COMMAND = Call(111, _COMMAND, _COMMAND_RESPONSE)
-    """Forward a command for a broker that has no connection to the controller leader."""
+    SET_SECRET = Call(110, json(SecretMessage), NOTHING, since=3, direct=True)
+    FORWARD_COMMAND = Call(111, _COMMAND, _COMMAND_RESPONSE, direct=True)
+    """Forward a command for a broker that has no connection to the controller leader. Sent only before cluster
+    version 24, which has `RELAY`.
+    """
     ACCEPT_DATA_LOSS = Call(112, integers(tuple), NOTHING)
     """Let the replicas of these groups vote despite lost data, on an operator's request."""
     KEEP_LEADER = OneWay(113, integers(KeepLeader._make))
@@ -166,9 +173,9 @@ class Method:
     """Get the status of transforms on partitions that the broker leads. Sent only once transforms exist,
     which earlier releases lack.
     """
-    SELF_TEST = Call(116, json(SelfTestRequest), json(SelfTestReport))
+    SELF_TEST = Call(116, json(SelfTestRequest), json(SelfTestReport), direct=True)
     """Control the self-test, on an operator's request. Earlier releases reject it."""
-    COUNT_BYTES = Call(117, FRAMES, json(list[int]))
+    COUNT_BYTES = Call(117, FRAMES, json(list[int]), direct=True)
     """Return the number of bytes received, to measure network throughput."""
     STORAGE_REPORT = Call(118, NOTHING, json(StorageReport))
     """Get the broker's object storage health, on an operator's request. Earlier releases reject it."""
@@ -190,10 +197,12 @@ class Method:
     """Wait until the broker has applied all committed metadata. Cluster versions before 23 reject it."""
     STALE_TERMS = Call(124, json(list[tuple[int, int]]), NOTHING)
     """Make the leader of each (log id, term) continue after that term. Cluster versions before 23 reject it."""
-    COMPARE_METADATA = Call(127, or_none(json(CommittedBatch)), json(MetadataComparison))
+    COMPARE_METADATA = Call(127, or_none(json(CommittedBatch)), json(MetadataComparison), direct=True)
     """Check a starting broker's metadata; see `engine.controller.peers.metadata_check`. Cluster versions before 24
     reject it.
     """
+    CONTROLLER_LEADER = Call(140, NOTHING, json(int), direct=True)
+    """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
     """Serve a Kafka request on behalf of a client of another broker's HTTP Proxy. Earlier releases reject it."""
 
@@ -227,6 +236,15 @@ class Method:
     """Get the oldest shared object that the listed partitions, led by the broker, still need. Sent only once
     cloud topics exist, which earlier releases lack.
     """
+
+    PROBE_RELAY = Call(300, json(int), json(bool), direct=True)
+    """Get whether the broker can connect to a node; see `engine.rpc.relay`. Sent from cluster version 24 on."""
+    RELAY = Call(
+        301, packed(RelayRequest, ">iHI", data=True), packed(RelayResponse, ">B", data=True), direct=True
+    )
+    """The first hop of a relayed call. Sent from cluster version 24 on."""
+    RELAYED = Call(302, packed(RelayedRequest, ">iH", data=True), FRAMES, direct=True)
+    """The second hop of a relayed call. Sent from cluster version 24 on."""
 
 
 METHODS = by_number(Method)

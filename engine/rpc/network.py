@@ -8,9 +8,9 @@ import asyncio
 import logging
 import os
 import random
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Coroutine
 from dataclasses import replace
-from typing import Protocol
+from typing import Any, Protocol
 
 from engine.base.tasks import TaskSet
 from engine.rpc.config import RpcConfig
@@ -18,6 +18,7 @@ from engine.rpc.errors import HelloRefused, PeerUnknown
 from engine.rpc.frame import Payload
 from engine.rpc.hello import NO_NODE, VERSION_MAX, VERSION_MIN, Field, Identity
 from engine.rpc.peer import Peer
+from engine.rpc.relay import Relay
 from engine.rpc.secret import Secrets
 from engine.rpc.server import Admission, Handlers, MessageHandler, RequestHandler, RpcServer
 from engine.rpc.shared import RpcShared
@@ -46,7 +47,9 @@ class Network(Protocol):
         ...
 
     async def call(self, node_id: int, method: int, payload: Payload, *, timeout_ms: int) -> memoryview:
-        """Send a request and return the response payload. Raises `RpcError`."""
+        """Send a request, through another broker if the link is broken, and return the response payload. Raises
+        `RpcError`.
+        """
         ...
 
     def on_message(self, method: int, handler: MessageHandler) -> None:
@@ -70,8 +73,28 @@ class Network(Protocol):
         """
         ...
 
+    async def has_route(self, node_id: int) -> bool:
+        """Like `reach`, but also true if another broker can relay calls to the node."""
+        ...
+
     def version_of(self, node_id: int) -> int:
         """Return the protocol version of the connection to the node."""
+        ...
+
+
+class RelayingNetwork(Network, Protocol):
+    """A network on which a `Relay` can run."""
+
+    async def call_direct(self, node_id: int, method: int, payload: Payload, timeout_ms: int) -> memoryview:
+        """Call the node on its own connection, and wait for that if necessary. Raises `RpcError`."""
+        ...
+
+    def is_rejected(self, node_id: int) -> bool:
+        """Whether the last handshake with the node was rejected."""
+        ...
+
+    def handler_of(self, method: int) -> RequestHandler | None:
+        """Return the handler for requests of `method`."""
         ...
 
 
@@ -107,6 +130,7 @@ class RpcNetwork:
         """The most recent connection replacement task for each node id."""
         self._tasks = TaskSet()
         self._closed = False
+        self.relay = Relay(self)
 
     async def start(self, host: str, port: int) -> None:
         """Start listening. Raises an `OSError` that names the listener."""
@@ -122,6 +146,7 @@ class RpcNetwork:
     async def close(self) -> None:
         """Stop listening and close all connections. In-flight calls fail."""
         self._closed = True
+        self.relay.close()
         self._shared.stop()
         self._tasks.cancel()
         for peer in self._peers.values():
@@ -270,6 +295,13 @@ class RpcNetwork:
         peer = self._peers.get(node_id)
         return peer is not None and await peer.reach()
 
+    async def has_route(self, node_id: int) -> bool:
+        return self.is_up(node_id) or await self.relay.has_route(node_id)
+
+    def is_rejected(self, node_id: int) -> bool:
+        peer = self._peers.get(node_id)
+        return peer is not None and isinstance(peer.refused, HelloRefused)
+
     def version_of(self, node_id: int) -> int:
         """Return the protocol version of the current or most recent connection to the node."""
         peer = self._peers.get(node_id)
@@ -331,7 +363,16 @@ class RpcNetwork:
         peer = self._peers.get(node_id)
         return peer is not None and peer.send(method, payload, now=True)
 
-    async def call(self, node_id: int, method: int, payload: Payload, *, timeout_ms: int) -> memoryview:
+    def call(
+        self, node_id: int, method: int, payload: Payload, *, timeout_ms: int
+    ) -> Coroutine[Any, Any, memoryview]:
+        # Not a coroutine function, which saves a frame on each call.
+        peer = self._peers.get(node_id)
+        if peer is not None and peer.up:
+            return peer.call(method, payload, timeout_ms)
+        return self.relay.call(node_id, method, payload, timeout_ms)
+
+    async def call_direct(self, node_id: int, method: int, payload: Payload, timeout_ms: int) -> memoryview:
         peer = self._peers.get(node_id)
         if peer is None:
             raise PeerUnknown(f"no address is known for node {node_id}")
@@ -359,6 +400,9 @@ class RpcNetwork:
         self.handlers.requests[method] = handler
         if for_guests:
             self.handlers.for_guests.add(method)
+
+    def handler_of(self, method: int) -> RequestHandler | None:
+        return self.handlers.requests.get(method)
 
 
 def _notify(listeners: list[Callable[[int], None]], node_id: int) -> None:

@@ -83,12 +83,15 @@ class Call(MethodStub, Generic[Request, Response]):
         *,
         since: int = VERSION_MIN,
         for_guests: bool = False,
+        direct: bool = False,
     ) -> None:
         super().__init__(number, since)
         self.request = request
         self.response = response
         self.for_guests = for_guests
         """Whether brokers that are not members of the cluster may call it."""
+        self.direct = direct or for_guests
+        """Whether it is never relayed (`relay.py`): it belongs to Raft, tests the link, or carries a secret."""
 
     async def call(self, network: "Network", node_id: int, request: Request, *, timeout_ms: int) -> Response:
         """Call the node and return its response. Raises `RpcError`."""

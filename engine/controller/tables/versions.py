@@ -36,6 +36,7 @@ Until then an upgrade can be rolled back.
 | 24 | changes to single items of list properties, merged by the controller | list_edits |
 | 24 | the cluster property default_min_insync_replicas | min_insync_default |
 | 24 | ACL hosts in CIDR notation | cidr_acls |
+| 24 | calls relayed around a broken link | relayed_calls |
 """
 
 from collections.abc import Iterable
@@ -93,6 +94,7 @@ ON_WRITE = "on_write_transforms"
 LIST_EDITS = "list_edits"
 MIN_INSYNC_DEFAULT = "min_insync_default"
 CIDR_ACLS = "cidr_acls"
+RELAYED_CALLS = "relayed_calls"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
 FEATURES = {
     HOST_SHARDS: 15,
@@ -126,6 +128,7 @@ FEATURES = {
     LIST_EDITS: 24,
     MIN_INSYNC_DEFAULT: 24,
     CIDR_ACLS: 24,
+    RELAYED_CALLS: 24,
     STATIC_STREAMS_MEMBERS: 24,
 }
 """Feature → the version that introduced it."""

@@ -47,6 +47,9 @@ from engine.rpc.messages import (
     ReadStatus,
     RecoveryEnd,
     RecoveryRequest,
+    RelayedRequest,
+    RelayRequest,
+    RelayResponse,
     SecretMessage,
     SecretRequest,
     SelfTestReport,
@@ -158,6 +161,16 @@ MESSAGES = {
             MetadataComparison, age=I64, process=TEXTS, committed=COMMITTED, agrees=NONE | st.booleans()
         ),
     ),
+    Method.PROBE_RELAY: (NODE, st.booleans()),
+    Method.RELAY: (
+        st.builds(RelayRequest, NODE, PORTS, U32, BYTES),
+        st.builds(RelayResponse, st.integers(0, 255), BYTES),
+    ),
+    Method.RELAYED: (
+        st.builds(RelayedRequest, NODE, PORTS, BYTES),
+        st.lists(BYTES, min_size=1, max_size=1).map(tuple),
+    ),
+    Method.CONTROLLER_LEADER: (NONE, NODE),
     Method.CATCH_UP: (NONE, NONE),
     Method.PROBE_DISK: (NONE, st.lists(I64, max_size=1).map(tuple)),
     Method.LIST_CONDITIONS: (NONE, st.lists(CONDITION, max_size=2)),

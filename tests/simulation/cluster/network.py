@@ -9,6 +9,7 @@ from engine.base.errors import OperatingError
 from engine.rpc.config import RpcConfig
 from engine.rpc.errors import CallTimeout, PeerUnknown, PeerUnreachable, RemoteError
 from engine.rpc.hello import VERSION_MAX, Identity
+from engine.rpc.relay import Relay
 from engine.rpc.secret import Secrets
 from tests.simulation.cluster.loop import Process, ProcessLoop
 
@@ -80,6 +81,7 @@ class Endpoint:
         self._watched: set[int] = set()
         self._calls: dict[asyncio.Future, int] = {}
         self._handlers: dict[int, Callable] = {}
+        self.relay = Relay(self)
 
     # Connections.
 
@@ -151,6 +153,12 @@ class Endpoint:
                 await ended
         return node in self._connections
 
+    async def has_route(self, node: int) -> bool:
+        return await self.relay.has_route(node)
+
+    def is_rejected(self, _node: int) -> bool:
+        return False
+
     def set_peer(self, node: int, host: str, port: int) -> None:
         if node not in self._peers:
             self._peers[node] = SimpleNamespace(host=host, port=port, refused=None)
@@ -182,6 +190,9 @@ class Endpoint:
     def on_request(self, method: int, handler: Callable, *, for_guests: bool = False) -> None:
         self._handlers[method] = handler
 
+    def handler_of(self, method: int) -> Callable | None:
+        return self._handlers.get(method)
+
     def send(self, node: int, method: int, payload: Sequence[bytes]) -> bool:
         data = memoryview(bytearray().join(payload))
         if node in self._connections:
@@ -200,6 +211,12 @@ class Endpoint:
     send_now = send
 
     async def call(self, node: int, method: int, payload: Sequence[bytes], *, timeout_ms: int) -> memoryview:
+        call = self.call_direct if node in self._connections else self.relay.call
+        return await call(node, method, payload, timeout_ms)
+
+    async def call_direct(
+        self, node: int, method: int, payload: Sequence[bytes], timeout_ms: int
+    ) -> memoryview:
         hub = self._hub
         if node not in self._peers:
             raise PeerUnknown(f"no address is known for node {node}")

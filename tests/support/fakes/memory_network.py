@@ -113,6 +113,8 @@ class MemoryNetwork:
     async def reach(self, node_id):
         return self.is_up(node_id)
 
+    has_route = reach
+
     def version_of(self, node_id):
         return VERSION_MAX
 

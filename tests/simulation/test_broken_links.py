@@ -1,0 +1,61 @@
+"""Requests between brokers get around one broken link."""
+
+import asyncio
+from unittest.mock import patch
+
+import pytest
+
+from engine.controller.tables.versions import FEATURES, RELAYED_CALLS
+from engine.rpc.methods import Method
+from tests.simulation.cluster.script import run_script
+
+
+def controller_leader(cluster):
+    return next(shard for shard in cluster.world.shards if shard.cluster.controller.leading)
+
+
+def nodes_of(cluster, host):
+    return [shard.node for shard in cluster.world.on_host(host % 3)]
+
+
+@pytest.mark.parametrize("link", ["hosts", "shards"])
+def test_a_request_reaches_a_leader_behind_a_broken_link(link):
+    async def body(cluster):
+        host = controller_leader(cluster).host
+        near, far = nodes_of(cluster, host + 1), nodes_of(cluster, host + 2)
+        await cluster.create_topic((far[-1],))
+        await cluster.produce(3)
+        cluster.cut(*((near, far) if link == "hosts" else (near[-1:], far[-1:])))
+        await asyncio.sleep(6)
+        log_id, ends = cluster.history.log_id, {}
+
+        async def request(shard):
+            ends.update(await shard.cluster.peer_requests.ends(far[-1], [log_id]))
+
+        assert await cluster.admin.request("offsets", request, [cluster.world.shards[near[-1]]])
+        assert ends == {log_id: (0, 3)}
+
+    run_script(body, shards=(2, 2, 2))
+
+
+@pytest.mark.parametrize("has_relay", [True, False], ids=["relayed", "before version 24"])
+def test_a_command_reaches_the_controller_leader_behind_a_broken_link(has_relay):
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2))
+        leader = controller_leader(cluster).node
+        origin = cluster.world.shards[(leader + 1) % 3]
+        cluster.cut([origin.node], [leader])
+        await asyncio.sleep(10)
+        network = origin.cluster.network
+        with patch.object(network, "call_direct", wraps=network.call_direct) as calls:
+            assert await cluster.admin.request(
+                "ids",
+                lambda shard: shard.cluster.controller.allocate_producer_ids(timeout_ms=5_000),
+                [origin],
+            )
+        detours = {Method.RELAY.number, Method.FORWARD_COMMAND.number}
+        used = detours.intersection(call.args[1] for call in calls.call_args_list)
+        assert used == {(Method.RELAY if has_relay else Method.FORWARD_COMMAND).number}
+
+    with patch.dict(FEATURES, {} if has_relay else {RELAYED_CALLS: 99}):
+        run_script(body)
