@@ -9,9 +9,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from engine.base.conditions import Kind, Resource
+from engine.controller.decisions.force_recovery import recovery_command, with_down_shards
 from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.racks import allowed_racks, describe, misplaced_nodes
-from engine.controller.tables.brokers import count_hosts
+from engine.controller.tables.brokers import Broker, count_hosts
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.versions import next_version
 
@@ -59,7 +60,7 @@ REPLACED_BROKER = Kind(
     name="replaced_broker_still_registered",
     area="brokers",
     summary="broker {subject} was replaced by a broker with a new id, and is still a member",
-    fix="rpk cluster brokers decommission {subject}",
+    fix="rpk cluster brokers decommission {subject} --force --wait",
     logger=logger,
     after_s=5.0,
     explains=("nodes_down", "under_replicated_partitions", "rpc_handshake_refused", "rpc_caller_refused"),
@@ -90,8 +91,7 @@ MOVE_SOURCE_DOWN = _kind(
     "partition_move_source_down",
     "partitions",
     "partition moves cannot finish because their source, broker {subject}, is down",
-    "start that broker, as cancelling the moves does not restore the partitions; if it is permanently lost, see "
-    "rpk cluster partitions unsafe-recover --help",
+    "start that broker, as cancelling the moves does not restore the partitions",
     after_s=20.0,
 )
 BALANCER_STALLED = _kind(
@@ -180,13 +180,24 @@ def address_problems(state: ClusterState, alive: Collection[int]) -> Iterator[Pr
     owners = {broker.rpc: broker.node_id for broker in live}
     for broker in brokers:
         rpc = broker.rpc
-        if rpc is not None and rpc in owners and broker.node_id not in alive and not broker.draining:
+        if rpc is not None and rpc in owners and broker.node_id not in alive:
             yield Problem(
                 REPLACED_BROKER,
                 str(broker.node_id),
                 f"it is down, and broker {owners[rpc]} now has its address {rpc.host}:{rpc.port}, "
                 "as after a start with an empty data directory",
+                _removal_fix(state, broker, alive),
             )
+
+
+def _removal_fix(state: ClusterState, broker: Broker, alive: Collection[int]) -> str:
+    """Return the next step to remove a replaced broker, with its host if all of that is down."""
+    shards = [node for node, each in state.brokers.by_id.items() if each.host_key == broker.host_key]
+    is_whole = len(shards) > 1 and not any(node in alive for node in shards)
+    target = broker.host_key if is_whole else broker.node_id
+    if all(each.draining for each in state.brokers.of(shards if is_whole else [broker.node_id])):
+        return f"rpk cluster brokers decommission-status {target} shows what its removal is waiting for"
+    return f"rpk cluster brokers decommission {target} --force --wait"
 
 
 def decommission_problems(
@@ -231,9 +242,13 @@ def move_problems(state: ClusterState, alive: Collection[int]) -> Iterator[Probl
             sources.update(down)
         else:
             destinations.update(set(partition.replicas).difference(partition.previous, alive))
+    command = recovery_command(with_down_shards(state, sources, alive))
+    fix = (
+        f"{MOVE_SOURCE_DOWN.fix}; if it is permanently lost, give up the records that only it had: {command}"
+    )
     for node, count in sources.items():
         cause = f"{count} moving partition(s) have no majority without broker {node}"
-        yield Problem(MOVE_SOURCE_DOWN, str(node), cause)
+        yield Problem(MOVE_SOURCE_DOWN, str(node), cause, fix)
     for node, count in destinations.items():
         yield Problem(MOVE_BLOCKED, str(node), f"{count} replica(s) are moving to broker {node}")
 

@@ -63,6 +63,7 @@ def wait_until_removed(
             progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
             is_late = time.monotonic() - begin + pause_s > limit_s if limit_s else run.is_out_of_time(pause_s)
             if is_late or progress.idle_s > stalled_s:
+                progress.explain()
                 raise TransientError(
                     f"{target.name} is still being decommissioned",
                     hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.hosts import Hosts
-from rpk.cluster.health.hints import NETWORK_FIX, broker_hint
+from rpk.cluster.health.hints import NETWORK_FIX, broker_hint, permanent_loss_hint
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.doctor.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
 from rpk.doctor.cluster_checks import OUTAGE_EFFECTS
@@ -207,11 +207,10 @@ class BrokerChecks:
             if state != "stopped":
                 fix = f"check that the host is up and reachable; if the broker is stopped or frozen, {fix}"
         reasons = {each["reason"] for each in self._overview.get("unusable_partitions") or ()}
-        if "unverified" in reasons or ("lost_majority" in reasons and local is None):
-            fix += (
-                ". If the data is permanently lost, continue with the remaining replicas: "
-                f"rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, self._down))}"
-            )
+        is_expected = state == "restarting" or all(map(self._is_in_maintenance, nodes))
+        may_be_lost = local is None and ("lost_majority" in reasons or not is_expected)
+        if self._overview.get("nodes_down") and ("unverified" in reasons or may_be_lost):
+            fix += f". {permanent_loss_hint(self._overview, nodes)}"
         finding = finding._replace(fix=fix, command=command)
         if state in ("paused", "silent"):
             return finding._replace(

@@ -9,6 +9,7 @@ from typer import Option
 from rpk.client import admin
 from rpk.client.admin import Json
 from rpk.cluster.decommission import decommission_status
+from rpk.cluster.partitions.blockers import query_blockers
 from rpk.cluster.targets import BrokerOrHost, find_target, remaining_shards
 from rpk.config.run import current
 from rpk.config.shared_flags import HumanReadable
@@ -43,6 +44,8 @@ def command(
         brokers = client.brokers.all()
         target = find_target(brokers, broker)
         status = decommission_status(client, target)
+        for blocker in () if status["finished"] else query_blockers(client):
+            run.out.warning(blocker)
     if remaining := remaining_shards(brokers, target, leaving=True):
         run.out.warning(remaining)
     data = _redpanda_shape(status, detailed=detailed) if run.out.compatible else status

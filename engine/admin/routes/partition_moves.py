@@ -126,4 +126,5 @@ async def balancer_status(operations: ClusterOperations) -> object:
         "current_reassignments_count": balancer.reassignments,
         "partitions_pending_force_recovery_count": len(balancer.pending_recovery),
         "partitions_pending_force_recovery_sample": balancer.pending_recovery[:SAMPLE_MAX],
+        "blockers": [each._asdict() for each in balancer.blockers[:SAMPLE_MAX]],
     }

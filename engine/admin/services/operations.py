@@ -18,11 +18,12 @@ from engine.admin.services.state import (
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused
 from engine.config.cluster_config import ClusterConfig
+from engine.controller import conditions
 from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.plans import plan_moves
 from engine.controller.decisions.commands import MoveOutcome, ReplicaMove
-from engine.controller.decisions.force_recovery import lost_majority, recovery_command
+from engine.controller.decisions.force_recovery import lost_majority, recovery_command, with_down_shards
 from engine.controller.local_partitions import ControllerLog
 from engine.controller.members.gossip import Gossip
 from engine.controller.peers.balancer_requests import BalancerRequests
@@ -82,6 +83,14 @@ class DecommissionView(NamedTuple):
     """``ns/topic/partition`` that an operator disabled: they cannot be copied until enabled."""
 
 
+class Blocker(NamedTuple):
+    """A problem that keeps moves or decommissions from finishing."""
+
+    summary: str
+    cause: str
+    fix: str
+
+
 class BalancerView(NamedTuple):
     """The partition balancer."""
 
@@ -93,6 +102,7 @@ class BalancerView(NamedTuple):
     over_disk_limit_nodes: tuple[int, ...]
     pending_recovery: tuple[str, ...] = ()
     """``ns/topic/partition`` that were force-recovered and do not have their new replicas yet."""
+    blockers: tuple[Blocker, ...] = ()
 
 
 def _result(outcome: MoveOutcome) -> MoveResult:
@@ -117,12 +127,14 @@ class ClusterOperations:
 
     async def set_decommission(self, node_id: int, *, enabled: bool) -> None:
         """Decommission a broker, or recommission it and cancel the moves off it."""
+        self._require_controller()
         await self.controller.set_decommission(node_id, enabled=enabled, timeout_ms=TIMEOUT_MS)
         if not enabled:
             await self._cancel_moves_off({node_id})
 
     async def set_host_decommission(self, host_id: UUID, *, enabled: bool) -> None:
         """Decommission or recommission all shards of a host, or none."""
+        self._require_controller()
         shards = self._shards(host_id)
         nodes = [each.node_id for each in shards]
         unchanged = {each.node_id for each in shards if each.draining == enabled}
@@ -132,6 +144,11 @@ class ClusterOperations:
         await switch_all(switch, nodes, enabled=enabled, unchanged=unchanged)
         if not enabled:
             await self._cancel_moves_off(set(nodes))
+
+    def _require_controller(self) -> None:
+        """Raise `ChangeRefused` if the controller has no majority: no other advice could be followed then."""
+        if blocker := self._controller_blocker():
+            raise ChangeRefused(503, f"{blocker.summary} ({blocker.cause}): {blocker.fix}")
 
     async def _cancel_moves_off(self, nodes: set[int]) -> None:
         await self.cancel_moves(move for move in self.moves() if nodes & ({*move.previous} - {*move.current}))
@@ -322,6 +339,8 @@ class ClusterOperations:
     ) -> Sequence[MoveResult]:
         """Recover partitions from their surviving replicas. A live broker loses only the logs that it reports as lost."""
         results: list[MoveResult] = []
+        # A decommission removes each shard as soon as it is empty, so a repeated command may name removed ones.
+        dead = [node for node in dead if node not in self.controller.state.brokers.removed]
         alive = [node for node in dead if self.controller.is_running(node)]
         for node in dead:
             if NodeId(node) not in self.controller.brokers:
@@ -387,9 +406,11 @@ class ClusterOperations:
         down = [node for node in view.replicas if node not in named and not is_running(node)]
         if not down or not any(is_running(node) for node in view.replicas if node in named):
             return None
+        running = set(filter(is_running, self.controller.brokers))
+        command = recovery_command({*named, *with_down_shards(self.controller.state, down, running)})
         return (
-            f"broker {down[0]} is down, and may have the only complete replica: start that broker, or add it to "
-            "--from-nodes if it is permanently lost"
+            f"broker {down[0]} is down, and may have the only complete replica: start that broker or, if it is "
+            f"permanently lost, run {command}"
         )
 
     def _lost_logs(self, node: int) -> set[int]:
@@ -447,9 +468,11 @@ class ClusterOperations:
         moving = len(self.moves())
         down = tuple(node for node in sorted(self.controller.brokers) if not self.gossip.alive(node))
         leader = self.gossip.report_of(int(self.controller.controller_id))
+        stuck = self._unplaceable()
+        blockers = tuple(self._blockers(stuck))
         if self.cluster_config.get("partition_autobalancing_mode") == "off":
             status = "off"
-        elif self._unplaceable() or (leader is not None and leader.balancer_stalled):
+        elif stuck or blockers or (leader is not None and leader.balancer_stalled):
             status = "stalled"
         else:
             status = "in_progress" if moving or self.autobalancer.has_violations() else "ready"
@@ -465,5 +488,29 @@ class ClusterOperations:
             if partition.forced
         )
         return BalancerView(
-            status, self.leader_tasks.seconds_since_pass, moving, down, tuple(sorted(full)), pending
+            status, self.leader_tasks.seconds_since_pass, moving, down, tuple(sorted(full)), pending, blockers
+        )
+
+    def _blockers(self, stuck: Sequence[tuple[str, int]]) -> Iterable[Blocker]:
+        if blocker := self._controller_blocker():
+            return [blocker]
+        state = self.controller.state
+        running = set(filter(self.controller.is_running, state.brokers.by_id))
+        by_fix: dict[str, Blocker] = {}  # the shards of a host share one
+        for kind, subject, cause, fix in (
+            *conditions.move_problems(state, running),
+            *conditions.decommission_problems(state, running, stuck),
+        ):
+            step = fix or kind.fix.format(subject=subject)
+            by_fix.setdefault(step, Blocker(kind.summary.format(subject=subject), cause, step))
+        return by_fix.values()
+
+    def _controller_blocker(self) -> Blocker | None:
+        down = [node for node in sorted(self.controller.brokers) if not self.controller.is_running(node)]
+        if self.controller.controller_id >= 0 or not self._lost_controller(down):
+            return None
+        return Blocker(
+            "the controller has no majority",
+            f"down: broker {', '.join(map(str, down))}",
+            f"start them or, if they are permanently lost, run {recovery_command(down)}",
         )

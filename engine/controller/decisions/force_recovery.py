@@ -39,6 +39,13 @@ def recovery_command(nodes: Collection[int]) -> str:
     return f"rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, sorted(nodes)))}"
 
 
+def with_down_shards(state: ClusterState, nodes: Collection[int], alive: Collection[int]) -> set[int]:
+    """Return `nodes` and the other shards of their hosts that are down."""
+    hosts = {broker.host_key for broker in state.brokers.of(nodes)}
+    shards = (node for node, broker in state.brokers.by_id.items() if broker.host_key in hosts)
+    return {*nodes, *(node for node in shards if node not in alive)}
+
+
 def lost_majority(
     state: ClusterState, dead: Collection[int], lost_logs: Mapping[int, Collection[int]] = NO_LOST_LOGS
 ) -> Iterator[Lost]:
@@ -116,10 +123,11 @@ class _Planner:
                 "the partition has not lost the majority of its replicas: it recovers without this",
             )
         if partition.previous and (down := sorted(set(lost.survivors) - self._alive)):
+            command = recovery_command(self._dead | with_down_shards(self._state, down, self._alive))
             raise TopicChangeRefused(
                 ErrorCode.INVALID_REQUEST,
                 f"the partition is being moved, and broker {down[0]} may have its only complete replica: start that "
-                "broker, or add it to --from-nodes if it is permanently lost",
+                f"broker or, if it is permanently lost, run {command}",
             )
         target = self._target(topic, lost.survivors, len(partition.replicas))
         if not target:

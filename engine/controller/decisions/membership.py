@@ -18,6 +18,7 @@ from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.versions import join_error
 from engine.model.ids import NodeId
+from engine.model.topic_name import follows_internal_factor
 
 
 def decide_register(state: ClusterState, command: RegisterBroker) -> Decision:
@@ -170,9 +171,12 @@ def _host_shortage(state: ClusterState, broker: Broker, staying: list[Broker]) -
     for topic in state.topics.by_name.values():
         for partition in topic.partitions:
             if len(partition.replicas) > hosts and (is_last_shard or broker.node_id in partition.holders):
+                lower = f"rpk topic alter-config {topic.name} --set replication.factor={hosts}"
+                if follows_internal_factor(topic.name):
+                    lower = f"rpk cluster config set internal_topic_replication_factor {hosts}, then {lower}"
                 return (
                     f"broker {broker.node_id} cannot leave: topic {topic.name} has {len(partition.replicas)} replicas, "
-                    f"and {hosts} {unit}(s) would be left; add a {unit} first, or give the topic fewer replicas"
+                    f"and {hosts} {unit}(s) would be left; add a {unit} first, or give the topic fewer replicas: {lower}"
                 )
     return None
 

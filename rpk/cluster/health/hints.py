@@ -17,6 +17,7 @@ FULL_DISK_FIX = (
 RECOVERY_MODE_FIX = (
     "on the broker's host, run rpk redpanda config set redpanda.recovery_mode_enabled false, and restart it"
 )
+REPLACED = "replaced_broker_still_registered"
 _CAUSES_FIRST = (
     "nodes_in_recovery_mode",
     "high_disk_usage_nodes",
@@ -35,6 +36,9 @@ def main_hint(overview: Json) -> str | None:
     """Return a hint for the problem that most likely causes the others."""
     for each in overview.get("unreachable_nodes") or ():
         return f"{describe_unreachable(each, overview)}: set its redpanda.advertised_rpc_api to a reachable address, or open the port"
+    for condition in overview.get("conditions") or ():
+        if condition["kind"] == REPLACED:  # its address refuses connections, and it cannot be restarted
+            return f"{condition['summary']}: {condition['fix']}"
     for refused in overview.get("refused_nodes") or ():
         return f"the cluster rejects {refused}"
     return broker_hint(overview) or _condition_hint(overview) or _storage_hint(overview)
@@ -49,29 +53,50 @@ def describe_unreachable(item: Json, overview: Json) -> str:
 def broker_hint(overview: Json) -> str | None:
     """Return the hint for brokers that are down or cannot reach each other, if there are any."""
     isolated = overview.get("isolated_nodes") or ()
-    nodes = [node for node in overview["nodes_down"] if node not in isolated]
-    down = _name(overview, nodes)
+    nodes = _stopped(overview)
+    down, if_lost = _name(overview, nodes), permanent_loss_hint(overview, nodes) if nodes else ""
     if partial := overview.get("partial_view"):
         return (
             f"this view is partial: {partial}, and may be cut off from a working majority. Query another broker "
-            f"with -X admin.hosts=HOST:9644; if none responds, restart {down}"
+            f"with -X admin.hosts=HOST:9644; if none responds, restart {down}. {if_lost}"
         )
     if down and any(each["reason"] == "unverified" for each in overview.get("unusable_partitions") or ()):
         return (
             f"restart {down} (local cluster: rpk container start): write-cached partitions wait for it, because "
-            "their other replicas may have lost records in a crash. If it is permanently lost, continue with the "
-            f"remaining data: rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, nodes))}"
+            "their other replicas may have lost records in a crash. "
+            f"{if_lost}"
         )
     if down:
         return (
             f"restart {down} (local cluster: rpk container start) and check its log for the cause; if "
-            "it is running, the other brokers cannot reach it"
+            f"it is running, the other brokers cannot reach it. {if_lost}"
         )
     if isolated:
         return f"{_name(overview, isolated)} is running but isolated from the other brokers: {NETWORK_FIX}"
     if links := overview.get("broken_links"):
         return f"{'; '.join(links)}: {NETWORK_FIX}"
     return None
+
+
+def permanent_loss_hint(overview: Json, down: Sequence[int]) -> str:
+    """Return the next step if the brokers `down` will not return."""
+    reasons = {each["reason"] for each in overview.get("unusable_partitions") or ()}
+    if reasons & {"lost_majority", "unverified"}:
+        return f"If the data is permanently lost, continue with the remaining replicas: {recovery_command(overview)}"
+    host = Hosts.from_overview(overview).of(down[0])
+    target = host.host_id if host and set(host.nodes) <= set(down) else down[0]
+    return f"If it is permanently lost, start a new one, and run rpk cluster brokers decommission {target} --force --wait"
+
+
+def recovery_command(overview: Json) -> str:
+    """Return the command that gives up every broker that is down, and the lost logs that partitions wait for."""
+    nodes = sorted({*_stopped(overview), *_with_lost_logs(overview)})
+    return f"rpk cluster partitions unsafe-recover --from-nodes {','.join(map(str, nodes))}"
+
+
+def _stopped(overview: Json) -> list[int]:
+    isolated = overview.get("isolated_nodes") or ()
+    return [node for node in overview.get("nodes_down") or () if node not in isolated]
 
 
 def _name(overview: Json, nodes: Sequence[int]) -> str:
@@ -89,18 +114,22 @@ def _condition_hint(overview: Json) -> str | None:
 
 def lost_logs_hint(overview: Json) -> str | None:
     """Return the hint for partitions that have no leader because replicas lost their logs, if there are any."""
+    if nodes := _with_lost_logs(overview):
+        return (
+            f"broker {', '.join(map(str, nodes))} lost logs, and the remaining replicas are not a majority: restore the "
+            f"files and restart, or continue with the remaining data: {recovery_command(overview)}"
+        )
+    return None
+
+
+def _with_lost_logs(overview: Json) -> list[int]:
+    """Return the brokers whose lost logs keep partitions from electing a leader."""
     leaderless = set(overview.get("leaderless_partitions") or ())
     for group in overview.get("unusable_partitions") or ():
         if group["reason"] == "no_leader":  # enough replicas are left, as when one of two is being refilled
             leaderless -= set(group["partitions"])
     lost = [each.rpartition(" on node ") for each in overview.get("refilling_replicas") or ()]
-    if nodes := sorted({node for name, _, node in lost if name in leaderless}, key=int):
-        return (
-            f"broker {', '.join(nodes)} lost logs, and the remaining replicas are not a majority: restore the files and "
-            "restart, or continue with the remaining data: rpk cluster partitions unsafe-recover "
-            f"--from-nodes {','.join(nodes)}"
-        )
-    return None
+    return sorted({int(node) for name, _, node in lost if name in leaderless})
 
 
 def stalled_uploads_hint(overview: Json) -> str | None:

@@ -71,7 +71,9 @@ def combine(views: Sequence[BrokerView], refused: int) -> Json:
     if overview["broken_links"]:
         mark_unhealthy(overview, "broken_links")
     overview["partial_view"] = None
-    if not best.has_majority and len(isolated) + refused < len(best.down):
+    # After an unsafe recovery, a minority of the registered brokers is the whole cluster.
+    has_controller = overview.get("controller_id", -1) not in (-1, *best.down)
+    if not (best.has_majority or has_controller) and len(isolated) + refused < len(best.down):
         overview["partial_view"] = (
             f"{best.name} reaches only {best.reachable_count} of {len(overview['all_nodes'])} brokers"
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from rpk.client import admin
+from rpk.cluster.partitions.blockers import describe_blockers
 from rpk.config.run import current
 from rpk.out.tables import Column, Pairs, Table
 
@@ -19,18 +20,22 @@ OUTPUT = {
     "violations": "{unavailable_nodes, over_disk_limit_nodes}",
     "partitions_pending_force_recovery_count": "integer",
     "partitions_pending_force_recovery_sample": "list of strings",
+    "blockers": "list of {summary, cause, fix}, the problems that keep moves from finishing",
 }
 
 
 def command() -> None:
     """Show the status of the partition balancer.
 
-    The status is off, ready, in_progress or stalled. Stalled means that a required move is not possible.
+    The status is off, ready, in_progress or stalled. Stalled means that a required move is not possible;
+    a warning names the cause and the fix.
     """
     run = current()
     with admin.connect(run) as client:
         status = client.partitions.balancer_status()
         partitions = client.partitions.all() if run.out.compatible else []
+    for blocker in describe_blockers(status):
+        run.out.warning(blocker)
     pairs: list[tuple[str, object]] = [
         ("Status:", status["status"]),
         ("Seconds Since Last Tick:", status.get("seconds_since_last_tick", 0)),

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from rpk.client import admin
+from rpk.cluster.partitions.blockers import query_blockers
 from rpk.config.run import Run
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
@@ -34,7 +35,8 @@ class MoveProgress:
         self._sizes: dict[PartitionKey, int] = {}
         self._count = 0
         self._state = (0, 0)
-        self._sampled_s = self._advanced_s = time.monotonic()
+        self._sampled_s = self._advanced_s = self._explained_s = time.monotonic()
+        self._blockers: list[str] = []
 
     @property
     def idle_s(self) -> float:
@@ -60,6 +62,17 @@ class MoveProgress:
         partly = sum(min(self._bytes[at] / max(self._sizes[at], 1), 1) for at in active)
         share = min((self._count - left + partly) / max(self._count, 1), 1)
         self._progress.update(sum(self._bytes.values()), f"{left} left", share=share)
+        if self._sampled_s - max(self._advanced_s, self._explained_s) >= SAMPLE_INTERVAL_S:
+            self.explain()
+
+    def explain(self) -> None:
+        """Warn of the problems that block the moves, unless they were just shown."""
+        with admin.connect(self._run, timeout_s=SAMPLE_TIMEOUT_S) as client:
+            shown, self._blockers = self._blockers, query_blockers(client)
+        self._explained_s = time.monotonic()
+        for blocker in self._blockers:
+            if blocker not in shown:
+                self._run.out.warning(blocker)
 
     def _reports(self) -> Iterator[Move]:
         """Yield the moves as each broker reports them, since only a partition's leader knows how much was copied."""

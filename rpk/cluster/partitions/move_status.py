@@ -7,6 +7,7 @@ from typing import Annotated
 from typer import Argument, Option
 
 from rpk.client import admin
+from rpk.cluster.partitions.blockers import query_blockers
 from rpk.cluster.partitions.list import parse_numbers
 from rpk.cluster.partitions.names import parse_topic
 from rpk.config.run import current
@@ -52,6 +53,8 @@ def command(
     selected, named = parse_numbers("--partition", partitions), {parse_topic(text) for text in topics or ()}
     with admin.connect(run) as client:
         reassignments = client.partitions.moves()
+        for blocker in query_blockers(client) if reassignments else ():
+            run.out.warning(blocker)
     rows = []
     for each in reassignments:
         if named and (each["ns"], each["topic"]) not in named:

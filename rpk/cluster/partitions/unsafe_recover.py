@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Option
 
 from rpk.client import admin
 from rpk.client.admin import AdminClient, Json
+from rpk.cluster.health.hints import recovery_command
+from rpk.cluster.health.problems import join_names
 from rpk.cluster.partitions.list import parse_numbers
-from rpk.config.run import current
-from rpk.out.errors import NotFound, OperationFailed, UsageError
+from rpk.config.run import Run, current
+from rpk.out.errors import NotFound, OperationFailed, TransientError, UsageError
 from rpk.out.tables import Column, Table, Text
 
 DESTRUCTIVE = True
@@ -26,6 +30,8 @@ OUTPUT = {
     "dead_nodes": "list of integers",
     "survivors": "list of integers",
 }
+LEADERS_WAIT_S = 60.0
+POLL_S = 0.25
 COLUMNS = (
     Column("NAMESPACE", "ns"),
     Column("TOPIC", "topic"),
@@ -54,8 +60,12 @@ def command(
     directory and a new node ID. You can also specify running brokers that lost their logs (rpk cluster health
     lists their replicas as being refilled): they remain members and resume voting with the data they have.
 
+    Name all shards of a lost host. The command waits for the new leaders, for 60 s or --timeout, and fails
+    with a list of the partitions that have none. It can be repeated.
+
     The partitions then get new replicas on other brokers; check progress with balancer-status and
-    move-status. Lost brokers remain listed until they are decommissioned.
+    move-status. A topic keeps fewer replicas if too few hosts are left. Lost brokers remain listed
+    until they are decommissioned.
     """
     run = current()
     dead = sorted(parse_numbers("--from-nodes", nodes))
@@ -69,6 +79,8 @@ def command(
         if dry or not lost_partitions:
             if not lost_partitions:
                 _check_known(client, dead)
+                if not dry:
+                    _wait_for_leaders(run, client, dead)
                 run.out.notice("no partition lost its majority with these brokers: nothing to recover")
             run.out.emit(lost_partitions if run.out.compatible else rows, Table(COLUMNS, rows))
             return
@@ -84,6 +96,7 @@ def command(
         if not run.out.confirm(question, flag="--no-confirm", assume_yes=no_confirm):
             raise OperationFailed("not confirmed: nothing was changed")
         client.partitions.force_recover(dead, lost_partitions)
+        _wait_for_leaders(run, client, dead)
     run.out.document(
         {"ok": True, "dead_nodes": dead, "partitions": rows},
         Text(
@@ -93,10 +106,44 @@ def command(
     )
 
 
+def _wait_for_leaders(run: Run, client: AdminClient, dead: list[int]) -> None:
+    """Wait until every partition has a leader. Raise at the deadline, or once the rest needs other brokers."""
+    deadline_s = time.monotonic() + run.timeout_s(LEADERS_WAIT_S)
+    while True:
+        overview = client.cluster.health()
+        names = list(overview.get("leaderless_partitions") or ())
+        count = overview.get("leaderless_count", len(names))
+        if overview["controller_id"] < 0:
+            names, count = ["redpanda/controller/0", *names], count + 1
+        if not count:
+            return
+        problem = f"{count} partition(s) have no leader: {join_names(names, count)}"
+        down = sorted({*dead, *(overview.get("nodes_down") or ())})
+        blocked = client.partitions.majority_lost(down)
+        if sum(not set(item["dead_nodes"]) <= set(dead) for item in blocked) >= count:
+            raise OperationFailed(
+                problem,
+                cause=f"they also need broker(s) {', '.join(str(node) for node in down if node not in dead)}",
+                hint=f"start them or, if they are permanently lost, run {recovery_command(overview)}",
+            )
+        if time.monotonic() + POLL_S >= deadline_s:
+            hint = "their election needs every surviving replica: rpk doctor shows which one is unavailable"
+            if any(each["reason"] == "lost_majority" for each in overview.get("unusable_partitions") or ()):
+                hint += f"; to give up further brokers or lost logs, run {recovery_command(overview)}"
+            raise TransientError(problem, hint=hint)
+        time.sleep(POLL_S)
+
+
+def _is_removed(client: AdminClient, node: int) -> bool:
+    with suppress(NotFound, OperationFailed):
+        return bool(client.brokers.decommission_status(node)["finished"])
+    return False
+
+
 def _check_known(client: AdminClient, nodes: list[int]) -> None:
     """Raise NotFound for an unknown node id, so that a typo is not reported as "nothing to recover"."""
     known = sorted(broker["node_id"] for broker in client.brokers.all())
-    if unknown_nodes := [node for node in nodes if node not in known]:
+    if unknown_nodes := [node for node in nodes if node not in known and not _is_removed(client, node)]:
         raise NotFound(
             f"the cluster has no broker {', '.join(map(str, unknown_nodes))}",
             hint=f"its brokers are {', '.join(map(str, known))}",

@@ -61,6 +61,16 @@ def test_dead_broker_whose_address_another_has_was_replaced(cluster):
     assert names(conditions.address_problems(cluster, {0, 2})) == [("replaced_broker_still_registered", "1")]
 
 
+def test_replaced_broker_is_reported_until_it_is_removed(cluster):
+    for node in (1, 2):
+        change(cluster, node, rpc=Endpoint(name="", host="b", port=33145))
+    (problem,) = conditions.address_problems(cluster, {0, 2})
+    assert problem.fix == "rpk cluster brokers decommission 1 --force --wait"
+    change(cluster, 1, draining=True)
+    (problem,) = conditions.address_problems(cluster, {0, 2})
+    assert problem.fix.startswith("rpk cluster brokers decommission-status 1 ")
+
+
 def test_decommission_is_blocked_while_its_only_destination_is_down(cluster):
     change(cluster, 1, draining=True)
 

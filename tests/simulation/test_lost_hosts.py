@@ -1,9 +1,11 @@
-"""Unsafe recovery of the controller on hosts with shards. Hosts 0 to 2 run the nodes 0 and 3, 1 and 4, and 2 and 5."""
+"""Unsafe recovery on hosts with shards. Hosts 0 to 2 run the nodes 0 and 3, 1 and 4, and 2 and 5."""
 
 import asyncio
 
+import pytest
+
 from engine.base.errors import ChangeRefused
-from tests.simulation.cluster.script import schedule
+from tests.simulation.cluster.script import run_script, schedule
 
 SHARDS = (2, 2, 2)
 
@@ -101,3 +103,48 @@ async def test_a_survivor_that_is_refilling_its_metadata_votes(cluster):
     shard.process.run(shard.cluster.log.partition.group.core.lose_log)
     assert await recover(cluster, 1, 2, 4, 5) == []
     assert len(await cluster.consume()) == 5
+
+
+@schedule(shards=SHARDS, seeds=[0])
+async def test_a_decommission_without_a_controller_names_the_recovery(cluster):
+    await cluster.create_topic((0, 1, 2))
+    await lose(cluster, 1, 2)
+
+    async def handle(shard):
+        with pytest.raises(ChangeRefused, match=r"--from-nodes 1,2,4,5$"):
+            await shard.operations.set_host_decommission(cluster.world.brokers[2].host_key, enabled=True)
+
+    assert await cluster.admin.request("decommission", handle)
+    assert await recover(cluster, 1, 2, 4, 5) == []
+
+
+@pytest.mark.parametrize("replicas", [(2,), (2, 0)])
+def test_a_blocked_decommission_finishes_after_the_command_that_it_names(replicas):
+    async def body(cluster):
+        await cluster.create_topic(replicas)
+        await cluster.settle()
+        await lose(cluster, 2)
+        for node in (2, 5):
+            assert await cluster.admin.set_decommission(node, enabled=True)
+        await cluster.until(lambda: 5 not in cluster.world.brokers and cluster.history.metadata.previous)
+        await asyncio.sleep(1)
+        balancer = cluster.world.shards[0].operations.balancer
+        (blocker,) = balancer().blockers
+        assert blocker.fix.endswith("unsafe-recover --from-nodes 2")
+        assert await recover(cluster, 2, 5) == [], "shard 5 is already removed"
+        await cluster.until(lambda: 2 not in cluster.world.brokers)
+        assert balancer().blockers == ()
+
+    run_script(body, shards=SHARDS)
+
+
+@schedule(shards=SHARDS, seeds=[0])
+async def test_a_blocked_move_names_all_shards_of_the_lost_host(cluster):
+    await cluster.create_topic((2, 0))
+    await cluster.settle()
+    await lose(cluster, 2)
+    await cluster.move(1, 0)
+    await asyncio.sleep(1)
+    (blocker,) = cluster.world.shards[0].operations.balancer().blockers
+    assert blocker.fix.endswith("--from-nodes 2,5")
+    assert await recover(cluster, 2, 5) == []

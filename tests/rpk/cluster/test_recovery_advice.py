@@ -1,0 +1,106 @@
+"""The results and next steps that rpk prints while hosts are lost, against a fake Admin API."""
+
+from contextlib import nullcontext
+
+import pytest
+
+from rpk.client import admin
+from rpk.cluster.health.hints import main_hint
+from rpk.cluster.health.views import BrokerView, combine
+from tests.support.fakes.admin import FakeAdmin
+
+RECOVER = ("cluster", "partitions", "unsafe-recover", "--no-confirm", "--from-nodes")
+OVERVIEW = {
+    "unhealthy_reasons": ["nodes_down"],
+    "controller_id": 0,
+    "all_nodes": [0, 1, 2, 3, 4, 5],
+    "nodes_down": [2, 5],
+    "hosts": [{"host_id": "c-id", "host": "c", "nodes": [2, 5]}],
+}
+LOST = {
+    "leaderless_partitions": ["kafka/t/0"],
+    "unusable_partitions": [{"reason": "lost_majority", "count": 1, "partitions": ["kafka/t/0"]}],
+}
+
+
+@pytest.fixture
+def responses(monkeypatch):
+    """The Admin API's responses by the last part of their path. An iterator gives one for each request."""
+    by_name = {"brokers": [{"node_id": node, "membership_status": "draining"} for node in range(6)]}
+
+    def respond(path, _body, _address):
+        response = by_name.get(path.rpartition("/")[2])
+        return next(response) if hasattr(response, "__next__") else response
+
+    monkeypatch.setattr(admin, "connect", lambda *_, **__: nullcontext(FakeAdmin(respond)))
+    return by_name
+
+
+def plan(node):
+    return [{"ntp": {"ns": "kafka", "topic": "t", "partition": 0}, "replicas": [], "dead_nodes": [node]}]
+
+
+def test_recovery_waits_for_the_leaders(invoke, responses):
+    overviews = iter([OVERVIEW | LOST, OVERVIEW])
+    responses |= {"majority_lost": plan(2), "health_overview": overviews}
+    assert invoke(*RECOVER, "2,5").status == 0
+    assert list(overviews) == []
+
+
+def test_recovery_fails_with_the_partitions_that_elect_no_leader(invoke, responses):
+    responses |= {"majority_lost": plan(2), "health_overview": OVERVIEW | LOST}
+    result = invoke(*RECOVER, "2,5", "--timeout", "100ms")
+    assert result.status == 3
+    assert "1 partition(s) have no leader: kafka/t/0" in result.stderr
+
+
+def test_recovery_of_one_shard_names_the_other(invoke, responses):
+    responses |= {"majority_lost": iter([[], plan(5)]), "health_overview": OVERVIEW | LOST}
+    result = invoke(*RECOVER, "2")
+    assert result.status == 1
+    assert "unsafe-recover --from-nodes 2,5" in result.stderr
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "brokers decommission 2 --force --wait --wait-timeout 1s",
+        "brokers decommission-status 2",
+        "partitions move-status",
+        "partitions balancer-status",
+    ],
+)
+def test_blocked_operations_print_the_cause_and_the_fix(invoke, responses, command):
+    responses |= {
+        "decommission": {"finished": False, "replicas_left": 1},
+        "reconfigurations": [
+            plan(2)[0]["ntp"] | {"partition_size": 0, "bytes_moved": 0, "bytes_left_to_move": 0}
+        ],
+        "status": {"status": "stalled", "blockers": [{"summary": "stuck", "cause": "why", "fix": "step"}]},
+    }
+    assert "warning: stuck (why): step" in invoke("cluster", *command.split()).stderr
+
+
+@pytest.mark.parametrize(
+    ("more", "step"),
+    [
+        ({}, "decommission c-id --force --wait"),
+        (LOST, "--from-nodes 2,5"),
+        (LOST | {"refilling_replicas": ["kafka/t/0 on node 1"]}, "--from-nodes 1,2,5"),
+        (LOST | {"controller_id": -1, "nodes_down": [1, 2, 4, 5]}, "--from-nodes 1,2,4,5"),
+        (
+            {
+                "refused_nodes": ["node 2: it expects node 2 at this address"],
+                "conditions": [{"kind": "replaced_broker_still_registered", "summary": "", "fix": "remove"}],
+            },
+            "remove",
+        ),
+    ],
+)
+def test_health_names_the_step_after_a_permanent_loss(more, step):
+    assert main_hint(combine([BrokerView("a", OVERVIEW | more, 0)], 0)).endswith(step)
+
+
+def test_a_recovered_minority_is_no_partial_view():
+    view = BrokerView("a", OVERVIEW | {"nodes_down": [1, 2, 4, 5]}, 0)
+    assert combine([view], 0)["partial_view"] is None
