@@ -148,3 +148,12 @@ async def test_a_blocked_move_names_all_shards_of_the_lost_host(cluster):
     (blocker,) = cluster.world.shards[0].operations.balancer().blockers
     assert blocker.fix.endswith("--from-nodes 2,5")
     assert await recover(cluster, 2, 5) == []
+
+
+@schedule(shards=(2,) * 5)
+async def test_the_controller_keeps_one_voter_on_each_remaining_host(cluster):
+    await asyncio.sleep(5)
+    await cluster.create_topic((0, 1, 2))
+    await lose(cluster, 2, 3, 4)
+    assert await recover(cluster, *sorted(cluster.world.gone())) == []
+    await cluster.until(lambda: members(cluster).voters == (0, 1))
