@@ -500,6 +500,8 @@ class Group:
         if self.error is None and not self._closed:
             self.core.lose_log()
             self.process_ready()
+            if self.core.recovery.needs_all_votes:
+                self.accept_loss()  # the operator has named this replica a survivor, and the election waits for it
 
     def accept_loss(self) -> None:
         """Accept the loss of entries at an operator's request, so that this replica votes and counts towards

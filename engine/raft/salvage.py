@@ -49,11 +49,12 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
 def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None:
     """Let a replica vote, count and campaign with what it has, in an election among all assigned replicas."""
     core, members, term = group.core, group.configuration, group.term
+    only_survivors = core.recovery.needs_all_votes  # the controller's own group has no assignment
     if assignment is not None:
         voters = assignment.survivors or {*assignment.replicas, *assignment.previous}
         members, term = Configuration(voters=tuple(sorted(map(NodeId, voters)))), assignment.term
-    # The controller removes lost brokers from a moving partition. Elsewhere, a lost minority stays a member.
-    only_survivors = assignment is not None and bool(assignment.previous or not assignment.down)
+        # The controller removes lost brokers from a moving partition. Elsewhere, a lost minority stays a member.
+        only_survivors = bool(assignment.previous or not assignment.down)
     core.recovery.transition(Step.ONLY_SURVIVORS_VOTE if only_survivors else Step.LOST_VOTER_REMAINS)
     if core.needs_refill:
         logger.warning(
