@@ -25,6 +25,7 @@ EFFECTS = (
     "controller snapshots",
     "delayed wake-ups",
     "dropped",
+    "lost majorities",
     "moved",
     "retries",
     "segments removed",

@@ -6,6 +6,7 @@ import pytest
 
 from engine.base.conditions import TABLE
 from engine.base.startup import StartFailed
+from tests.simulation.cluster import lost_majority
 from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script, schedule
 from tests.simulation.cluster.world import Settings, World
 
@@ -108,3 +109,20 @@ async def test_a_starting_broker_accepts_the_log_start_of_a_trimmed_controller_l
     await cluster.produce(1)
     assert await cluster.admin.set_config("retention.ms", 600_000)
     await cluster.start(2)
+
+
+@schedule(shards=(2, 2, 2))
+async def test_a_survivor_that_learns_of_its_restore_during_the_forced_election_votes(cluster):
+    """A learner of the controller's group queries no peer until one asks for its vote."""
+    await asyncio.sleep(5)
+    await cluster.back_up(3)
+    await cluster.create_topic((0, 1, 2))
+    await cluster.produce(5)
+    await cluster.settle()
+    await asyncio.sleep(1)
+    for host in (1, 2):
+        cluster.lose_host(host)
+    await asyncio.sleep(5)  # node 0 stops leading, and sends nothing more to learners
+    cluster.restore(3)
+    await lost_majority.recover(cluster.world, cluster.world.shards[0])
+    assert len(await cluster.consume()) == 5

@@ -3,8 +3,10 @@
 import asyncio
 from collections.abc import Collection
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from engine.controller.tables.state_copy import read_copy
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.partition.partition import Partition
 from engine.storage.checkpoint import read_checkpoint
@@ -103,16 +105,19 @@ class Faults:
     def restorable(self) -> list[Shard]:
         """Return the shards whose backup the cluster can tell from their current disk (ADR 16).
 
-        A restored broker votes with its old metadata until it has registered, so all others must have the latest.
+        A restored broker asks its peers for its age. They may be down or behind, but must all have stored the later one.
         """
         present = [shard for shard in self._world.shards if not shard.is_gone]
-        ends = {shard.cluster and shard.cluster.log.partition.log.durable_offset for shard in present}
-        if len(ends) > 1 or None in ends:
-            return []
         return [
             shard
             for shard, (age, _) in self.backups.items()
-            if not shard.is_gone and age + BACKUP_AGE_HOURS <= self._world.brokers[shard.node].age
+            if shard in present
+            and self._world.brokers[shard.node].age >= age + BACKUP_AGE_HOURS
+            and all(
+                _stored_age(peer, shard.node) >= age + BACKUP_AGE_HOURS
+                for peer in present
+                if peer is not shard
+            )
         ]
 
     def restore(self, shard: Shard) -> None:
@@ -156,6 +161,13 @@ class Faults:
                 ):
                     history.lost_logs.discard(node)
                     history.lost_caches.discard(node)
+
+
+def _stored_age(peer: Shard, node: int) -> int:
+    """Return the age of the node's data directory according to the peer's `cluster_metadata` file."""
+    state = read_copy(peer.disk, Path(DATA))
+    broker = None if state is None else state.brokers.by_id.get(node)
+    return 0 if broker is None else broker.age
 
 
 def _is_refilled(shard: Shard, log_id: int, partition: Partition | None) -> bool:

@@ -49,6 +49,7 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
         await asyncio.gather(*(FinalChecks(world, history).run() for history in histories))
         checked += histories
     await world.until(partial(_has_controller, world), "no controller")
+    await world.until(partial(_are_all_members, world), "not a member of the controller's group")
     await world.until(
         lambda: not any(shard.cluster.groups.stalls.current for shard in world.ready()), "stalled"
     )
@@ -63,6 +64,15 @@ def _has_controller(world: "World") -> bool:
         and cluster.controller.topics == leaders[0].controller.topics
         and cluster.controller.brokers == world.brokers
         for cluster in clusters
+    )
+
+
+def _are_all_members(world: "World") -> bool:
+    """Return whether every remaining shard is registered, and a member of the controller's group."""
+    nodes = {shard.node for shard in world.shards} - world.gone()
+    groups = [shard.cluster.log.partition.group for shard in world.ready()]
+    return nodes <= world.brokers.keys() and all(
+        group is None or nodes <= set(group.configuration.members) for group in groups
     )
 
 

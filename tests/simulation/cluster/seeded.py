@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from engine.partition.manager import CONTROLLER_LOG_ID
+from tests.simulation.cluster import lost_majority
 from tests.simulation.cluster.faults import SHARED_FILES
 from tests.simulation.cluster.healing import EXPIRY_S, heal_and_check
 from tests.simulation.cluster.history import History
@@ -15,6 +16,8 @@ from tests.simulation.cluster.world import SMALL_FILES, Settings, World
 
 FAULTS_S = 10.0
 PARTITIONS_MAX = 3
+LOST_MAJORITY_SHARE = 0.12
+"""The share of seeds that end with the permanent loss of most hosts."""
 POLICIES = ("compact", "delete", "compact,delete")
 KINDS = {
     "kill": (0.5, 3),
@@ -61,7 +64,7 @@ def _draw_settings(draw: random.Random) -> Settings:
 
 
 class SeededRun:
-    """The controller always keeps an intact majority. In most runs, so does each partition when a disk is lost.
+    """The controller keeps an intact majority during the events. In most runs, so does each partition when a disk is lost.
 
     Each kind of event is a method that takes a partition and returns whether the event happened.
     """
@@ -73,6 +76,7 @@ class SeededRun:
         self._admin, self._faults = world.admin, world.faults
         self._hosts = range(len(world.settings.shards))
         self._loses_majorities = draw.random() < 0.15
+        self.loses_most_hosts = random.Random(f"majority {seed}").random() < LOST_MAJORITY_SHARE
         self._lost_hosts: set[int] = set()
         self._leaving_hosts: set[int] = set()
         self._events: list[asyncio.Task] = []
@@ -101,6 +105,8 @@ class SeededRun:
                 world.checks.check_replica(history, world.random.choice(world.shards))
         await self._run_final_scenario()
         self._is_healing = True
+        if self.loses_most_hosts:
+            await self._lose_most_hosts()
         await heal_and_check(world, self._events)
 
     def _begin(self, kind: str) -> None:
@@ -128,6 +134,33 @@ class SeededRun:
             await asyncio.sleep(1.5)
             history.producers.stopping = True
             await asyncio.sleep(EXPIRY_S)
+
+    async def _lose_most_hosts(self) -> None:
+        """Lose at least half of the hosts, and recover. One survivor keeps running, and has all the metadata.
+
+        The others may be down, behind, cut off or restored from a backup.
+        """
+        world, draw, faults = self.world, self._random, self._faults
+        await world.until(lambda: all(event.done() for event in self._events), "no response")
+        for shard in world.shards:
+            shard.disk.steps_left = None
+        if draw.random() < 0.5 and (shards := [each for each in world.ready() if each not in faults.backups]):
+            for shard in draw.sample(shards, min(len(shards), 3)):
+                await faults.back_up(shard)
+            await asyncio.sleep(draw.uniform(0.5, 2))
+        faults.forget_refilled()
+        staying = [shard for shard in world.shards if shard.host not in self._leaving_hosts]
+        if not (complete := [shard for shard in staying if lost_majority.has_all_metadata(world, shard)]):
+            return
+        keeper = draw.choice(complete)
+        others = sorted({shard.host for shard in world.shards if not shard.is_gone} - {keeper.host})
+        spared = draw.randint(0, max((len(others) + 1) // 2 - 1, 0))
+        for host in draw.sample(others, len(others) - spared):
+            faults.lose_host(host)
+        if restorable := [shard for shard in faults.restorable() if shard is not keeper]:
+            faults.restore(draw.choice(restorable))
+            world.counts["restored survivors"] += 1
+        await lost_majority.recover(world, keeper)
 
     # Draws and limits.
 

@@ -87,7 +87,7 @@ class World:
         self.faults = Faults(self)
         self.admin = Admin(self)
         self._process = Process("world")
-        self._metadata_offset = 0
+        self.metadata_offset = 0
         self._traced = traced
 
     def run(self, main: Callable[[], Coroutine]) -> None:
@@ -113,9 +113,9 @@ class World:
     def records_applied(self, controller: Controller, records: Sequence[Record]) -> None:
         """Follow the committed metadata, through whichever broker applies it first."""
         offset = controller.applied + len(records)
-        if offset <= self._metadata_offset:
+        if offset <= self.metadata_offset:
             return
-        self._metadata_offset = offset
+        self.metadata_offset = offset
         self.counts["controller snapshots"] += any(isinstance(record, SnapshotPart) for record in records)
         self.brokers = dict(controller.brokers)
         for node in sorted(set(controller.state.brokers.removed) - self.gone()):

@@ -1,0 +1,63 @@
+"""The permanent loss of most hosts, and the operator's `unsafe-recover` of the controller and all partitions."""
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from engine.base.errors import ChangeRefused
+from tests.simulation.cluster.history import History
+from tests.simulation.cluster.model import Violation
+from tests.simulation.cluster.shard import Shard
+
+if TYPE_CHECKING:
+    from tests.simulation.cluster.world import World
+
+NOTICE_S = 10.0
+"""The time until the operator acts, in which the survivors notice who is down."""
+
+
+def has_all_metadata(world: "World", shard: Shard) -> bool:
+    """Return whether the shard serves, and has applied every committed record. The checks allow no rollback."""
+    return (
+        shard in world.ready()
+        and shard.cluster.controller.applied >= world.metadata_offset
+        and shard.node not in world.faults.lost_metadata
+    )
+
+
+async def recover(world: "World", shard: Shard) -> None:
+    """Connect and start the survivors, and run the command on `shard`, which has been running all along."""
+    world.faults.heal_network()
+    for each in world.shards:
+        each.start()
+    await asyncio.sleep(NOTICE_S)
+    errors: list[str] = []
+
+    async def handle(shard: Shard) -> None:
+        lost = sorted(world.gone() & set(shard.cluster.controller.brokers))
+        plan = shard.operations.majority_lost(lost)
+        for view in plan:
+            if history := world.histories.get(view.group):
+                history.is_lossy |= not history.tolerates()
+        try:
+            results = await shard.operations.force_recover(lost, [view[:3] for view in plan])
+        except ChangeRefused as refusal:
+            errors.append(str(refusal))
+        else:
+            errors.extend(result.error for result in results if result.error)
+
+    world.faults.forget_refilled()
+    intact = [each for each in world.histories.values() if _has_intact_survivors(world, each)]
+    if not await world.admin.request("unsafe-recover from the lost hosts", handle, [shard]) or errors:
+        raise Violation(f"unsafe-recover failed on {shard}: {errors}")
+    world.counts["lost majorities"] += 1
+    for history in intact:
+        await world.until(
+            lambda history=history: history.has_ended or history.leaders(),
+            "no leader after unsafe-recover",
+            history,
+        )
+
+
+def _has_intact_survivors(world: "World", history: History) -> bool:
+    """Return whether this command suffices. Survivors with lost logs must be named too, which `repairs` does."""
+    return bool(history.holders()) and history.impaired() <= world.gone()
