@@ -174,7 +174,10 @@ def negotiate(hello: Hello, own: Identity | None, version_max: int = VERSION_MAX
             Refusal.CLUSTER,
             f"it belongs to cluster {caller.cluster_uuid}, this broker to cluster {own.cluster_uuid}",
         )
-    if NO_NODE not in {hello.expected_node_id, own.node_id} and hello.expected_node_id != own.node_id:
+    if own.node_id == NO_NODE and hello.expected_node_id != NO_NODE:
+        # It may get another id, and would then respond in the name of the broker that it replaces.
+        raise HelloRefused(Refusal.NOT_READY, "it has no node id yet")
+    if hello.expected_node_id not in {NO_NODE, own.node_id}:
         raise HelloRefused(
             Refusal.WRONG_NODE,
             f"it expects node {hello.expected_node_id} at this address, which is node {own.node_id}",

@@ -147,9 +147,15 @@ def test_incompatible_hello_is_rejected_with_a_reason(hello, code, expected_text
             Identity(node_id=1, cluster_uuid=A),
         ),
         (Hello(identity=Identity()), Identity(node_id=1, cluster_uuid=A)),
-        (Hello(identity=Identity(node_id=2, cluster_uuid=A), expected_node_id=1), Identity()),
+        (Hello(identity=Identity(node_id=2, cluster_uuid=A)), Identity()),
         (Hello(identity=Identity(), version_max=99), Identity()),
     ],
 )
 def test_compatible_hello_negotiates_the_highest_version(hello, listener_identity):
     assert negotiate(hello, listener_identity) == VERSION_MAX
+
+
+def test_broker_without_a_node_id_is_not_taken_for_the_one_whose_address_it_has():
+    with pytest.raises(HelloRefused) as caught:
+        negotiate(Hello(identity=Identity(node_id=2, cluster_uuid=A), expected_node_id=1), Identity())
+    assert caught.value.code == Refusal.NOT_READY
