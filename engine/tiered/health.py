@@ -163,7 +163,7 @@ class StorageHealth:
         )
 
     async def _check_cluster(self) -> Sequence[Mapping[str, object]]:
-        nodes = [node for node in sorted(self._controller.brokers) if self._controller.alive(node)]
+        nodes = [node for node in sorted(self._controller.brokers) if self._controller.is_running(node)]
         responses = await asyncio.gather(*(self._request_from(node) for node in nodes))
         reports = {
             int(node): report for node, report in zip(nodes, responses, strict=True) if report is not None

@@ -93,7 +93,7 @@ class ClusterConditions:
     ) -> _T | None:
         if node == self._controller.node_id:
             return await local()
-        if not self._controller.alive(node):
+        if not self._controller.is_running(node):
             return None
         try:
             return await method.call(self._network, node, None, timeout_ms=RESPONSE_TIMEOUT_MS)

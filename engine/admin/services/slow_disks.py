@@ -33,7 +33,7 @@ class SlowDisks:
 
     async def find(self) -> Mapping[int, int]:
         """Return the sync latency in milliseconds by node id, for the slow brokers."""
-        nodes = [node for node in sorted(self._controller.brokers) if self._controller.alive(node)]
+        nodes = [node for node in sorted(self._controller.brokers) if self._controller.is_running(node)]
         latencies = await fan_out(nodes, self._request_probe)
         return {node: ms[0] for node, ms in zip(nodes, latencies, strict=True) if ms and ms[0] >= SLOW_MS}
 

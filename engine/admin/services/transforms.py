@@ -290,7 +290,7 @@ class TransformService:
         if not transforms:
             return []
         local = int(controller.node_id)
-        others = [int(node) for node in controller.brokers if node != local and controller.alive(node)]
+        others = [int(node) for node in controller.brokers if node != local and controller.is_running(node)]
         own, replies = await asyncio.gather(self._manager.statuses(), fan_out(others, self._request_statuses))
         reported = {
             (status.transform, status.partition): (node_id, status)
