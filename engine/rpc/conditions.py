@@ -37,7 +37,7 @@ FIXES: dict[int, str] = {
     Refusal.CLUSTER: "one of the two has the data directory or the address of another cluster's broker: "
     "correct its data_directory, seed_servers or advertised_rpc_api, or stop it",
     Refusal.WRONG_NODE: "another broker has taken over the address: correct redpanda.advertised_rpc_api, "
-    "or remove a replaced broker with rpk cluster brokers decommission ID",
+    "or remove a replaced broker with rpk cluster brokers decommission ID --force",
     Refusal.NODE_ID_TAKEN: "remove redpanda.node_id from the new broker's redpanda.yaml, and start it with an empty data directory",
     Refusal.SECRET: "give a new broker the cluster's redpanda.join_secret_file; "
     "check that an existing one runs on its own data directory",
