@@ -104,7 +104,7 @@ class MetadataCheck:
         group = self._log.partition.group
         voters = () if group is None else group.configuration.voters
         node_id = self._controller.node_id
-        return {*voters} - {node_id} if node_id in voters else set()
+        return {voter for voter in voters if voter != node_id} if node_id in voters else set()
 
     def _own_end(self) -> tuple[int, int]:
         group = self._log.partition.group
@@ -135,8 +135,9 @@ class MetadataCheck:
         if not self._is_confirmed and sender not in self._responded:
             self._query(sender)
             return False
-        is_request = isinstance(message, VoteRequest)
-        candidate = (message.last_term, message.last.offset) if is_request else self._own_end()
+        candidate = self._own_end()
+        if isinstance(message, VoteRequest):
+            candidate = message.last_term, message.last.offset
         has_queried_all = self._is_confirmed or self._other_voters() <= self._queried | self._responded
         return has_queried_all and candidate >= self._committed
 
