@@ -25,6 +25,7 @@ jobs:
           - compatibility
           - chaos
           - nemesis
+          - recovery
           - clients
           - deployed
           - ecosystem
