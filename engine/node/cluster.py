@@ -76,6 +76,9 @@ UNREACHABLE_LOG_INTERVAL_S = 60.0
 DIRECTORY_AGE_INTERVAL_S = 3600.0
 ALL_REJECTED_TIMEOUT_S = 5.0
 """A starting broker exits if all other brokers reject it for this long."""
+LOST_HOSTS_HINT = (
+    "; if they are permanently lost, see docs/disaster-recovery.md#a-majority-of-the-hosts-is-lost"
+)
 PERMANENT_REJECTIONS = frozenset(
     {
         Refusal.VERSION,
@@ -333,10 +336,11 @@ class Cluster:
                 if self.network.unreachable(node_id, 0) is not None
             ]
             others = await self._formation.metadata_of_others()
+            hint = lost_metadata_hint(self.network.identity.node_id, self._storage, others)
             logger.warning(
                 "waiting for a majority of the cluster's brokers; unreachable: %s%s",
                 "; ".join(missing) or "none",
-                lost_metadata_hint(self.network.identity.node_id, self._storage, others),
+                hint or (LOST_HOSTS_HINT if missing else ""),
             )
             await asyncio.sleep(UNREACHABLE_LOG_INTERVAL_S)
 

@@ -102,6 +102,7 @@ def command(
         Text(
             f"{len(rows)} partition(s) continue without broker(s) {', '.join(map(str, dead))}.",
             "Check the progress of re-replication with rpk cluster partitions balancer-status.",
+            "A topic with more replicas than hosts keeps fewer, until you set its replication.factor again.",
         ),
     )
 

@@ -87,6 +87,9 @@ def test_a_majority_of_the_hosts_is_lost(site, restarted):
     check = expect(site, *lost)
     site.kill(*lost)
     if restarted:
+        site.kill(first)
+        site.spawn(first)
+        site.wait_logged(first, "#a-majority-of-the-hosts-is-lost")
         with Procedure(site, "Most brokers lost the metadata") as procedure:
             for number in (1, 2, 3):
                 procedure.step(number, first)
