@@ -127,10 +127,11 @@ def test_topic_changes_update_partitions_and_survive_a_restart(memory_log, backe
         backend.open.clear()
         # A log is deleted only if the controller recorded its deletion; other orphaned logs are set aside.
         backend.kept |= {5: TopicPartition("b", 0), 6: TopicPartition("a", 0), 77: TopicPartition("b", 0)}
+        backend.kept[2] = TopicPartition("from-newer-metadata", 1)
         again = await started(memory_log, backend)
         assert sorted(backend.open) == [1, 2, 3, 4]
         assert sorted(backend.kept) == [1, 2, 3, 4]
-        assert sorted(backend.set_aside_logs) == [6, 77]
+        assert sorted(backend.set_aside_logs) == [2, 6, 77]
         assert again.topics["a"].topic_id == a.topic_id
         assert again.topic_by_id[a.topic_id].configs == {"retention.ms": "7"}
         (new,) = await again.create_topics([NewTopic(name="b")])
