@@ -506,11 +506,13 @@ class ClusterOperations:
         return by_fix.values()
 
     def _controller_blocker(self) -> Blocker | None:
+        if self.controller.controller_id >= 0:
+            return None
         down = [node for node in sorted(self.controller.brokers) if not self.controller.is_running(node)]
-        if self.controller.controller_id >= 0 or not self._lost_controller(down):
+        if not self._lost_controller(down):
             return None
         return Blocker(
-            "the controller has no majority",
-            f"down: broker {', '.join(map(str, down))}",
-            f"start them or, if they are permanently lost, run {recovery_command(down)}",
+            "the controller has no leader",
+            f"a majority is down or unreachable: broker {', '.join(map(str, down))}",
+            f"start them, or repair the network; if they are permanently lost, run {recovery_command(down)}",
         )

@@ -19,6 +19,8 @@ from engine.controller.tables.state import ClusterState
 class Controller:
     """Decides and applies commands at once. Those for which `fails` is true time out."""
 
+    controller_id = 0
+
     def __init__(self, *shard_counts):
         self.state, self.written, self.fails = ClusterState(), [], lambda _command: False
         self.brokers, self.topics = self.state.brokers.by_id, self.state.topics.by_name
