@@ -45,7 +45,7 @@ def check_complete(
     """A replica that is up to date serves the model's state, and its consumer reaches the end.
 
     `lossy`: the log may have lost the first records of open transactions. `lost_keys` had later records that
-    were lost, for which compaction may already have removed the earlier ones.
+    were lost, for which compaction may already have removed earlier ones, so an even earlier value may be left.
     """
     records, position = consume(partition, max_bytes)
     check_served(name, records, log)
@@ -64,7 +64,7 @@ def check_complete(
             not compacted or (is_latest and value is not None and key not in lost_keys)
         ):
             raise Violation(f"missing record: {name} does not serve {key} at {offset}")
-        if offset in records and value is not None and latest[key] not in records:
+        if offset in records and value is not None and latest[key] not in records and key not in lost_keys:
             raise Violation(f"deleted key: {name} serves {key} at {offset}, deleted at {latest[key]}")
     if position < end:
         raise Violation(f"end not reached: a consumer of {name} stays at {position}, the end is {end}")
