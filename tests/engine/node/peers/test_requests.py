@@ -92,6 +92,7 @@ def test_accepting_data_loss_runs_on_the_broker_that_lost_the_log():
         other.accepted.clear()
         assert await requester.recovery.accept_loss(1, [7, 8]) is None
         assert other.accepted == [1]
-        assert await requester.recovery.force_controller([1]) == "none of its voters is left"
+        refusal = await requester.recovery.force_controller([1])
+        assert refusal == "the controller's Raft group still has its majority"
 
     run_on_two_brokers(scenario)
