@@ -1,6 +1,6 @@
-"""One replica's part in an unsafe recovery, and every way in which that changes (ADR 12, 16, 54). Pure.
+"""One replica's unsafe recovery state and its transitions (ADR 12, 16, 54). Pure.
 
-`integrity` says what a log may have lost; this module says how the group continues nevertheless. `salvage` decides
+`integrity` records what a log may have lost; this module lets the group continue despite that loss. `salvage` decides
 when that is allowed. The state is kept in memory only, so the request is repeated after a restart.
 """
 
@@ -119,7 +119,7 @@ class Recovery:
             return integrity
         return Integrity.UNVERIFIED if self.is_survivor else Integrity.COMPLETE
 
-    # --- the waived vote, which would otherwise go to whichever candidate asks first ---
+    # --- the waived vote, which would otherwise go to the first candidate to request it ---
 
     def note_candidate(self, end: tuple[int, Position], now: int, election_ticks: int) -> None:
         """Remember the last term and end of a pre-candidate's log, if no longer one campaigned lately."""

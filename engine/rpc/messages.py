@@ -151,7 +151,7 @@ class RelayedRequest(NamedTuple):
 
 
 class RelayOutcome(IntEnum):
-    """What became of a relayed request. An unknown value counts as `LOST`."""
+    """The outcome of a relayed request. An unknown value counts as `LOST`."""
 
     RESPONSE = 0
     NOT_SENT = 1
@@ -211,7 +211,7 @@ class CommittedBatch(Struct, frozen=True):
 
 
 class MetadataComparison(Struct, frozen=True, kw_only=True):
-    """What a broker knows about a starting broker's data directory, and about the controller log."""
+    """A broker's record of a starting broker's data directory, and its view of the controller log."""
 
     age: int
     """The directory's recorded age, or 0."""

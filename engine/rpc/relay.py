@@ -107,7 +107,7 @@ class Relay:
         try:
             response = await Method.RELAY.call(self._network, hop, request, timeout_ms=request.timeout_ms)
         except RemoteError as error:
-            # The relay broker's own failure says nothing about what the target did.
+            # The relay broker's own failure does not show whether the target executed the request.
             raise PeerUnreachable(f"{route}: {error}") from error
         if response.outcome == RelayOutcome.RESPONSE:
             return memoryview(response.data)

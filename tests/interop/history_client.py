@@ -77,7 +77,7 @@ class HistoryClient:
         self.raw.ask(ApiKey.DELETE_TOPICS, 5, {"topic_names": list(topics), "timeout_ms": 60_000})
 
     def await_configs(self):
-        """Wait until all earlier config changes are in force.
+        """Wait until all earlier config changes have taken effect.
 
         Apache Kafka describes a change before its logs have it, but has applied it when it describes a later one.
         """

@@ -94,10 +94,10 @@ def engines(tmp_path_factory):
         yield ours.bootstrap, theirs.bootstrap
 
 
-def run_tool(bootstrap, name, *words):
+def run_tool(bootstrap, name, *arguments):
     """Run a Kafka tool, and return its exit code and the words of its stdout."""
     java = (*apache_kafka.QUICK_JAVA, "-Xmx256m", "-cp", apache_kafka.tools_class_path())
-    command = [*java, f"org.apache.kafka.tools.{name}", "--bootstrap-server", bootstrap, *words]
+    command = [*java, f"org.apache.kafka.tools.{name}", "--bootstrap-server", bootstrap, *arguments]
     result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     return result.returncode, result.stdout.split()
 

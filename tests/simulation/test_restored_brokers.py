@@ -113,7 +113,7 @@ async def test_a_starting_broker_accepts_the_log_start_of_a_trimmed_controller_l
 
 @schedule(shards=(2, 2, 2))
 async def test_a_survivor_that_learns_of_its_restore_during_the_forced_election_votes(cluster):
-    """A learner of the controller's group queries no peer until one asks for its vote."""
+    """A learner of the controller's group queries no peer until one requests its vote."""
     await asyncio.sleep(5)
     await cluster.back_up(3)
     await cluster.create_topic((0, 1, 2))

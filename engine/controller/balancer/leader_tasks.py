@@ -96,7 +96,7 @@ class LeaderTasks:
         self._broker_started = False
         """Whether to spread only replicas: a restart must not undo an operator's choice of preferred leaders."""
         self._postponed = False
-        """Whether to go on spreading replicas, because the last rebalance skipped degraded partitions."""
+        """Whether to continue spreading replicas, because the last rebalance skipped degraded partitions."""
         self._known_brokers: set[int] = set()
         self.plan = MovePlan()
         """The latest move plan computed on this broker."""
