@@ -4,6 +4,7 @@ import errno
 import fcntl
 import os
 import resource
+import signal
 import sys
 import time
 from collections.abc import Callable
@@ -67,6 +68,20 @@ def _sync_file_range() -> Callable[[int, int, int], int]:
     function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
     write_and_wait = 7
     return lambda *arguments: ctypes.get_errno() if function(*arguments, write_and_wait) else 0
+
+
+def is_only_user(handle: int) -> bool:
+    """Return whether no other descriptor, in any process, has the file open. Return False if that is unknown."""
+    if sys.platform != "linux":
+        return False
+    try:
+        # Only a sole user gets a write lease. An `open` during the lease signals its holder, and SIGIO would be fatal.
+        fcntl.fcntl(handle, fcntl.F_SETSIG, signal.SIGURG)
+        fcntl.fcntl(handle, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        fcntl.fcntl(handle, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+    except OSError:
+        return False
+    return True
 
 
 def linux_only(feature: str) -> str | None:

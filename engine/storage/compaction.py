@@ -279,6 +279,7 @@ class _Round:
         if pending:
             disk.write(file.fd, pending, written)
         if changed:
+            disk.write_back(file.fd, 0, size)
             disk.sync(file.fd)
             disk.sync_directory(directory)
         else:

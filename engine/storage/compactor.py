@@ -456,10 +456,13 @@ class Compactor:
     async def _rename_swapped(self, log: Log, swapped: list[Segment]) -> None:
         """Rename the `.swap` files to segment names. Readers keep their open descriptors."""
         context, disk = self._context, self._context.disk
-        for segment in swapped:
-            swap, final = segment.path, f"{log.directory}/{layout.numbered(segment.base_offset, 'log')}"
+        finals = [f"{log.directory}/{layout.numbered(segment.base_offset, 'log')}" for segment in swapped]
+        replaced = context.files.keep_open(finals)
+        for segment, final in zip(swapped, finals, strict=True):
+            swap = segment.path
             disk.rename(swap, final)
             segment.path = final
             context.files.forget(swap)
             context.files.forget(final)
         await context.background.run(lambda: disk.sync_directory(log.directory))
+        await context.background.run(replaced.clear)

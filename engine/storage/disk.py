@@ -6,10 +6,12 @@ Paths are strings. Host handles are file descriptors, so that a fetch can pass t
 
 import errno
 import fcntl
+import mmap
 import os
 import shutil
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import cache
 from typing import NamedTuple, Protocol
 
@@ -24,6 +26,10 @@ _DSYNC: int | None = getattr(os, "RWF_DSYNC", None)
 """None where Python was built for an older C library, as conda's is, whatever this host has."""
 _IOV_MAX = 1024
 _WRITE_BACK_BYTES = 512 << 10
+FREE_STEP_BYTES = max(8 << 20, mmap.PAGESIZE**2 // 8)
+"""The step in which a deleted file is freed. It is a multiple of the page cache's largest folio, because a truncation
+within a folio zeroes bytes that sendfile may have left in a socket's queue.
+"""
 _SYNC_THREADS = 8
 
 
@@ -47,7 +53,9 @@ class Disk(Protocol):
         """Open a file for reading and writing. With `create`, create it if it is missing."""
         ...
 
-    def close(self, handle: int) -> None: ...
+    def close(self, handle: int) -> None:
+        """Close a file. The last close of a deleted file frees its space, which is slow for a large one."""
+        ...
 
     def size(self, handle: int) -> int: ...
 
@@ -136,6 +144,8 @@ class HostDisk:
     def close(self, handle: int) -> None:
         if (synced := self._synced.pop(handle, None)) is not None:
             os.close(synced)
+        with suppress(OSError):  # closing frees whatever is left
+            _free_in_steps(handle)
         os.close(handle)
 
     def size(self, handle: int) -> int:
@@ -239,12 +249,24 @@ class HostDisk:
         os.replace(old, new)
 
     def unlink(self, path: str) -> None:
+        """Remove the file's name at once. A large file stays open meanwhile, so that `close` frees it in steps."""
+        handle = None
+        with suppress(OSError):  # a file that cannot be opened is freed in one step
+            if os.lstat(path).st_size > FREE_STEP_BYTES:
+                handle = self.open(path)
         try:
             os.unlink(path)
         except FileNotFoundError:
             return
+        finally:
+            if handle is not None:
+                self.close(handle)
 
     def remove_tree(self, path: str) -> None:
+        if not os.path.islink(path):  # `rmtree` refuses a link, and its target must stay intact
+            for directory, _, names in os.walk(path):
+                for name in names:
+                    self.unlink(f"{directory}/{name}")
         try:
             shutil.rmtree(path)
         except FileNotFoundError:
@@ -277,6 +299,14 @@ class HostDisk:
         if was_open:
             os.chmod(path, 0o600)
         return was_open
+
+
+def _free_in_steps(handle: int) -> None:
+    """Shrink a deleted file that nobody else has open. Freeing a large file at once blocks the device's other writes."""
+    stat = os.fstat(handle)
+    if stat.st_nlink == 0 and stat.st_size > FREE_STEP_BYTES and platform.is_only_user(handle):
+        for size in reversed(range(FREE_STEP_BYTES, stat.st_size, FREE_STEP_BYTES)):
+            os.ftruncate(handle, size)
 
 
 def _write_all(handle: int, buffers: Sequence[Buffer], position: int, flags: int) -> None:

@@ -8,8 +8,10 @@ so that reads stop holding files before the process reaches its open-file limit.
 import threading
 import weakref
 from collections import OrderedDict
+from collections.abc import Iterable
+from contextlib import suppress
 
-from engine.storage.disk import Disk
+from engine.storage.disk import FREE_STEP_BYTES, Disk
 
 
 class OpenFile:
@@ -82,6 +84,18 @@ class OpenFiles:
         """Evict `path` from the cache, after its file was replaced or deleted."""
         with self._lock:
             self._files.pop(path, None)
+
+    def keep_open(self, paths: Iterable[str]) -> list[OpenFile]:
+        """Open the large files among `paths`, so that replacing them frees no space until the returned list is cleared.
+
+        Clear it on a thread: freeing a large file would block the event loop.
+        """
+        files = []
+        for path in paths:
+            with suppress(OSError):  # the file is missing, or the rename frees it
+                if self._disk.status(path).size > FREE_STEP_BYTES:
+                    files.append(self.get(path))
+        return files
 
     def forget_under(self, directory: str) -> None:
         prefix = directory + "/"

@@ -90,6 +90,7 @@ class SegmentRewrite:
         disk, file = context.disk, self._file
         if file is None:
             return False
+        await context.background.run(lambda: disk.write_back(file.fd, 0, self._size))
         await context.background.run(lambda: disk.sync(file.fd))
         async with context.files_lock:
             if log.deleted or log.generation != self._generation or old not in log.segments:
@@ -102,11 +103,13 @@ class SegmentRewrite:
             segment.timestamps_verified, segment.written_ms = old.timestamps_verified, old.written_ms
             segment.on_disk = True
             disk.unlink(old.index_path)
+            replaced = context.files.keep_open([segment.path])
             disk.rename(self._path, segment.path)
             context.files.forget(segment.path)
             context.indexes.forget(old)
             log.unread.discard(old)
             log.replace_segments([old], segment)
             await context.background.run(lambda: disk.sync_directory(log.directory))
+        await context.background.run(replaced.clear)
         await self._checkpointer.run()
         return True

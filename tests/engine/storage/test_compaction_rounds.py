@@ -1,7 +1,9 @@
 """Compaction of logs that take many steps and have more keys than fit in memory."""
 
 import asyncio
+import os
 import random
+import threading
 
 import pytest
 
@@ -209,3 +211,22 @@ async def test_a_segment_that_was_sealed_during_its_last_flush_is_compacted(tmp_
     values = [record.value for record in records_of(log)]
     await storage.close()
     assert values == [b"new"]
+
+
+async def test_replaced_segments_are_freed_in_steps_off_the_event_loop(tmp_path, monkeypatch):
+    def ftruncate(handle, size):
+        if size:
+            freed.append((os.fstat(handle).st_ino, threading.current_thread()))
+        truncate(handle, size)
+
+    freed, truncate = [], os.ftruncate
+    storage = await open_test_storage(tmp_path, ManualClock(START_MS))
+    log = await filled(storage, 1, [1, 2] * 200)
+    inodes = {os.stat(segment.path).st_ino for segment in log.segments if segment.size > 500}
+    for module in ("disk", "open_files"):
+        monkeypatch.setattr(f"engine.storage.{module}.FREE_STEP_BYTES", 500)
+    monkeypatch.setattr(os, "ftruncate", ftruncate)
+    assert (await storage.housekeep()).compacted == 1
+    assert len(inodes) > 1
+    assert inodes <= {inode for inode, thread in freed if thread is not threading.current_thread()}
+    await storage.close()

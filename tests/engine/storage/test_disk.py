@@ -1,5 +1,6 @@
-"""Durable writes of `HostDisk`, including on Python builds for an older C library."""
+"""`HostDisk`: durable writes, including on Python builds for an older C library, and freeing files in steps."""
 
+import errno
 import os
 
 import pytest
@@ -32,3 +33,66 @@ def test_paced_write_back_raises_the_error_that_a_later_sync_would_miss(tmp_path
     disk.close(handle)
     with pytest.raises(OSError, match="Bad file descriptor"):
         disk.write_back(-1, 0, 2 << 20)
+
+
+STEP = module.FREE_STEP_BYTES
+
+
+@pytest.fixture
+def large(tmp_path):
+    """A sparse file of three and a half steps, which ends in b"end"."""
+    path = tmp_path / "log/segment"
+    path.parent.mkdir()
+    with path.open("wb") as file:
+        file.seek(STEP * 7 // 2)
+        file.write(b"end")
+    return path
+
+
+@pytest.fixture
+def truncations(monkeypatch):
+    sizes, truncate = [], os.ftruncate
+    monkeypatch.setattr(os, "ftruncate", lambda handle, size: (sizes.append(size), truncate(handle, size)))
+    return sizes
+
+
+@pytest.mark.parametrize("with_directory", [False, True])
+def test_a_large_file_is_freed_in_aligned_steps(large, truncations, with_directory):
+    before = set(os.listdir("/proc/self/fd"))
+    if with_directory:
+        HostDisk().remove_tree(str(large.parent))
+    else:
+        HostDisk().unlink(str(large))
+    assert truncations == [3 * STEP, 2 * STEP, STEP]
+    assert not large.exists()
+    assert set(os.listdir("/proc/self/fd")) == before
+
+
+def test_a_deleted_file_stays_whole_until_its_last_reader_closes_it(large, truncations):
+    disk = HostDisk()
+    reader = disk.open(str(large))
+    disk.unlink(str(large))
+    assert disk.read(reader, 3, STEP * 7 // 2) == b"end"
+    disk.close(reader)
+    assert truncations == [3 * STEP, 2 * STEP, STEP]
+
+
+@pytest.mark.parametrize("link", [os.link, os.symlink])
+def test_deleting_a_link_keeps_the_file_whole(large, tmp_path, link):
+    (tmp_path / "other").mkdir()
+    link(large, tmp_path / "other/segment")
+    (tmp_path / "other/directory").symlink_to(large.parent)
+    with pytest.raises(OSError, match="symbolic link"):
+        HostDisk().remove_tree(str(tmp_path / "other/directory"))
+    HostDisk().remove_tree(str(tmp_path / "other"))
+    assert not (tmp_path / "other").exists()
+    assert large.stat().st_size == STEP * 7 // 2 + 3
+
+
+def test_a_file_that_cannot_be_shrunk_is_still_deleted(large, monkeypatch):
+    def fail(handle, size):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(os, "ftruncate", fail)
+    HostDisk().unlink(str(large))
+    assert not large.exists()
