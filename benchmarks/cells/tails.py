@@ -1,7 +1,9 @@
 """Produce latency over minutes in the deployed shape, while the brokers roll, delete, compact, checkpoint and serve a backlog."""
 
 import os
+import tempfile
 import threading
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -16,16 +18,19 @@ from benchmarks.comparison.topics import Topic, temporary_topics
 from benchmarks.machine import Figures, measure
 from benchmarks.plot import timeline_plot
 from benchmarks.report import Cell
+from engine.storage.disk import HostDisk
 
-RATE, WARM_UP_S, CYCLE_S = 500, 40, 15
+RATE, RECORD_BYTES, WARM_UP_S, CYCLE_S = 500, 1024, 40, 15
+DISK = "the disk alone"
 ROLLING = {"segment.bytes": str(4 << 20), "retention.bytes": str(8 << 20)}
 COMPACTED = {"cleanup.policy": "compact", "segment.bytes": str(1 << 20), "min.cleanable.dirty.ratio": "0.1"}
 
 
 def steady_load(seconds: float, plot: Path) -> Iterator[Cell]:
-    """Measure each side for `seconds`, alone on the machine, and plot the worst latency of each second."""
+    """Measure the disk and each side for `seconds`, alone on the machine, and plot each side's worst latency of each second."""
     cell = Cell(f"tails: {RATE} records of 1 KiB a second for {seconds:g} s; 3 replicas, TLS and SASL")
     worst: dict[str, list[float]] = {}
+    cell.add(DISK, [measure(disk_floor, seconds)])
     for start, sides in ((clusters.bundled, (FSYNC,)), (clusters.apache, (KAFKA, KAFKA_FSYNC))):
         with start(3) as cluster:
             with (
@@ -53,7 +58,7 @@ def _side(
         temporary_topics(cluster, 1, 1, 3, {**COMPACTED, **durability}) as (keyed,),
         temporary_topics(cluster, 1, 1, 3, {}) as (backlog,),
         raw_loads.backlog_reader(backlog, rate=20) as read,
-        raw_loads.produce(live, size=1024, tls=True, connections=4, depth=64, rate=RATE) as run,
+        raw_loads.produce(live, size=RECORD_BYTES, tls=True, connections=4, depth=64, rate=RATE) as run,
         ThreadPoolExecutor() as pool,
     ):
         os.sync()
@@ -66,7 +71,35 @@ def _side(
         for each in others:
             each.result()
     worst += [max(latencies[at : at + RATE]) for at in range(0, len(latencies), RATE)]
-    latencies.sort()
+    return _percentiles(latencies)
+
+
+def disk_floor(seconds: float) -> Figures:
+    """Measure a plain write-and-sync loop at the cell's rate, on the brokers' file system.
+
+    As on a broker, one write covers all records that are due, and a record's latency counts from its due time.
+    """
+    disk, count = HostDisk(), max(int(seconds * RATE), 1)
+    latencies: list[float] = []
+    with tempfile.TemporaryDirectory(prefix="bench-disk-") as directory:
+        handle = disk.open(f"{directory}/log", create=True)
+        try:
+            disk.write(handle, [bytes(count * RECORD_BYTES)], 0)  # like a write-ahead file, it never grows
+            os.sync()
+            record, start = os.urandom(RECORD_BYTES), time.perf_counter()
+            while (written := len(latencies)) < count:
+                time.sleep(max(start + written / RATE - time.perf_counter(), 0))
+                due = min(max(int((time.perf_counter() - start) * RATE), written) + 1, count)
+                disk.write_durable(handle, [record] * (due - written), written * RECORD_BYTES)
+                elapsed = time.perf_counter() - start
+                latencies += [(elapsed - each / RATE) * 1000 for each in range(written, due)]
+        finally:
+            disk.close(handle)
+    return _percentiles(latencies)
+
+
+def _percentiles(latencies: Sequence[float]) -> Figures:
+    latencies = sorted(latencies)
     return {f"p{each} ms": latencies[int(len(latencies) * each / 100)] for each in (50, 99, 99.9)} | {
         "max ms": latencies[-1]
     }
