@@ -113,6 +113,7 @@ class Cluster:
         self._discovered = discovered
         self._formation = discovered.formation
         self._storage = storage
+        storage.node_id = membership.node_id
         self.clock = local.clock
         self.network = discovered.network
         self.expelled = discovered.removed.expelled

@@ -16,6 +16,7 @@ from typing import TypeVar
 from engine.base.agenda import ChangeFeed
 from engine.base.clock import Clock, stamp_ms
 from engine.base.errors import invariant
+from engine.base.intervals import until_turn_s
 from engine.base.os_conditions import report_cause
 from engine.base.pace import paced
 from engine.metrics.histogram import LatencyHistogram
@@ -192,7 +193,9 @@ class Storage:
         """Ids of removed logs that the checkpoint or the write-ahead log may still describe."""
         self._removed_until = 0
         """The number of the first checkpoint that lists none of the removed logs."""
-        self._last_checkpoint = clock.monotonic()
+        self.node_id = 0
+        """The broker's node id, once it is known. It staggers periodic checkpoints between brokers."""
+        self._next_checkpoint = clock.monotonic() + config.checkpoint_interval_ms / 1000
         self._skipped_checkpoints = 0
         self._checkpointed_bytes = 0
         """`flushed_bytes` at the last periodic checkpoint."""
@@ -623,12 +626,12 @@ class Storage:
         self._report_failures()
         if self.checkpointer.number >= self._removed_until:
             self._removed_ids.clear()
-        now = self.context.clock.monotonic()
-        if (
-            self.wal.needs_checkpoint
-            or now - self._last_checkpoint >= self.config.checkpoint_interval_ms / 1000
-        ):
-            self._last_checkpoint = now
+        clock = self.context.clock
+        if self.wal.needs_checkpoint or clock.monotonic() >= self._next_checkpoint:
+            wait_s = until_turn_s(
+                self.node_id, clock.wall_ms() / 1000, self.config.checkpoint_interval_ms / 1000
+            )
+            self._next_checkpoint = clock.monotonic() + wait_s
             if self._is_checkpoint_due() or self.wal.needs_checkpoint:
                 self._skipped_checkpoints, self._checkpointed_bytes = 0, self.flushed_bytes
                 self.checkpointer.request()

@@ -206,3 +206,24 @@ async def test_a_roll_by_the_owner_of_an_idle_log_makes_retention_due(tmp_path):
     await storage.housekeep()
     assert log.start_offset == 1
     await storage.close()
+
+
+async def test_brokers_that_start_together_checkpoint_in_different_seconds(tmp_path):
+    async def checkpoint_seconds(node_id):
+        clock, seconds = ManualClock(START_MS), []
+        storage = await open_test_storage(tmp_path / str(node_id), clock, free_bytes_poll_ms=HOUR_MS)
+        storage.node_id = node_id
+        storage.checkpointer.request = lambda: seconds.append(clock.monotonic())
+        await write(storage.create_log(1, TopicPartition("t", 0), TopicConfig()), clock)
+        for _ in range(40):
+            clock.advance(1)
+            storage._poll_timer.cancel()
+            storage._poll()
+        await storage.close()
+        return seconds
+
+    assert [await checkpoint_seconds(node_id) for node_id in range(3)] == [
+        [10, 20, 30, 40],
+        [10, 17, 27, 37],
+        [10, 13, 23, 33],
+    ]
