@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from engine.base.agenda import ChangeFeed
 from engine.base.clock import Clock, stamp_ms
@@ -28,7 +28,7 @@ from engine.storage.cached_sync import CachedSync
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import write_clean_marker
 from engine.storage.checkpointer import Checkpointer
-from engine.storage.chunk import Chunk, FlushedLog
+from engine.storage.chunk import Chunk
 from engine.storage.config import StorageConfig
 from engine.storage.context import StorageContext
 from engine.storage.directory_lock import DirectoryLock
@@ -676,8 +676,8 @@ class Storage:
             self.key_value.flushed(flushed.puts, flushed.put_error)
         advanced: dict[Log, None] = {}
         for chunk in flushed.done:
-            log = self._live_log(chunk.log)
-            if log is not None and log.failed is None:
+            log: Log = chunk.log  # type: ignore[assignment]  # only a `Log` queues chunks
+            if not log.deleted and log.failed is None:
                 log.flushed(chunk)
                 advanced[log] = None
                 if log.cached_paths:
@@ -687,18 +687,11 @@ class Storage:
             if log.on_durable is not None:
                 log.on_durable(log)
         for failed, error in flushed.failures:
-            log = self._live_log(failed)
-            if log is not None:
-                self.fail(log, error)
+            self.fail(cast("Log", failed), error)
         if self.wal.needs_checkpoint:
             self.checkpointer.request()
         if self.wal.needs_spare() and not self.context.closed:
             self._prepare_wal()
-
-    def _live_log(self, flushed: FlushedLog) -> Log | None:
-        """Return the `Log` for a flusher result, or None if it was deleted."""
-        log = self.logs.get(flushed.log_id)
-        return log if log is flushed and not log.deleted else None
 
     def _flusher_crashed(self, error: Exception) -> None:
         """Fail every log after a bug stopped the flusher, and re-raise to the loop's exception handler."""
