@@ -4,10 +4,10 @@ cdef object _NONE
 
 
 cdef class CommitQueue:
-    cdef list _waiting
+    cdef readonly list waiting
 
     @cython.locals(waiting="list")
     cpdef add(self, offset, callback)
 
-    @cython.locals(waiting="list", ready="list", count="Py_ssize_t", offset="long long")
+    @cython.locals(waiting="list", ready="list", count="Py_ssize_t", started="Py_ssize_t", offset="long long")
     cpdef advance(self, long long committed)

@@ -14,18 +14,19 @@ _NONE = ErrorCode.NONE
 class CommitQueue:
     """The waiting callbacks of one partition. Bounded by the requests in flight, which `engine.net` limits."""
 
-    __slots__ = ("_waiting",)
+    __slots__ = ("waiting",)
 
     def __init__(self) -> None:
         # Not a deque, which takes 600 bytes even when empty: a partition has three of these queues.
-        self._waiting: list[tuple[int, CommitCallback]] = []
+        self.waiting: list[tuple[int, CommitCallback]] = []
+        """The callbacks in offset order. Callers only test it, to skip an empty queue without a call."""
 
     def __len__(self) -> int:
-        return len(self._waiting)
+        return len(self.waiting)
 
     def add(self, offset: int, callback: CommitCallback) -> None:
         """Register `callback` to run once all offsets below `offset` are committed."""
-        waiting = self._waiting
+        waiting = self.waiting
         if not waiting or offset >= waiting[-1][0]:
             waiting.append((offset, callback))
         else:  # a duplicate of a batch still in flight waits for an older offset
@@ -33,7 +34,7 @@ class CommitQueue:
 
     def advance(self, committed: int) -> None:
         """Run the callbacks that wait for offsets up to `committed`."""
-        waiting = self._waiting
+        waiting = self.waiting
         count = 0
         for offset, _ in waiting:
             if offset > committed:
@@ -43,17 +44,18 @@ class CommitQueue:
             return
         ready = waiting[:count]
         del waiting[:count]
-        ready.reverse()
+        started = 0
         try:
-            while ready:
-                ready.pop()[1](_NONE)
+            for _, callback in ready:
+                started += 1
+                callback(_NONE)
         finally:
-            if ready:  # a callback raised: the others run at the next commit
-                self._waiting[:0] = ready[::-1]
+            if started < count:  # a callback raised: the others run at the next commit
+                self.waiting[:0] = ready[started:]
 
     def fail_beyond(self, end_offset: int, code: ErrorCode) -> None:
         """Fail the callbacks that wait for offsets beyond `end_offset` with `code`, as after a truncation."""
-        waiting = self._waiting
+        waiting = self.waiting
         lost = []
         while waiting and waiting[-1][0] > end_offset:
             lost.append(waiting.pop())
@@ -61,7 +63,7 @@ class CommitQueue:
             callback(code)
 
     def fail(self, code: ErrorCode) -> None:
-        waiting, self._waiting = self._waiting, []
+        waiting, self.waiting = self.waiting, []
         for _, callback in waiting:
             callback(code)
 

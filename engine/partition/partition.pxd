@@ -67,3 +67,11 @@ cdef class Partition:
     cdef producer_state.RememberedBatch _check_sequence(self, batch_header.BatchHeader header)
 
     cpdef _append_to_log(self, batch, batch_header.BatchHeader header)
+
+    cpdef group_committed(self, long long high_watermark)
+
+    cpdef group_durable(self, long long offset)
+
+    cpdef group_appended(self, batch_header.BatchHeader header, batch)
+
+    cpdef bint group_wants_commits(self) except -1

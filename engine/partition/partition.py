@@ -783,20 +783,21 @@ class Partition:
         self.waiters.on_high_watermark(self, high_watermark)
 
     def group_durable(self, offset: int) -> None:
-        self.waiters.durable.advance(offset)
+        if self.waiters.durable.waiting:
+            self.waiters.durable.advance(offset)
         if self._replay.unsynced:
             self._replay.forget_durable(offset)
 
     def group_appended(self, header: batch_header.BatchHeader, batch: "Buffer") -> None:
         """Update the producer state for a batch that this replica appended as a follower."""
-        if len(self.waiters.committed) and header.leader_epoch > self._led_epoch:
+        if self.waiters.committed.waiting and header.leader_epoch > self._led_epoch:
             self.waiters.committed.fail_beyond(header.base_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if header.producer_id >= 0:
             if self._replay.is_stale:
                 self._replay.unsynced.append((header, batch))
             else:
                 append_time_ms = header.max_timestamp if header.log_append_time else -1
-                self.producers.record(header, append_time_ms, stamp_ms(self._clock))
+                self.producers.record(header, append_time_ms, self._clock.wall_ms() + self._clock.behind_ms)
         if (
             header.attributes & batch_header.TRANSACTIONAL
         ):  # transactions are tracked even while the producer state is stale
@@ -875,7 +876,7 @@ class Partition:
 
     def group_wants_commits(self) -> bool:
         """Return whether a fetch (KIP-392) or a state machine waits for commits on this replica."""
-        return self.waiters.has_commit_waiters
+        return bool(self.waiters.fetches or self.waiters.on_commit)
 
     def group_became_leader(self, term: int) -> None:
         if self._replay.is_stale:
@@ -906,7 +907,7 @@ class Partition:
         """
         self.leads = False
         self.verifications.clear()
-        if len(self.waiters.committed) and self.group is not None:
+        if self.waiters.committed.waiting and self.group is not None:
             self.group.call_later(OUTCOME_UNKNOWN_S, self._time_out_pending_appends, self._led_epoch)
         self.waiters.committed_while_leading.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if self.waiters.min_insync is not None:

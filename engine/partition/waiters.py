@@ -5,7 +5,7 @@ it came from is acknowledged; then acknowledgements leave in offset order; then 
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 # The module, not its names: its .pxd binds the same names to C when compiled.
 import engine.partition.commit_queue as commit_queue
@@ -13,7 +13,6 @@ from engine.base.errors import invariant
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.partition.delayed_fetch import DelayedFetch
     from engine.partition.min_insync import MinInsyncWaiters
     from engine.partition.partition import Partition
 
@@ -23,17 +22,27 @@ LISTENERS_MAX = 16
 OffsetListener = Callable[[int], None]
 
 
+class Reader(Protocol):
+    """A reader that waits for a partition's next records."""
+
+    def partition_changed(self, partition: "Partition", /) -> None:
+        """Handle a change of the partition's offsets, or its failure."""
+
+    def wake(self) -> None:
+        """Stop waiting, regardless of the available data."""
+
+
 class Waiters:
     """The requests, fetches and listeners that wait on one partition."""
 
     __slots__ = (
-        "_on_commit",
         "_on_reset",
         "committed",
         "committed_while_leading",
         "durable",
         "fetches",
         "min_insync",
+        "on_commit",
     )
 
     def __init__(self) -> None:
@@ -45,15 +54,11 @@ class Waiters:
         """Requests that complete when their offset is durable on this replica (acks=1)."""
         self.min_insync: MinInsyncWaiters | None = None
         """acks=all requests, if the topic's min.insync.replicas may exceed a majority."""
-        self.fetches: dict[DelayedFetch, None] = {}
-        """Fetches that wait for data; `FetchPurgatory` adds and removes them."""
-        self._on_commit: tuple[OffsetListener, ...] = ()
+        self.fetches: dict[Reader, None] = {}
+        """Delayed fetches, which `FetchPurgatory` adds and removes, and fetch sessions that have caught up."""
+        self.on_commit: tuple[OffsetListener, ...] = ()
+        """The listeners for the high watermark; `listen` adds them."""
         self._on_reset: tuple[OffsetListener, ...] = ()
-
-    @property
-    def has_commit_waiters(self) -> bool:
-        """Whether a fetch or a listener waits for the next commit."""
-        return bool(self.fetches or self._on_commit)
 
     def listen(self, on_commit: OffsetListener, on_reset: OffsetListener | None = None) -> Callable[[], None]:
         """Call `on_commit` with each new high watermark, and `on_reset` with the new start offset when the
@@ -61,23 +66,25 @@ class Waiters:
 
         Listeners run in registration order. Return a function that unregisters them.
         """
-        invariant(len(self._on_commit) < LISTENERS_MAX, f"more than {LISTENERS_MAX} listeners on a partition")
-        self._on_commit = (*self._on_commit, on_commit)
+        invariant(len(self.on_commit) < LISTENERS_MAX, f"more than {LISTENERS_MAX} listeners on a partition")
+        self.on_commit = (*self.on_commit, on_commit)
         if on_reset is not None:
             self._on_reset = (*self._on_reset, on_reset)
 
         def stop() -> None:
-            self._on_commit = tuple(each for each in self._on_commit if each != on_commit)
+            self.on_commit = tuple(each for each in self.on_commit if each != on_commit)
             self._on_reset = tuple(each for each in self._on_reset if each != on_reset)
 
         return stop
 
     def on_high_watermark(self, partition: "Partition", high_watermark: int) -> None:
         """Notify listeners, requests and fetches of a new high watermark, in that order."""
-        for listener in self._on_commit:
+        for listener in self.on_commit:
             listener(high_watermark)
-        self.committed.advance(high_watermark)
-        self.committed_while_leading.advance(high_watermark)
+        if self.committed.waiting:
+            self.committed.advance(high_watermark)
+        if self.committed_while_leading.waiting:
+            self.committed_while_leading.advance(high_watermark)
         if self.min_insync is not None:
             self.min_insync.check_waiting()
         if self.fetches:

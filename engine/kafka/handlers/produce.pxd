@@ -44,7 +44,7 @@ cdef class _Produce:
     cpdef respond_or_wait(self, long long timeout_ms)
 
     @cython.locals(timers=timer_wheel.TimerWheel)
-    cpdef _committed(self, _Response response, code)
+    cdef _end_wait(self)
 
     cdef _respond(self)
 

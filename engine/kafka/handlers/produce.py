@@ -70,8 +70,15 @@ class _Response(wire_produce.ProducedPartition):
 
     def __call__(self, code: ErrorCode) -> None:
         request = self.waiting_request
-        if request is not None:
-            request._committed(self, code)
+        if request is None:
+            return
+        self.waiting_request = None
+        request.waiting -= 1
+        if code:
+            request.leader_changed = request.leader_changed or code in leader_hints.HINTED_ERRORS
+            _refuse(self, code, None)
+        if not request.waiting:
+            request._end_wait()
 
 
 class _Produce:
@@ -222,7 +229,7 @@ class _Produce:
         if refusal is None:
             self._append(local_partition, response, records)
             if not response.error_code:
-                return  # `_committed` is called on commit
+                return  # `response` is called on commit
         else:
             local_partition.note_rejection(records, refusal)
             _refuse(response, refusal.code, refusal)
@@ -277,13 +284,9 @@ class _Produce:
         else:
             self._respond()
 
-    def _committed(self, response: _Response, code: ErrorCode) -> None:
-        response.waiting_request = None
-        self.waiting -= 1
-        if code:
-            self.leader_changed = self.leader_changed or code in leader_hints.HINTED_ERRORS
-            _refuse(response, code, None)
-        if not self.waiting and self.timer_bucket >= 0:
+    def _end_wait(self) -> None:
+        """Respond now that no batch is pending, unless the request is still being appended."""
+        if self.timer_bucket >= 0:
             timers = self.call.services.timers
             timers.remove(self)
             self._respond()
