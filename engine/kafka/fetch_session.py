@@ -10,18 +10,18 @@ and partitions. A client that gets no session continues with full fetches, which
 """
 
 import random
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from itertools import count
 from operator import attrgetter
 from typing import TYPE_CHECKING
 from uuid import UUID
 
 from engine.kafka.conditions.records import SESSIONS_FULL
-from engine.partition.delayed_fetch import DelayedFetch
 from engine.wire.error_codes import ErrorCode
 from engine.wire.fetch import FetchedPartition, FetchPartition, FetchRequest
 
 if TYPE_CHECKING:
+    from engine.partition.delayed_fetch import DelayedFetch
     from engine.partition.partition import Partition
 
 NO_SESSION = 0
@@ -36,30 +36,33 @@ PARTITIONS_MAX = 500_000
 EVICTABLE_AFTER_S = 120.0
 """Age at which a session can be evicted for a larger one, and idle time after which it can be evicted for any."""
 
-Key = tuple[str | UUID, int]
-"""(topic, partition index). The topic is a name, or an id from Fetch version 13."""
+_Key = tuple[str | int, int]
+"""(topic, partition index). The topic is its name or its id as an integer, because hashing a `UUID` runs Python code."""
 
 
 class SessionPartition:
-    """One partition of a session: the last request and the last response."""
+    """One partition of a session: the last request and the last response. While idle, it is a `waiters.Reader` of
+    the partition, and activates itself on the first change.
+    """
 
     __slots__ = (
         "high_watermark",
-        "key",
+        "idle",
         "last_stable_offset",
         "log_start_offset",
         "order",
         "requested",
-        "watch",
+        "topic",
     )
 
-    def __init__(self, key: Key, requested: FetchPartition, order: int) -> None:
-        self.key = key
+    def __init__(self, topic: str | UUID, requested: FetchPartition, order: int) -> None:
+        self.topic = topic
+        """The topic's name, or its id from Fetch version 13."""
         self.requested = requested
         self.order = order
         """Sort key for the order in which partitions are served."""
-        self.watch: _Watch | None = None
-        """Set while the partition is idle."""
+        self.idle: tuple[FetchSession, Partition] | None = None
+        """The session and the watched partition, or None while the partition is active."""
         self.high_watermark = -1
         self.last_stable_offset = -1
         self.log_start_offset = -1
@@ -84,37 +87,34 @@ class SessionPartition:
             self.log_start_offset = response.log_start_offset
         return new
 
+    def activate(self, _partition: "Partition | None" = None) -> None:
+        """Mark the partition as active, so that requests read it again. Does nothing if it already is."""
+        if self.idle is not None:
+            session, partition = self.idle
+            self.idle = None
+            del partition.waiters.fetches[self]
+            session.unordered_active[self] = None
+            for also_wait_for in session.waiting.values():
+                also_wait_for(partition, self.requested)
 
-_SERVING_ORDER = attrgetter("order")
-
-
-class _Watch(DelayedFetch):
-    """A placeholder among a partition's delayed fetches that activates an idle session partition on the first
-    change.
-    """
-
-    __slots__ = ("_entry", "_session", "partition")
-
-    def __init__(self, session: "FetchSession", entry: SessionPartition, partition: "Partition") -> None:
-        super().__init__()
-        self._session = session
-        self._entry = entry
-        self.partition = partition
-
-    def partition_changed(self, _partition: "Partition") -> None:
-        self._session.activate(self._entry)
+    partition_changed = activate
 
     def wake(self) -> None:
-        self._session.activate(self._entry)
-        for fetch in self._session.waiting:
-            fetch.wake()
+        """Activate the partition, and complete the session's waiting requests."""
+        if self.idle is not None:
+            session = self.idle[0]
+            self.activate()
+            for fetch in session.waiting:
+                fetch.wake()
+
+
+_SERVING_ORDER = attrgetter("order")
 
 
 class FetchSession:
     """A fetch session. Partitions are served round-robin: those that just returned data move to the end."""
 
     __slots__ = (
-        "_active",
         "_dependencies",
         "_is_closed",
         "_next_order",
@@ -122,6 +122,7 @@ class FetchSession:
         "epoch",
         "partitions",
         "session_id",
+        "unordered_active",
         "used_s",
         "uses_topic_ids",
         "waiting",
@@ -134,10 +135,10 @@ class FetchSession:
         self.created_s = now_s
         self.used_s = now_s
         self.uses_topic_ids = uses_topic_ids
-        self.partitions: dict[Key, SessionPartition] = {}
+        self.partitions: dict[_Key, SessionPartition] = {}
         self.waiting: dict[DelayedFetch, Callable[[Partition, FetchPartition], None]] = {}
         """The session's requests that wait for data, each with its callback for a partition that becomes active."""
-        self._active: dict[SessionPartition, None] = {}
+        self.unordered_active: dict[SessionPartition, None] = {}
         self._dependencies: object = None
         self._is_closed = False
         self._next_order = count()
@@ -146,49 +147,53 @@ class FetchSession:
         """Apply the request's added, changed and forgotten partitions."""
         partitions = self.partitions
         for name, topic_id, requested in request.topics:
-            topic = _topic(name, topic_id)
+            topic = _topic_key(name, topic_id)
             for item in requested:
-                key = (topic, item.partition)
-                entry = partitions.get(key)
+                entry = partitions.get((topic, item.partition))
                 if entry is None:
-                    entry = partitions[key] = SessionPartition(key, item, next(self._next_order))
-                    self._active[entry] = None
+                    entry = SessionPartition(topic_id or name or "", item, next(self._next_order))
+                    partitions[topic, item.partition] = entry
+                    self.unordered_active[entry] = None
                 else:
                     entry.requested = item
-                    self.activate(entry)
+                    if entry.idle is not None:
+                        entry.activate()
         for name, topic_id, indexes in request.forgotten:
-            topic = _topic(name, topic_id)
+            topic = _topic_key(name, topic_id)
             for index in indexes:
                 entry = partitions.pop((topic, index), None)
                 if entry is not None:
-                    self.activate(entry)
-                    del self._active[entry]
-
-    def served(self, entry: SessionPartition) -> None:
-        """Move a partition that returned data to the end of the serving order."""
-        entry.order = next(self._next_order)
+                    entry.activate()
+                    del self.unordered_active[entry]
 
     def active(self) -> list[SessionPartition]:
         """Return the active partitions in serving order."""
-        return sorted(self._active, key=_SERVING_ORDER)
+        return sorted(self.unordered_active, key=_SERVING_ORDER)
 
-    def watch(self, key: Key, partition: "Partition") -> None:
-        """Mark an active partition as idle until it changes, because the client has caught up."""
+    def responses(
+        self, read: Iterable[tuple[SessionPartition, FetchedPartition]], *, incremental: bool
+    ) -> dict[str | UUID, list[FetchedPartition]]:
+        """Return the partitions to include in the response, grouped by topic, and remember what was sent."""
+        topics: dict[str | UUID, list[FetchedPartition]] = {}
+        topic = None
+        for entry, response in read:
+            if not entry.changed(response) and incremental:
+                continue
+            if response.records_bytes:
+                entry.order = next(self._next_order)
+            if entry.topic is not topic:
+                topic = entry.topic
+                included = topics.setdefault(topic, [])
+            included.append(response)
+        return topics
+
+    def watch(self, caught_up: "Iterable[tuple[SessionPartition, Partition]]") -> None:
+        """Mark active partitions as idle until they change, because the client has caught up."""
         if not self._is_closed:
-            entry = self.partitions[key]
-            del self._active[entry]
-            entry.watch = _Watch(self, entry, partition)
-            partition.waiters.fetches[entry.watch] = None
-
-    def activate(self, entry: SessionPartition) -> None:
-        """Mark a partition as active, so that requests read it again. Does nothing if it already is."""
-        watch = entry.watch
-        if watch is not None:
-            entry.watch = None
-            del watch.partition.waiters.fetches[watch]
-            self._active[entry] = None
-            for also_wait_for in self.waiting.values():
-                also_wait_for(watch.partition, entry.requested)
+            for entry, partition in caught_up:
+                del self.unordered_active[entry]
+                entry.idle = self, partition
+                partition.waiters.fetches[entry] = None
 
     def track_dependencies(self, conditions: object) -> None:
         """Record external state that responses depend on, such as ACLs. Any change activates all partitions."""
@@ -203,17 +208,17 @@ class FetchSession:
 
     def _activate_all(self) -> None:
         for entry in self.partitions.values():
-            self.activate(entry)
+            entry.activate()
 
 
 class FetchContext:
-    """The session state of one request, which selects the partitions to read and to include in the response.
+    """The session state of one request.
 
     Without a session, all requested partitions are read and returned. `session_id` is sent in the response.
     If `error_code` is not 0, the response contains only that error.
     """
 
-    __slots__ = ("_incremental", "error_code", "request", "session", "session_id")
+    __slots__ = ("error_code", "incremental", "request", "session", "session_id")
 
     def __init__(
         self,
@@ -227,35 +232,8 @@ class FetchContext:
         self.error_code = error_code
         self.session_id = NO_SESSION if session is None else session.session_id
         self.session = session
-        self._incremental = incremental
-
-    def partitions_to_read(self) -> Iterator[tuple[Key, FetchPartition]]:
-        """Return the partitions to read, in serving order."""
-        if self.session is not None:
-            for partition in self.session.active():
-                yield partition.key, partition.requested
-            return
-        for name, topic_id, partitions in self.request.topics:
-            topic = _topic(name, topic_id)
-            for item in partitions:
-                yield (topic, item.partition), item
-
-    def responses(
-        self, read: Iterable[tuple[Key, FetchedPartition]]
-    ) -> dict[str | UUID, list[FetchedPartition]]:
-        """Select the partitions to include in the response, grouped by topic, and update the session."""
-        topics: dict[str | UUID, list[FetchedPartition]] = {}
-        session = self.session
-        for key, response in read:
-            if session is not None:
-                entry = session.partitions.get(key)
-                changed = entry is None or entry.changed(response)
-                if self._incremental and not changed:
-                    continue
-                if response.records_bytes and entry is not None:
-                    session.served(entry)
-            topics.setdefault(key[0], []).append(response)
-        return topics
+        self.incremental = incremental
+        """Whether the response omits unchanged partitions."""
 
 
 class FetchSessionCache:
@@ -331,7 +309,11 @@ class FetchSessionCache:
     def topics_of(self, session_id: int) -> list[str | UUID]:
         """Return the distinct topics of a session, by name or id. The list is empty for an unknown session."""
         session = self._sessions.get(session_id)
-        return [] if session is None else list(dict.fromkeys(topic for topic, _ in session.partitions))
+        return (
+            []
+            if session is None
+            else list({key[0]: entry.topic for key, entry in session.partitions.items()}.values())
+        )
 
     def _create(self, request: FetchRequest, *, uses_topic_ids: bool) -> FetchSession | None:
         size = sum(len(partitions) for _, _, partitions in request.topics)
@@ -388,10 +370,10 @@ class FetchSessionCache:
             session.close()
 
 
-def _topic(name: str | None, topic_id: UUID | None) -> str | UUID:
-    """Return the topic's id if the request version has topic ids, otherwise its name."""
+def _topic_key(name: str | None, topic_id: UUID | None) -> str | int:
+    """Return the topic's id as an integer if the request version has topic ids, otherwise its name."""
     if topic_id is not None:
-        return topic_id
+        return topic_id.int
     return name or ""
 
 
@@ -399,7 +381,7 @@ def _as_full_request(request: FetchRequest, session: FetchSession) -> FetchReque
     """Expand `request` in place to list all partitions of its session, and return it."""
     topics: dict[str | UUID, list[FetchPartition]] = {}
     for partition in sorted(session.partitions.values(), key=_SERVING_ORDER):
-        topics.setdefault(partition.key[0], []).append(partition.requested)
+        topics.setdefault(partition.topic, []).append(partition.requested)
     request.topics = [
         (None, topic, requested) if isinstance(topic, UUID) else (topic, None, requested)
         for topic, requested in topics.items()

@@ -39,10 +39,10 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     @cython.locals(responses="list", requested="list", entry=wire_fetch.FetchPartition)
     cdef _read(self)
 
-    @cython.locals(key="tuple", entry=wire_fetch.FetchPartition, result=wire_fetch.FetchedPartition)
+    @cython.locals(entry=wire_fetch.FetchPartition, result=wire_fetch.FetchedPartition)
     cdef _read_session(self, session)
 
-    cdef bint _is_caught_up(
+    cdef bint _may_become_idle(
         self, partition_module.Partition partition, wire_fetch.FetchPartition entry, wire_fetch.FetchedPartition result
     ) except -1
 

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from engine.kafka.call import Call
-    from engine.kafka.fetch_session import FetchContext, FetchSession, Key
+    from engine.kafka.fetch_session import FetchContext, FetchSession, SessionPartition
     from engine.wire.primitives import NodeEndpoint
 
 VERSIONS = (4, 18)
@@ -93,9 +93,9 @@ class _Fetch(delayed_fetch.DelayedFetch):
     """Whether the last read found something to report without waiting: an error, a diverging epoch, another replica."""
     _topics: dict[str | UUID, list[wire_fetch.FetchedPartition]]
     """The partition responses of the last read, for a sessionless fetch."""
-    _session_responses: "list[tuple[Key, wire_fetch.FetchedPartition]]"
+    _session_responses: "list[tuple[SessionPartition, wire_fetch.FetchedPartition]]"
     """The partition responses of the last read, for a fetch in a session."""
-    _caught_up: "list[tuple[Key, partition_module.Partition]]"
+    _caught_up: "list[tuple[SessionPartition, partition_module.Partition]]"
     """Caught-up partitions, which the session need not read again until they change."""
     _waiting_for: dict[partition_module.Partition, wire_fetch.FetchPartition]
     """The partitions that the request waits for."""
@@ -248,7 +248,6 @@ class _Fetch(delayed_fetch.DelayedFetch):
                     responses.append(self._partition_response(entry))
 
     def _read_session(self, session: "FetchSession") -> None:
-        assert self._context is not None
         services = self.call.services
         session.track_dependencies(
             (
@@ -261,26 +260,31 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._session_responses = []
         self._caught_up = []
         topic = None
-        for key, entry in self._context.partitions_to_read():
-            if key[0] is not topic:
-                topic = key[0]
+        for cached in session.active():
+            if cached.topic is not topic:
+                topic = cached.topic
                 self._select_topic(topic)
+            entry = cached.requested
             result = self._partition_response(entry)
-            self._session_responses.append((key, result))
-            if not result.error_code and self._is_caught_up(self._partitions[-1], entry, result):
-                self._caught_up.append((key, self._partitions[-1]))
+            self._session_responses.append((cached, result))
+            if (
+                entry.fetch_offset == result.high_watermark
+                and not result.error_code
+                and self._may_become_idle(self._partitions[-1], entry, result)
+            ):
+                self._caught_up.append((cached, self._partitions[-1]))
 
-    def _is_caught_up(
+    def _may_become_idle(
         self,
         partition: partition_module.Partition,
         entry: wire_fetch.FetchPartition,
         result: wire_fetch.FetchedPartition,
     ) -> bool:
-        """Return whether the response stays valid until the partition wakes its fetches or
-        `FetchSession.track_dependencies` sees a change.
+        """Return whether the response to a consumer at the high watermark stays valid until the partition wakes its
+        fetches or `FetchSession.track_dependencies` sees a change.
         """
         return (
-            entry.fetch_offset == result.high_watermark == result.last_stable_offset
+            result.high_watermark == result.last_stable_offset
             and entry.last_fetched_epoch < 0
             and partition.leads
             and not partition.failed
@@ -500,9 +504,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
         else:
             assert self._context is not None
             session_id = session.session_id
-            responses = self._context.responses(self._session_responses)
-            for key, partition in self._caught_up:
-                session.watch(key, partition)
+            responses = session.responses(self._session_responses, incremental=self._context.incremental)
+            session.watch(self._caught_up)
         topics: list[wire_fetch.FetchedTopic] = [
             (topic, None, partitions) if isinstance(topic, str) else (None, topic, partitions)
             for topic, partitions in responses.items()

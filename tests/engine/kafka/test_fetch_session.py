@@ -44,6 +44,20 @@ def opened(cache, count=1):
     return cache.open(full(count), version=11)
 
 
+def to_read(context):
+    """Return ((topic, index), request entry) for the partitions that the handler reads, in order."""
+    if context.session is None:
+        topics = context.request.topics
+        return [((name or id_, item.partition), item) for name, id_, items in topics for item in items]
+    return [((each.topic, each.requested.partition), each.requested) for each in context.session.active()]
+
+
+def respond(context, read):
+    session = context.session
+    entries = [(session.partitions[key], response) for key, response in read]
+    return session.responses(entries, incremental=context.incremental)
+
+
 keys = st.tuples(st.sampled_from(TOPICS), st.integers(0, 3))
 steps = st.lists(
     st.fixed_dictionaries(
@@ -85,8 +99,11 @@ def test_incremental_responses_keep_the_client_state_complete(first, steps):
             )
             epoch += 1
         assert context.error_code == 0
-        reads = list(context.partitions_to_read())
+        reads = to_read(context)
         assert {key: requested.fetch_offset for key, requested in reads} == requested_model
+        if not requested_model:
+            assert context.session_id == 0
+            return
         read = []
         for key, requested in reads:
             _, has_data, error = moves.get(key, (0, False, 0))
@@ -104,7 +121,7 @@ def test_incremental_responses_keep_the_client_state_complete(first, steps):
                     ),
                 )
             )
-        response = context.responses(read)
+        response = respond(context, read)
         response_keys = {
             (topic, partition_response.partition)
             for topic, partition_responses in response.items()
@@ -116,9 +133,6 @@ def test_incremental_responses_keep_the_client_state_complete(first, steps):
             assert client_state[key] == partition_response.high_watermark
             if partition_response.records_bytes or partition_response.error_code:
                 assert key in response_keys
-        if not requested_model:
-            assert context.session_id == 0
-            return
         assert context.session_id == session_id
         assert cache.partitions == len(requested_model)
 
@@ -126,22 +140,19 @@ def test_incremental_responses_keep_the_client_state_complete(first, steps):
 def test_unchanged_partitions_give_an_empty_response():
     cache = FetchSessionCache(FakeClock())
     first = opened(cache, 2)
-    read = [
-        (key, FetchedPartition(requested.partition, 0, 5, 5, 0))
-        for key, requested in first.partitions_to_read()
-    ]
-    assert len(first.responses(read)["a"]) == 2
+    read = [(key, FetchedPartition(requested.partition, 0, 5, 5, 0)) for key, requested in to_read(first)]
+    assert len(respond(first, read)["a"]) == 2
     again = cache.open(request((first.session_id, 1)), version=11)
-    assert again.responses(read) == {}
+    assert respond(again, read) == {}
 
 
 def test_preferred_read_replica_is_sent_without_other_changes():
     cache = FetchSessionCache(FakeClock())
     context = opened(cache)
-    context.responses([(("a", 0), FetchedPartition(0, 0, 5, 5, 0))])
+    respond(context, [(("a", 0), FetchedPartition(0, 0, 5, 5, 0))])
     context = cache.open(request((context.session_id, 1)), version=11)
     redirect = FetchedPartition(0, 0, 5, 5, 0, preferred_read_replica=2)
-    assert context.responses([(("a", 0), redirect)]) == {"a": [redirect]}
+    assert respond(context, [(("a", 0), redirect)]) == {"a": [redirect]}
 
 
 def test_partitions_just_served_come_last_next_time():
@@ -154,11 +165,11 @@ def test_partitions_just_served_come_last_next_time():
                 requested.partition, 0, 5, 5, 0, records_bytes=9 if requested.partition == 0 else 0
             ),
         )
-        for key, requested in first.partitions_to_read()
+        for key, requested in to_read(first)
     ]
-    first.responses(read)
+    respond(first, read)
     again = cache.open(request((first.session_id, 1)), version=11)
-    assert [index for (_, index), _ in again.partitions_to_read()] == [1, 2, 0]
+    assert [index for (_, index), _ in to_read(again)] == [1, 2, 0]
 
 
 def test_invalid_session_id_or_epoch_is_rejected():
@@ -191,7 +202,7 @@ def test_final_epoch_ends_the_session_and_serves_in_full():
     session_id = opened(cache).session_id
     context = cache.open(request((session_id, -1), [("b", 1, 4)]), version=11)
     assert context.session_id == 0
-    assert [key for key, _ in context.partitions_to_read()] == [("b", 1)]
+    assert [key for key, _ in to_read(context)] == [("b", 1)]
     assert len(cache) == cache.partitions == 0
 
 
@@ -206,7 +217,7 @@ def test_sessionless_old_or_empty_fetch_creates_no_session():
 def test_session_keys_partitions_by_topic_id():
     cache = FetchSessionCache(FakeClock())
     context = cache.open(request((0, 0), [(UUID(int=5), 0, 0)]), version=13)
-    assert [key for key, _ in context.partitions_to_read()] == [(UUID(int=5), 0)]
+    assert [key for key, _ in to_read(context)] == [(UUID(int=5), 0)]
     assert context.session_id != 0
 
 
@@ -235,5 +246,5 @@ def test_partitions_are_bounded_over_all_sessions():
     context = opened(cache, 9)
     grown = cache.open(request((context.session_id, 1), [("b", index, 0) for index in range(5)]), version=11)
     assert grown.session_id == 0
-    assert len(list(grown.partitions_to_read())) == 14
+    assert len(to_read(grown)) == 14
     assert cache.partitions == 0

@@ -2,6 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
+from uuid import UUID
 
 import pytest
 
@@ -52,7 +53,7 @@ class Consumer:
         return waiting
 
     def active(self):
-        return [entry.key[1] for entry in self.session.active()]
+        return [entry.requested.partition for entry in self.session.active()]
 
     def partition(self, index):
         return self.engine.services.partitions.get("t", index)
@@ -77,6 +78,24 @@ def test_only_partitions_with_new_records_are_read(with_engine):
         assert await consumer.request([(2, 2, {})]) == {}
         assert consumer.active() == []
         assert values((await consumer.request([(1, 0, {})]))[1]) == [b"v"], "a seek"
+
+    with_engine(scenario)
+
+
+def test_a_session_hashes_its_topic_id_per_request_and_not_per_partition(with_engine, monkeypatch):
+    hashed = []
+
+    async def scenario(engine, connect):
+        consumer = await Consumer.start(engine, connect)
+        monkeypatch.setattr(UUID, "__hash__", lambda self: hashed.append(self) or hash(self.int))
+        counts = []
+        for indexes in ([0], range(1, PARTITIONS)):
+            await consumer.write(*indexes)
+            hashed.clear()
+            assert list(await consumer.request()) == list(indexes)
+            assert await consumer.request([(index, 2, {}) for index in indexes]) == {}
+            counts.append(hashed.count(consumer.topic_id))
+        assert counts[0] == counts[1] > 0
 
     with_engine(scenario)
 
