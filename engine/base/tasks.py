@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from contextvars import copy_context
+from functools import partial
 from types import coroutine
 from typing import Any, TypeAlias, TypeVar
 
@@ -86,6 +87,14 @@ class TaskSet:
         await self.wait()
 
 
+class OwnedFuture(asyncio.Future[_T]):
+    """A future that its owner always completes, even at shutdown. Its waiter therefore need not be cancellable, and an
+    inline job of a `TaskPool` waits for it without a task.
+    """
+
+    __slots__ = ()
+
+
 class TaskPool:
     """Runs short jobs in reused tasks, because creating and ending a task costs more than such a job.
 
@@ -115,7 +124,8 @@ class TaskPool:
         task.add_done_callback(self._tasks.discard)
 
     def start_inline(self, function: Callable[..., Coroutine[Any, Any, None]], *args: object) -> None:
-        """Like `start`, but if called from a loop callback, run the job right there until it first suspends.
+        """Like `start`, but if called from a loop callback, run the job right there until it first suspends
+        on anything but an `OwnedFuture`.
 
         Before that point the job has no task. It must not use a timeout, set a context variable, or await a
         future that others await; `enter_task` lifts these restrictions.
@@ -125,9 +135,14 @@ class TaskPool:
         ):  # the job would mistake the caller's task for its own
             self.start(function, *args)
             return
-        job = function(*args)
+        self._run_inline(function(*args))
+
+    def _run_inline(self, job: Coroutine[Any, Any, None], _completed: object = None) -> None:
         for awaited in job.__await__():
-            self.start(_resume, job, awaited)
+            if isinstance(awaited, OwnedFuture):
+                awaited.add_done_callback(partial(self._run_inline, job))
+            else:
+                self.start(_resume, job, awaited)
             return
 
     async def _run_jobs(self, function: Callable[..., Awaitable[object]], args: tuple[object, ...]) -> None:

@@ -1,7 +1,7 @@
 """Runs the shard of one partition on the event loop: pending requests, ordered writes, timers.
 
-There is one append at a time; writes that arrive meanwhile are combined in the next one. An append starts in the
-step that queued its write, and its commit runs the next step from the log's callback, so no task is involved.
+There is one append at a time, with the writes queued since the last one. It starts at the end of a loop iteration, so
+that requests that arrive together share it. Its commit runs the next step from the log's callback, so no task is involved.
 """
 
 import asyncio
@@ -9,14 +9,14 @@ import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
-from itertools import islice
+from itertools import chain, islice
 from typing import Concatenate, Generic, ParamSpec, TypeAlias, TypeVar
 
 from msgspec import Struct
 
 from engine.base.clock import Clock
 from engine.base.errors import EngineError, InvariantError, OperatingError, invariant
-from engine.base.tasks import settle
+from engine.base.tasks import OwnedFuture, settle
 from engine.coordinator.conditions import CANNOT_LOAD, CANNOT_WRITE
 from engine.coordinator.errors import CoordinatorError, append_error
 from engine.coordinator.latest_records import LatestRecords, NeedsHistory
@@ -200,7 +200,7 @@ class PartitionRuntime(Generic[ShardT]):
         if len(self._waiting) >= WAITING_REQUESTS_MAX:
             raise CoordinatorError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "too many requests are waiting")
         self._last_token = token = self._last_token + 1
-        future: asyncio.Future[object] = self._loop.create_future()
+        future: asyncio.Future[object] = OwnedFuture(loop=self._loop)
         self._waiting[token] = future
         try:
             self.step(step, token, *request, **options)
@@ -237,7 +237,8 @@ class PartitionRuntime(Generic[ShardT]):
             if self._on_effect is not None:
                 self._on_effect(self, effect)
         if self._queue and not self._is_writing:
-            self._append()
+            self._is_writing = True
+            self._loop.call_soon(self._append)
         if self.phase is _SERVING:
             deadline = self.shard.next_deadline()
             if deadline is not None and (self._timer is None or deadline < self._timer_at):
@@ -253,6 +254,12 @@ class PartitionRuntime(Generic[ShardT]):
     def _enqueue(self, write: Write[object]) -> None:
         """Queue a write, split into parts if it exceeds the maximum append size."""
         records = write.records
+        size = sum(map(len, filter(None, chain.from_iterable(records)))) + RECORD_OVERHEAD_BYTES * len(
+            records
+        )
+        if size <= self._append_bytes_max or len(records) == 1:
+            self._queue.append(_WritePart(write.number, records, size, is_last=True, apply=write.apply))
+            return
         part_start = part_size = 0
         for at, (key, value) in enumerate(records):
             size = len(key or b"") + len(value or b"") + RECORD_OVERHEAD_BYTES
@@ -260,8 +267,7 @@ class PartitionRuntime(Generic[ShardT]):
                 self._queue.append(_WritePart(write.number, records[part_start:at], part_size, is_last=False))
                 part_start, part_size = at, 0
             part_size += size
-        rest, apply = (records[part_start:], None) if part_start else (records, write.apply)
-        self._queue.append(_WritePart(write.number, rest, part_size, is_last=True, apply=apply))
+        self._queue.append(_WritePart(write.number, records[part_start:], part_size, is_last=True))
 
     def _append(self) -> None:
         """Start the next append, or end the writing if nothing is queued."""

@@ -5,7 +5,7 @@ Produce or OffsetCommit requests are pipelined: their handlers allow the next on
 `FrameConnection` keeps the order.
 
 A hot handler runs in the read callback. A coroutine handler runs in a reused task (`TaskPool`), which also sends the response;
-one that rarely waits starts in the read callback (`ColdApi.starts_inline`).
+one that rarely needs a task starts in the read callback (`ColdApi.starts_inline`).
 """
 
 import asyncio

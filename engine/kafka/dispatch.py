@@ -19,7 +19,8 @@ Raising `CloseConnection` or `DecodeError` closes the connection and logs one li
 bug: it also closes the connection, and is logged with its traceback.
 
 A cold handler runs in a reused task (`TaskPool`). It may use timeouts, but must not keep a reference to its task.
-With ``starts_inline``, it starts in the read callback and gets a task only if it suspends.
+With ``starts_inline``, it starts in the read callback and gets a task only if it waits for anything but an
+`OwnedFuture`, such as a coordinator's response.
 
 The connection's next request starts after the response. Once the order of its effects is fixed, a handler may
 call ``context.allow_next(key)`` to let requests of the same API start earlier.
@@ -81,7 +82,7 @@ class ColdApi(Api):
     handle: "Callable[[Any, RequestContext], Awaitable[Mapping[str, object]]]"
     starts_inline: bool = False
     """Whether the handler and its authorization rule keep the restrictions of `TaskPool.start_inline`. For
-    frequent requests that rarely wait.
+    frequent requests that rarely wait, or only for a coordinator.
     """
 
 

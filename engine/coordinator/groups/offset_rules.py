@@ -19,7 +19,7 @@ from engine.coordinator.groups.messages import (
 from engine.coordinator.groups.modern.records import NEVER
 from engine.coordinator.groups.modern.topics import Topics
 from engine.coordinator.groups.purposes import GroupDeletion, OffsetCleanup, OffsetsChange
-from engine.coordinator.groups.records import group_key, offset_key, offset_value, staged_key
+from engine.coordinator.groups.records import group_key, offset_key, offset_records, staged_key
 from engine.coordinator.groups.shard_state import ShardState
 from engine.coordinator.groups.stale_offsets import StaleOffsets
 from engine.coordinator.groups.streams.group import StreamsGroup
@@ -53,9 +53,7 @@ class OffsetRules:
         if not accepted:
             state.reply(token, result)
             return
-        records: list[Record] = [
-            (offset_key(group_id, partition), offset_value(offset)) for partition, offset in accepted.items()
-        ]
+        records = offset_records(group_id, accepted)
         change = OffsetsChange(token=token, group_id=group_id, partitions=tuple(accepted), response=result)
         state.write(change, records, partial(state.table.put_offsets, group_id, accepted))
 

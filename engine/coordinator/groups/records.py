@@ -17,6 +17,7 @@ UTF-8, bytes int32 length; version 4 is Kafka's flexible form (varint lengths pl
 """
 
 import struct
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
@@ -199,6 +200,13 @@ def offset_value(offset: CommittedOffset) -> bytes:
     return b"".join(
         (head, _compact_string(offset.metadata), _I64.pack(timestamp_ms), _ONLY_TOPIC_ID, topic_id)
     )
+
+
+def offset_records(
+    group_id: str, offsets: Mapping[TopicPartition, CommittedOffset]
+) -> list[tuple[bytes, bytes]]:
+    """Encode the key and value of each of a group's offsets."""
+    return [(offset_key(group_id, partition), offset_value(offset)) for partition, offset in offsets.items()]
 
 
 def group_value(group: StoredGroup) -> bytes:

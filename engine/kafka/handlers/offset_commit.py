@@ -41,11 +41,12 @@ async def handle(
         )
         rows: list[dict[str, int]] = []
         topics.append({"name": topic.name, "topic_id": topic.topic_id, "partitions": rows})
+        count = 0 if metadata is None else len(metadata.partitions)
         for partition in topic.partitions:
             index = partition.partition_index
             row = {"partition_index": index}
             rows.append(row)
-            if metadata is not None and 0 <= index < len(metadata.partitions):
+            if metadata is not None and 0 <= index < count:
                 offset_rows.append(row)
                 offsets.append(
                     OffsetToCommit(
@@ -85,6 +86,7 @@ API = ColdApi(
     versions=(2, 10),
     handle=handle,
     kips=(211, 320, 345, 482, 848, 1073, 1251),
+    starts_inline=True,
     deviations=(
         "retention_time_ms of versions 2-4 is ignored: the broker's offset retention always applies",
     ),

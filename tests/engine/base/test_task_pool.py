@@ -7,7 +7,7 @@ from contextvars import ContextVar
 
 import pytest
 
-from engine.base.tasks import IDLE_TASKS_MAX, TaskPool, enter_task
+from engine.base.tasks import IDLE_TASKS_MAX, OwnedFuture, TaskPool, enter_task
 
 VARIABLE = ContextVar("variable", default="unset")
 
@@ -156,6 +156,24 @@ async def test_an_inline_job_gets_the_outcome_of_the_future_it_suspended_on(iter
     else:
         awaited.set_result(outcome)
     assert type(await asyncio.wait_for(done, 30)) is type(outcome)
+
+
+async def test_an_inline_job_waits_for_owned_futures_without_a_task_and_may_enter_one_later():
+    loop = asyncio.get_running_loop()
+    succeeds, fails, done = OwnedFuture(), OwnedFuture(), loop.create_future()
+
+    async def job():
+        loop.call_soon(succeeds.set_result, "result")
+        seen = [await succeeds]
+        loop.call_soon(fails.set_exception, ValueError())
+        with pytest.raises(ValueError):
+            await fails
+        seen.append(asyncio.current_task())
+        await enter_task()
+        done.set_result([*seen, asyncio.current_task() is not None])
+
+    start_from_callback(new_pool(), job)
+    assert await asyncio.wait_for(done, 30) == ["result", None, True]
 
 
 async def test_an_inline_job_does_not_borrow_the_task_that_starts_it():

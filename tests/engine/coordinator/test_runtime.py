@@ -312,6 +312,7 @@ def test_nothing_is_appended_after_close_gave_up_waiting():
         log.gate.clear()
         for name in "ab":
             runtime.step(runtime.shard.add, None, name, 1)
+            await asyncio.sleep(0)  # "a" is in flight before "b" is queued
         await runtime.close()
         log.gate.set()
         await asyncio.sleep(1)

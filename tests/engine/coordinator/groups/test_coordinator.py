@@ -489,6 +489,33 @@ def test_groups_move_with_the_leadership_of_their_partition():
     run(scenario())
 
 
+@pytest.mark.parametrize("is_stored", [True, False], ids=["stored", "closed"])
+def test_commits_that_arrive_together_share_one_append_and_need_no_task(is_stored):
+    async def scenario():
+        loop, tasks, errors = asyncio.get_running_loop(), set(), []
+        topic, pool = FakeTopic(partitions=1), TaskPool(loop, tasks)
+        groups = coordinator(topic)
+        await groups.find("g")
+        log = topic.logs[0]
+        log.gate.clear()
+
+        async def handle(offset):
+            errors.append((await groups.commit_offsets(commit_request(offset))).error)
+
+        for offset in range(16):
+            loop.call_soon(pool.start_inline, handle, offset)
+        await asyncio.sleep(0)
+        log.gate.set()
+        if is_stored:
+            await until(lambda: len(errors) == 16)
+        await groups.close()
+        assert errors == [ErrorCode.NONE if is_stored else ErrorCode.NOT_COORDINATOR] * 16
+        assert log.appends == [16]
+        assert not tasks
+
+    run(scenario())
+
+
 def test_a_heartbeat_that_started_inline_creates_the_topic_in_a_task():
     class TopicWithTimeout(FakeTopic):
         async def create(self):
