@@ -21,6 +21,8 @@ from benchmarks.report import Cell
 from engine.storage.disk import HostDisk
 
 RATE, RECORD_BYTES, WARM_UP_S, CYCLE_S = 500, 1024, 40, 15
+SETTLE_S = 10
+"""Unmeasured load before each side. A hypervisor that reclaims freed memory stalls the disk for seconds after the setup."""
 DISK = "the disk alone"
 ROLLING = {"segment.bytes": str(4 << 20), "retention.bytes": str(8 << 20)}
 COMPACTED = {"cleanup.policy": "compact", "segment.bytes": str(1 << 20), "min.cleanable.dirty.ratio": "0.1"}
@@ -62,7 +64,8 @@ def _side(
         ThreadPoolExecutor() as pool,
     ):
         os.sync()
-        run(2)
+        _evict(backlog.name, cluster.pids)
+        run(SETTLE_S)
         others = [pool.submit(_update_keys, keyed, done), pool.submit(_read_and_scrape, backlog, read, done)]
         try:
             latencies = [each * 1000 for each in run(seconds).latencies]
@@ -86,6 +89,7 @@ def disk_floor(seconds: float) -> Figures:
         try:
             disk.write(handle, [bytes(count * RECORD_BYTES)], 0)  # like a write-ahead file, it never grows
             os.sync()
+            time.sleep(min(SETTLE_S, seconds))
             record, start = os.urandom(RECORD_BYTES), time.perf_counter()
             while (written := len(latencies)) < count:
                 time.sleep(max(start + written / RATE - time.perf_counter(), 0))
