@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 import engine.partition.partition as partition_module
-from engine.base.clock import SystemClock
+from engine.base.clock import ManualClock, SystemClock
 from engine.partition.delayed_fetch import DelayedFetch, FetchPurgatory
 from engine.partition.record_log import AppendFailed, AppendRefused, RecordLog
 from engine.partition.sequence_gaps import GAP
@@ -59,6 +59,18 @@ def test_a_cut_off_leader_does_not_commit_but_is_durable(with_cluster, monkeypat
         await until(lambda: leader.partition.high_watermark == 1)
         assert leader.partition.read(0, 1000, 0).read() == second.partition.read(0, 1000, 0).read()
         assert leader.led == [True, False]
+
+    with_cluster(scenario)
+
+
+def test_a_follower_stamps_producers_with_the_time_before_a_backward_clock_jump(with_cluster):
+    async def scenario(cluster):
+        leader, follower, _ = await cluster.start()
+        clock = follower.partition._clock = ManualClock()
+        clock.jump(-3600)
+        leader.partition.append(batch(producer_id=9, sequence=0))
+        await until(lambda: follower.partition.producers.get(9))
+        assert follower.partition.producers.get(9).last_timestamp_ms == clock.steady_ms()
 
     with_cluster(scenario)
 
