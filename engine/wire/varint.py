@@ -62,15 +62,7 @@ def read_varlong(buf: Buffer, at: int) -> tuple[int, int]:
 
 def read_varint(buf: Buffer, at: int) -> tuple[int, int]:
     """Read a zig-zag varint of up to 32 bits."""
-    # Nearly all lengths and deltas in records take one or two bytes, and the call would dominate when interpreted.
-    if at < len(buf) and buf[at] < 0x80:
-        value = buf[at]
-        at += 1
-    elif at + 1 < len(buf) and buf[at + 1] < 0x80:
-        value = buf[at] & 0x7F | buf[at + 1] << 7
-        at += 2
-    else:
-        value, at = read_uvarint(buf, at)
+    value, at = read_uvarint(buf, at)
     return (value >> 1) ^ -(value & 1), at
 
 
