@@ -9,7 +9,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
-from itertools import chain, islice
+from itertools import islice
 from typing import Concatenate, Generic, ParamSpec, TypeAlias, TypeVar
 
 from msgspec import Struct
@@ -254,12 +254,6 @@ class PartitionRuntime(Generic[ShardT]):
     def _enqueue(self, write: Write[object]) -> None:
         """Queue a write, split into parts if it exceeds the maximum append size."""
         records = write.records
-        size = sum(map(len, filter(None, chain.from_iterable(records)))) + RECORD_OVERHEAD_BYTES * len(
-            records
-        )
-        if size <= self._append_bytes_max or len(records) == 1:
-            self._queue.append(_WritePart(write.number, records, size, is_last=True, apply=write.apply))
-            return
         part_start = part_size = 0
         for at, (key, value) in enumerate(records):
             size = len(key or b"") + len(value or b"") + RECORD_OVERHEAD_BYTES
@@ -267,14 +261,14 @@ class PartitionRuntime(Generic[ShardT]):
                 self._queue.append(_WritePart(write.number, records[part_start:at], part_size, is_last=False))
                 part_start, part_size = at, 0
             part_size += size
-        self._queue.append(_WritePart(write.number, records[part_start:], part_size, is_last=True))
+        rest, apply = (records[part_start:], None) if part_start else (records, write.apply)
+        self._queue.append(_WritePart(write.number, rest, part_size, is_last=True, apply=apply))
 
     def _append(self) -> None:
         """Start the next append, or end the writing if nothing is queued."""
         if not self._queue:
             self._end_writing()
             return
-        self._is_writing = True
         parts = self._appending = self._take_parts()
         records = parts[0].records if len(parts) == 1 else [each for part in parts for each in part.records]
         try:
