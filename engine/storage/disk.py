@@ -302,7 +302,10 @@ class HostDisk:
 
 
 def _free_in_steps(handle: int) -> None:
-    """Shrink a deleted file that nobody else has open. Freeing a large file at once blocks the device's other writes."""
+    """Truncate a large unlinked file in steps if `handle` is its last open descriptor.
+
+    Freeing all of its blocks at once would stall other writes to the device.
+    """
     stat = os.fstat(handle)
     if stat.st_nlink == 0 and stat.st_size > FREE_STEP_BYTES and platform.is_only_user(handle):
         for size in reversed(range(FREE_STEP_BYTES, stat.st_size, FREE_STEP_BYTES)):
