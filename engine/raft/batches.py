@@ -2,14 +2,14 @@
 
 from collections.abc import Callable
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.wire.batch_header as batch_header
 from engine.raft.entries import Run
 from engine.wire.batch_header import (
     HEADER_BYTES,
     LOG_OVERHEAD_BYTES,
     MAGIC,
     BatchHeader,
-    crc_matches,
-    parse_header,
 )
 from engine.wire.empty_batches import empty_batches
 
@@ -29,7 +29,7 @@ def split_run(payload: memoryview, run: Run) -> Batches | None:
     return batches if batches[-1][0].next_offset == run.next_offset else None
 
 
-def split(payload: memoryview, offset_min: int, *, checked: bool = False) -> Batches | None:
+def split(payload: memoryview, offset_min: int, checked: bool = False) -> Batches | None:  # noqa: FBT001, FBT002  # C functions have no keyword-only arguments
     """Split `payload` into consecutive batches from `offset_min` on, or return None if any is invalid.
 
     With `checked`, checksums are not verified again.
@@ -40,7 +40,7 @@ def split(payload: memoryview, offset_min: int, *, checked: bool = False) -> Bat
     while at < end:
         if end - at < HEADER_BYTES:
             return None
-        header = parse_header(payload, at)
+        header = batch_header.parse_header(payload, at)
         size = header.batch_length + LOG_OVERHEAD_BYTES
         if (
             header.magic != MAGIC
@@ -48,10 +48,10 @@ def split(payload: memoryview, offset_min: int, *, checked: bool = False) -> Bat
             or at + size > end
             or header.base_offset < offset_min
             or header.last_offset_delta < 0
-            or not (checked or crc_matches(payload, at, header))
+            or not (checked or batch_header.crc_matches(payload, at, header))
         ):
             return None
-        batches.append((header, payload[at : at + size]))
+        batches.append((header, payload if size == end else payload[at : at + size]))
         offset_min = header.next_offset
         at += size
     return batches
@@ -69,7 +69,7 @@ def find_mismatch(
     before: tuple[int, int, int] | None = None
     """The expected offsets and the size of the previous batch, if it follows a gap."""
     while len(payload) - at >= HEADER_BYTES:
-        header = parse_header(payload, at)
+        header = batch_header.parse_header(payload, at)
         expected = (offset, offset + header.last_offset_delta + 1, header.total_bytes)
         # An empty batch may stand for several removed ones, and so start before the requested offset.
         if header.base_offset < offset and (at or header.record_count or header.next_offset <= offset):
@@ -102,5 +102,5 @@ def starting_at(batches: Batches, offset: int) -> Batches:
             kept.append((header, batch))
         elif header.next_offset > offset and not header.record_count:
             fillers = empty_batches(offset, header.next_offset, header.leader_epoch)
-            kept += [(parse_header(filler), memoryview(filler)) for filler in fillers]
+            kept += [(batch_header.parse_header(filler), memoryview(filler)) for filler in fillers]
     return kept

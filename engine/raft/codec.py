@@ -11,13 +11,13 @@ non-durable state.
 """
 
 import struct
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from engine.base.errors import OperatingError
 from engine.model.ids import NodeId
-from engine.raft.entries import Mark, Position, make_position, make_run
+from engine.raft.entries import Mark, Position, Run
 from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 from engine.raft.messages import (
@@ -43,11 +43,9 @@ _FRAME = struct.Struct(">BQI")
 _HEAD = struct.Struct(">BQ")
 _VOTE_REQUEST = struct.Struct(">qqqiB")
 _VOTE_RESPONSE = struct.Struct(">qBi")
-_APPEND = struct.Struct(">qqqiqiqHB")
 _RUN = struct.Struct(">qqqI")
 _MARK = struct.Struct(">qiqB")
 _RESET = struct.Struct(">qqiqqi")
-_APPENDED = struct.Struct(">qqiqiB")
 _REJECTION = struct.Struct(">qiqqi")
 _COMMIT = struct.Struct(">qqi")
 _HEARTBEAT = struct.Struct(">qqiqB")
@@ -57,9 +55,9 @@ _TRIM = struct.Struct(">qq")
 _CONFIGURATION = struct.Struct(">HH")
 _LENGTH = struct.Struct(">I")
 
-# The two messages of every batch, each packed in one call.
-_WHOLE_APPEND = struct.Struct(_HEAD.format + _APPEND.format[1:] + _RUN.format[1:])
-_WHOLE_APPENDED = struct.Struct(_HEAD.format + _APPENDED.format[1:])
+# The two messages of every batch include the head, which saves a call.
+_APPEND = struct.Struct(_HEAD.format + "qqqiqiqHB")
+_APPENDED = struct.Struct(_HEAD.format + "qqiqiB")
 
 _VOTE_REQUEST_TYPE, _VOTE_RESPONSE_TYPE, _APPEND_TYPE, _APPENDED_TYPE, _RESET_TYPE = 1, 2, 3, 4, 5
 _HEARTBEAT_TYPE, _HEARTBEAT_RESPONSE_TYPE, _TIMEOUT_NOW_TYPE, _TRIM_TYPE, _COMMIT_TYPE = 6, 7, 8, 9, 10
@@ -86,18 +84,16 @@ class Trim(NamedTuple):
     offset: int
 
 
-class Received(NamedTuple):
+@dataclass
+class Received:
     """One message of a frame."""
 
     group: int
     message: Message | Trim
     payload: memoryview
     """The batches of an AppendRequest, or the owner's state snapshot of a ResetRequest."""
-
-
-_make_received: Callable[[tuple[int, Message | Trim, memoryview]], Received] = partial(
-    tuple.__new__, Received
-)
+    log_start: int
+    """The leader's log start offset, which every AppendRequest carries; otherwise 0."""
 
 
 def encode_frame_header(incarnation: int, count: int) -> bytes:
@@ -110,17 +106,11 @@ def encode(group: int, message: Message | Trim, log_start: int = 0, payload_byte
     `payload_bytes` is the size of a ResetRequest's payload. `log_start` is sent with an AppendRequest so that
     followers can trim.
     """
+    if isinstance(message, AppendRequest):
+        return _encode_append(group, message, log_start)
+    if isinstance(message, AppendResponse):
+        return _encode_append_response(group, message)
     match message:
-        case AppendRequest():
-            return _encode_append(group, message, log_start)
-        case AppendResponse():
-            matched, durable, rejection = message.matched, message.durable, message.rejection
-            flags = (0 if rejection is None else _REJECTED) | (_WANTS_COMMITS if message.wants_commits else 0)
-            flags |= _LOST_LOG if message.lost_log else 0
-            out = _WHOLE_APPENDED.pack(_APPENDED_TYPE, group, message.term, *matched, *durable, flags)
-            if rejection is not None:
-                out += _REJECTION.pack(*rejection.prev, rejection.hint_term, *rejection.hint)
-            return out
         case Heartbeat():
             return _HEAD.pack(_HEARTBEAT_TYPE, group) + _HEARTBEAT.pack(
                 message.term, *message.commit, message.round, message.quiet
@@ -157,37 +147,43 @@ def encode(group: int, message: Message | Trim, log_start: int = 0, payload_byte
             return _HEAD.pack(_TRIM_TYPE, group) + _TRIM.pack(message.term, message.offset)
 
 
-def _encode_append(group: int, message: AppendRequest, log_start: int) -> bytes:
-    run = message.run
-    if run is not None and not message.marks:
-        return _WHOLE_APPEND.pack(
-            _APPEND_TYPE,
-            group,
-            message.term,
-            message.prev_term,
-            *message.prev,
-            *message.commit,
-            log_start,
-            0,
-            1,
-            *run,
-        )
-    out = [
-        _HEAD.pack(_APPEND_TYPE, group),
-        _APPEND.pack(
-            message.term,
-            message.prev_term,
-            *message.prev,
-            *message.commit,
-            log_start,
-            len(message.marks),
-            run is not None,
-        ),
-    ]
-    out.extend(encode_mark(mark) for mark in message.marks)
-    if run is not None:
-        out.append(_RUN.pack(*run))
-    return b"".join(out)
+def _encode_append(group: int, request: AppendRequest, log_start: int) -> bytes:
+    prev, commit, run = request.prev, request.commit, request.run
+    out = _APPEND.pack(
+        _APPEND_TYPE,
+        group,
+        request.term,
+        request.prev_term,
+        prev.offset,
+        prev.marks,
+        commit.offset,
+        commit.marks,
+        log_start,
+        len(request.marks),
+        run is not None,
+    )
+    if request.marks:
+        out += b"".join(map(encode_mark, request.marks))
+    return out if run is None else out + _RUN.pack(run.base_offset, run.next_offset, run.term, run.bytes)
+
+
+def _encode_append_response(group: int, response: AppendResponse) -> bytes:
+    matched, durable, rejection = response.matched, response.durable, response.rejection
+    flags = (0 if rejection is None else _REJECTED) | (_WANTS_COMMITS if response.wants_commits else 0)
+    flags |= _LOST_LOG if response.lost_log else 0
+    out = _APPENDED.pack(
+        _APPENDED_TYPE,
+        group,
+        response.term,
+        matched.offset,
+        matched.marks,
+        durable.offset,
+        durable.marks,
+        flags,
+    )
+    if rejection is not None:
+        out += _REJECTION.pack(*rejection.prev, rejection.hint_term, *rejection.hint)
+    return out
 
 
 def encode_configuration(configuration: Configuration) -> bytes:
@@ -214,6 +210,12 @@ class Reader:
         self.view = memoryview(data)
         self.at = 0
 
+    def peek(self) -> int:
+        """The next byte, which stays unread."""
+        if self.at >= len(self.view):
+            raise CodecError("truncated message")
+        return self.view[self.at]
+
     def take(self, layout: struct.Struct) -> tuple[int, ...]:
         at = self.at
         try:
@@ -223,7 +225,7 @@ class Reader:
         self.at = at + layout.size
         return fields
 
-    def bytes(self, length: int) -> memoryview:
+    def data(self, length: int) -> memoryview:
         """The next `length` bytes, uncopied."""
         at = self.at
         if len(self.view) - at < length:
@@ -256,49 +258,48 @@ class Reader:
         return Mark(term, ordinal, offset, self.configuration() if kind else None)
 
 
-def decode(data: memoryview, sender: NodeId, to: NodeId) -> tuple[int, Iterator[Received]]:
-    """Return the sender's incarnation and an iterator over its messages. The call and the iteration raise
-    `CodecError`.
-    """
+def decode(data: memoryview, sender: NodeId, to: NodeId) -> tuple[int, list[Received]]:
+    """Return the sender's incarnation and its messages. Raises `CodecError`."""
     reader = Reader(data)
     version, incarnation, count = reader.take(_FRAME)
     if version != VERSION:
         raise CodecError(f"frame version {version}, this release reads {VERSION}")
-    return incarnation, _messages(reader, count, sender, to)
-
-
-def _messages(reader: Reader, count: int, sender: NodeId, to: NodeId) -> Iterator[Received]:
+    messages = []
     for _ in range(count):
-        kind, group = reader.take(_HEAD)
+        kind = reader.peek()
         if kind == _APPEND_TYPE:
-            request, payload, log_start = _append_request(reader, sender, to)
-            yield _make_received((group, request, payload))
-            if log_start > 0:
-                yield _make_received((group, Trim(request.term, log_start), _NOTHING))
-            continue
-        decoder = _DECODERS.get(kind)
-        if decoder is None:
-            raise CodecError(f"unknown message type {kind}")
-        message = decoder(reader, sender, to)
-        payload = reader.bytes(reader.take(_LENGTH)[0]) if kind == _RESET_TYPE else _NOTHING
-        yield _make_received((group, message, payload))
+            messages.append(_append_request(reader, sender, to))
+        elif kind == _APPENDED_TYPE:
+            messages.append(_append_response(reader, sender, to))
+        else:
+            messages.append(_other_message(reader, sender, to))
+    return incarnation, messages
 
 
 _NOTHING = memoryview(b"")
 
 
-def _append_request(reader: Reader, sender: NodeId, to: NodeId) -> tuple[AppendRequest, memoryview, int]:
-    """Decode an AppendRequest. Return it with its batches and the leader's log start offset."""
-    term, prev_term, prev, prev_marks, commit, commit_marks, log_start, mark_count, has_run = reader.take(
-        _APPEND
+def _other_message(reader: Reader, sender: NodeId, to: NodeId) -> Received:
+    kind, group = reader.take(_HEAD)
+    decoder = _DECODERS.get(kind)
+    if decoder is None:
+        raise CodecError(f"unknown message type {kind}")
+    message = decoder(reader, sender, to)
+    payload = reader.data(reader.take(_LENGTH)[0]) if kind == _RESET_TYPE else _NOTHING
+    return Received(group, message, payload, 0)
+
+
+def _append_request(reader: Reader, sender: NodeId, to: NodeId) -> Received:
+    _, group, term, prev_term, prev, prev_marks, commit, commit_marks, log_start, mark_count, has_run = (
+        reader.take(_APPEND)
     )
-    marks = tuple(reader.mark() for _ in range(mark_count)) if mark_count else ()
+    marks = tuple([reader.mark() for _ in range(mark_count)]) if mark_count else ()
     run = None
     payload = _NOTHING
     if has_run:
         base_offset, next_offset, run_term, size = reader.take(_RUN)
-        run = make_run((base_offset, next_offset, run_term, size))
-        payload = reader.bytes(size)
+        run = Run(base_offset, next_offset, run_term, size)
+        payload = reader.data(size)
     request = AppendRequest(
         sender=sender,
         to=to,
@@ -309,13 +310,13 @@ def _append_request(reader: Reader, sender: NodeId, to: NodeId) -> tuple[AppendR
         run=run,
         commit=_position(commit, commit_marks),
     )
-    return request, payload, log_start
+    return Received(group, request, payload, log_start)
 
 
 def _position(offset: int, marks: int) -> Position:
     if offset < 0 or marks < 0:
         raise CodecError("negative position")
-    return make_position((offset, marks))
+    return Position(offset, marks)
 
 
 def _vote_request(reader: Reader, sender: NodeId, to: NodeId) -> Message:
@@ -344,13 +345,13 @@ def _vote_response(reader: Reader, sender: NodeId, to: NodeId) -> Message:
     )
 
 
-def _append_response(reader: Reader, sender: NodeId, to: NodeId) -> Message:
-    term, offset, marks, durable, durable_marks, flags = reader.take(_APPENDED)
+def _append_response(reader: Reader, sender: NodeId, to: NodeId) -> Received:
+    _, group, term, offset, marks, durable, durable_marks, flags = reader.take(_APPENDED)
     rejection = None
     if flags & _REJECTED:
         prev, prev_marks, hint_term, hint, hint_marks = reader.take(_REJECTION)
         rejection = Rejection(_position(prev, prev_marks), hint_term, _position(hint, hint_marks))
-    return AppendResponse(
+    response = AppendResponse(
         sender=sender,
         to=to,
         term=term,
@@ -360,6 +361,7 @@ def _append_response(reader: Reader, sender: NodeId, to: NodeId) -> Message:
         wants_commits=bool(flags & _WANTS_COMMITS),
         lost_log=bool(flags & _LOST_LOG),
     )
+    return Received(group, response, _NOTHING, 0)
 
 
 def _reset_request(reader: Reader, sender: NodeId, to: NodeId) -> Message:
@@ -413,7 +415,6 @@ def _trim(reader: Reader, sender: NodeId, to: NodeId) -> Trim:
 _DECODERS = {
     _VOTE_REQUEST_TYPE: _vote_request,
     _VOTE_RESPONSE_TYPE: _vote_response,
-    _APPENDED_TYPE: _append_response,
     _RESET_TYPE: _reset_request,
     _COMMIT_TYPE: _commit_notice,
     _HEARTBEAT_TYPE: _heartbeat,

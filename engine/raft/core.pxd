@@ -1,7 +1,10 @@
 cimport cython
 
 cimport engine.raft.following as following
+from engine.raft.entries cimport Position
 from engine.raft.leading cimport LeaderState
+from engine.raft.messages cimport AppendRequest, AppendResponse
+from engine.raft.ready cimport Ready
 from engine.raft.replica cimport Replica
 
 
@@ -14,27 +17,29 @@ cdef object _UNTRUSTED
 
 cdef class RaftCore(Replica):
     cdef public object _refilled_at
-    cdef public object _reported_commit
-    cdef public object _reported_leadership
+    cdef public Position _reported_commit
+    cdef public tuple _reported_leadership
     cdef public object _silent_leader
     cdef public object _votes
     cdef public LeaderState leading
 
-    cpdef refusal(self, size)
+    cpdef refusal(self, long long size)
 
     cpdef step(self, message)
 
-    cpdef propose(self, base_offset, next_offset, size)
+    cpdef propose(self, long long base_offset, long long next_offset, long long size)
 
-    @cython.locals(leading=LeaderState)
-    cpdef ready(self)
+    cpdef advance(self, long long generation=*, long long offset=*, long long marks=*, long long hard_state=*)
 
-    @cython.locals(leading=LeaderState)
-    cdef _take_infrequent_outputs(self, ready)
+    @cython.locals(leading=LeaderState, ready=Ready)
+    cpdef Ready ready(self)
+
+    @cython.locals(leading=LeaderState, term="long long")
+    cdef _take_infrequent_outputs(self, Ready ready)
 
     cdef _drop_stale_role_state(self)
 
-    cdef _advance_log(self, offset, marks)
+    cdef _durable_changed(self)
 
     cdef _step_current(self, message)
 

@@ -86,7 +86,7 @@ class RaftCore(Replica):
         self._votes: election.Votes | None = None
         self._refilled_at: tuple[int, Position] | None = None
         self._reported_commit = self.commit
-        self._reported_leadership = Leadership(self.role, self.term, self.leader)
+        self._reported_leadership = self.role, self.term, self.leader
 
     # --- state ---
 
@@ -323,21 +323,14 @@ class RaftCore(Replica):
         """Request a read index (thesis 6.4); a later Ready has a `ReadIndex` with `token`. Raises a `RaftRefusal`."""
         self._require_leader().read_index(token)
 
-    def advance(
-        self,
-        *,
-        generation: int = 0,
-        offset: int | None = None,
-        marks: int | None = None,
-        hard_state: int | None = None,
-    ) -> None:
+    def advance(self, generation: int = 0, offset: int = -1, marks: int = -1, hard_state: int = 0) -> None:
         """Report what is durable: data below `offset`, the first `marks` marks, hard state number `hard_state`."""
-        if hard_state is not None:
+        if hard_state > self.hard_state_durable:
             self.note_hard_state_durable(hard_state)
             if self.role is _CANDIDATE and self._votes is not None:
                 self._count_votes()
-        if (offset is not None or marks is not None) and generation == self.log.generation:
-            self._advance_log(offset, marks)
+        if generation == self.log.generation and self.log.note_durable(offset, marks):
+            self._durable_changed()
         self._drop_stale_role_state()
 
     def read_done(self, peer: NodeId, offset: int, run: Run | None) -> None:
@@ -376,12 +369,8 @@ class RaftCore(Replica):
 
         It stays in the log and counts in elections, but not towards a majority for commit.
         """
-        before = self.log.durable
-        self.log.damaged_from = offset
-        if self.leading is not None:
-            self.leading.count()
-        elif self.role is _FOLLOWER and self.log.durable != before:
-            following.send_append_response(self, None)
+        if self.log.set_damaged_from(offset):
+            self._durable_changed()
         self._drop_stale_role_state()
 
     def start_moved(self, offset: int) -> None:
@@ -411,20 +400,14 @@ class RaftCore(Replica):
 
     def ready(self) -> Ready:
         """The pending work for the driver; each item is returned once."""
-        self.has_ready = False
         leading = self.leading
         if leading is not None:
             leading.fill()
-        ready = Ready(
-            reset=self.reset,
-            truncation=self.truncation,
-            run=self.run,
-            messages=tuple(self.messages),
-            commit=self.commit if self.commit != self._reported_commit else None,
-        )
-        self.reset = self.truncation = self.run = None
+        ready = Ready(run=self.run, messages=tuple(self.messages))
+        self.run = None
         self.messages.clear()
-        self._reported_commit = self.commit
+        if self.commit is not self._reported_commit:
+            ready.commit = self._reported_commit = self.commit
         self._take_infrequent_outputs(ready)
         self.has_ready = False
         return ready
@@ -433,6 +416,8 @@ class RaftCore(Replica):
 
     def _take_infrequent_outputs(self, ready: Ready) -> None:
         """Move the infrequent outputs, which ordinary replication does not produce, to `ready`."""
+        ready.reset, ready.truncation = self.reset, self.truncation
+        self.reset = self.truncation = None
         if self.hard_state_changed:
             ready.hard_state = self.hard_state
         if self.configuration_changed:
@@ -449,8 +434,10 @@ class RaftCore(Replica):
         if self.read_indexes:
             ready.read_indexes = tuple(self.read_indexes)
             self.read_indexes.clear()
-        if self._reported_leadership != (self.role, self.term, self.leader):
-            ready.leadership = self._reported_leadership = Leadership(self.role, self.term, self.leader)
+        role, term, leader = self._reported_leadership
+        if role is not self.role or term != self.term or leader != self.leader:
+            self._reported_leadership = self.role, self.term, self.leader
+            ready.leadership = Leadership(self.role, self.term, self.leader)
         leading = self.leading
         if leading is not None and leading.read_requests:
             ready.reads = tuple(leading.read_requests)
@@ -479,14 +466,10 @@ class RaftCore(Replica):
         if self._refilled_at is not None:
             self._check_refilled(*self._refilled_at)
 
-    def _advance_log(self, offset: int | None, marks: int | None) -> None:
+    def _durable_changed(self) -> None:
         if self.leading is not None:
-            self.log.note_durable(offset, marks)
             self.leading.count()
-            return
-        before = self.log.durable
-        self.log.note_durable(offset, marks)
-        if self.role is _FOLLOWER and self.log.durable != before:
+        elif self.role is _FOLLOWER:
             following.send_append_response(self, None)
 
     def _step_vote_request(self, request: VoteRequest) -> None:

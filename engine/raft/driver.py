@@ -15,9 +15,10 @@ from typing import TYPE_CHECKING
 from engine.base.errors import invariant
 from engine.model.ids import NodeId
 from engine.raft.catch_up import Recovery
-from engine.raft.codec import CodecError, Trim, decode
+from engine.raft.codec import CodecError, decode
 from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
+from engine.raft.dispatch import Dispatcher
 from engine.raft.group import Group
 from engine.raft.heartbeat import NodeLiveness
 from engine.raft.hubs import Hubs
@@ -101,8 +102,9 @@ class GroupManager:
         self.hubs = Hubs(self, network)
         self._network = network
         self._budget = RecentBudget(self.config.recent_bytes_max)
-        self._dirty: dict[Group, None] = {}
-        self._turn_scheduled = False
+        self._dispatcher = Dispatcher(loop, self.groups, self.outbox, self._wakeups)
+        self.schedule = self._dispatcher.schedule
+        """Runs a group's `process_events` at the end of this loop iteration."""
         self._due: dict[int, list[Group]] = {}
         self._changed: dict[Group, None] = {}
         """The next result of `take_changed`."""
@@ -203,7 +205,6 @@ class GroupManager:
             return
         for node in self._members.pop(group, ()):
             self._forget_member(group, node)
-        self._dirty.pop(group, None)
         self._changed.pop(group, None)
         self._wakeups.forget(group)
         self.stepping_down.pop(group, None)
@@ -331,52 +332,20 @@ class GroupManager:
         self._schedule_tick()
         self.tick()
 
-    # Loop iterations.
-
-    def schedule(self, group: Group) -> None:
-        """Run `group.process_events` at the end of this loop iteration."""
-        self._dirty[group] = None
-        group.is_scheduled = True
-        if not self._turn_scheduled:
-            self._turn_scheduled = True
-            self.loop.call_soon(self._turn)
-
-    def _turn(self) -> None:
-        self._turn_scheduled = False
-        dirty, self._dirty = self._dirty, {}
-        for group in dirty:
-            group.process_events()
-        self.outbox.flush()
-
     # Messages.
 
     def _received(self, sender: int, data: memoryview) -> None:
         node = NodeId(sender)
         try:
             incarnation, messages = decode(data, node, self.node)
-            if not self.nodes.record_frame(node, incarnation, self.clock.now):
-                return
-            if node not in self._by_node and self._may_lead_a_group(node):
-                self._heartbeat_once.add(node)
-            deferred = self._wakeups.deferred
-            admits = self.admits_controller_message
-            for group_id, message, payload in messages:
-                group = self.groups.get(group_id)
-                # A trim needs no filter: it counts only from a leader whose messages were admitted.
-                if group is not None and (
-                    admits is None
-                    or group_id != CONTROLLER_GROUP
-                    or isinstance(message, Trim)
-                    or admits(message)
-                ):
-                    if group in deferred:
-                        self._wakeups.notify(group)
-                    group.step(message, payload, node)
         except CodecError as error:
             logger.warning("malformed Raft frame from node %d: %s", sender, error)
-        if self.outbox and not self._turn_scheduled:
-            self._turn_scheduled = True
-            self.loop.call_soon(self._turn)
+            return
+        if not self.nodes.record_frame(node, incarnation, self.clock.now):
+            return
+        if node not in self._by_node and self._may_lead_a_group(node):
+            self._heartbeat_once.add(node)
+        self._dispatcher.deliver(node, messages, self.admits_controller_message)
 
     def _may_lead_a_group(self, node: NodeId) -> bool:
         """Return whether `node`, which no replica here knows as a member, may be the leader of one of them.

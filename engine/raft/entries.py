@@ -8,23 +8,27 @@ is a control entry that starts a term, changes the members or trims the log. It 
     marks     0  1       1          1    2 3   3
 
 A **position** replaces Raft's log index. It lies between two entries, and is the pair (offset of the next
-data, number of marks before it). Both parts only grow along a log, so positions compare as tuples. Two logs
+data, number of marks before it). Both parts only grow along a log, so positions are ordered as pairs. Two logs
 with the same term at the same position are equal up to it, because a term has one leader, starts with its
 term mark, and advances the position with each entry.
 """
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from engine.raft.membership import Configuration
 
 
-class Position(NamedTuple):
-    """A position in a log: before the data at `offset` and after the first `marks` marks."""
+@dataclass(order=True, unsafe_hash=True)
+class Position:
+    """A position in a log: before the data at `offset` and after the first `marks` marks. Treated as immutable."""
 
     offset: int
     marks: int
+
+    def __iter__(self) -> Iterator[int]:
+        return iter((self.offset, self.marks))
 
     def __str__(self) -> str:
         return f"{self.offset}+{self.marks}"
@@ -53,8 +57,9 @@ class Mark(NamedTuple):
         return Position(self.offset, self.ordinal + 1)
 
 
-class Run(NamedTuple):
-    """Consecutive whole batches of one term, covering the offsets [base_offset, next_offset).
+@dataclass(unsafe_hash=True)
+class Run:
+    """Consecutive whole batches of one term, covering the offsets [base_offset, next_offset). Treated as immutable.
 
     After compaction the first batch may start later than `base_offset`, and there may be gaps inside.
     """
@@ -68,7 +73,3 @@ class Run(NamedTuple):
 
 ORIGIN = Position(0, 0)
 """The position at which a new group's log starts."""
-
-# Fast constructors for the hot path, which bypass the Python-level `__new__` of a named tuple.
-make_position: Callable[[tuple[int, int]], Position] = partial(tuple.__new__, Position)
-make_run: Callable[[tuple[int, int, int, int]], Run] = partial(tuple.__new__, Run)

@@ -1,20 +1,23 @@
 cimport cython
 
+from engine.raft.entries cimport Position, Run
 from engine.raft.log_view cimport LogView
+from engine.raft.messages cimport AppendRequest, AppendResponse
 from engine.raft.replica cimport Replica
 
 cdef object _UNTRUSTED
 
 
-cpdef bint is_well_formed(request) except -1
+@cython.locals(position=Position, run=Run, term="long long")
+cpdef bint is_well_formed(AppendRequest request) except -1
 
-@cython.locals(log=LogView)
-cpdef receive(Replica replica, request)
+@cython.locals(log=LogView, position=Position, run=Run)
+cpdef receive(Replica replica, AppendRequest request)
 
-cdef _learn_commit(Replica replica, commit)
+cdef _learn_commit(Replica replica, Position commit)
 
-@cython.locals(log=LogView)
-cdef bint _receive_run(Replica replica, position, run) except -1
+@cython.locals(log=LogView, end=Position)
+cdef bint _receive_run(Replica replica, Position position, Run run) except -1
 
 @cython.locals(log=LogView)
 cpdef receive_heartbeat(Replica replica, heartbeat)

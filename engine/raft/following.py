@@ -4,9 +4,11 @@
 committed.
 """
 
+from dataclasses import replace
+
 from engine.base.errors import InvariantError, invariant
 from engine.model.ids import NodeId
-from engine.raft.entries import ORIGIN, Position, Run, make_position
+from engine.raft.entries import ORIGIN, Position, Run
 from engine.raft.integrity import Integrity, Replacement
 from engine.raft.messages import (
     AppendRequest,
@@ -43,7 +45,7 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     if not is_well_formed(request):
         return
     log = replica.log
-    if request.prev >= log.start and not log.contains(request.prev, request.prev_term):
+    if not log.contains(request.prev, request.prev_term) and request.prev >= log.start:
         if request.prev <= replica.commit:
             replica.replacement = Replacement.DIVERGED
             return
@@ -57,9 +59,12 @@ def receive(replica: Replica, request: AppendRequest) -> None:
                 return
             replica.append_mark(mark)
         position = mark.after
-    if request.run is not None and not _receive_run(replica, position, request.run):
-        return
-    replica.matched = max(replica.matched, request.end)
+    run = request.run
+    if run is not None:
+        if not _receive_run(replica, position, run):
+            return
+        position = Position(run.next_offset, position.marks)
+    replica.matched = max(replica.matched, position)
     _learn_commit(replica, request.commit)
     if replica.run is None:
         # Data is acknowledged when it is durable, everything else at once: a probe costs one round trip.
@@ -78,19 +83,19 @@ def _learn_commit(replica: Replica, commit: Position) -> None:
 def _receive_run(replica: Replica, position: Position, run: Run) -> bool:
     """Append what the log lacks of `run`. Return False if the log has diverged."""
     log = replica.log
-    end = make_position((run.next_offset, position.marks))
-    if end <= replica.commit or log.contains(end, run.term):
-        return True
-    position = max(position, log.start)
-    if position < log.end:
-        shared = position.offset
-        if log.term_at(position) == run.term:
-            shared = min(log.data_limit(position.marks), run.next_offset)
-        position = Position(shared, position.marks)
-        if not truncate_conflict(replica, position):
-            return False
-    if position.offset != run.base_offset:
-        run = run._replace(base_offset=position.offset)
+    if position != log.end:
+        end = Position(run.next_offset, position.marks)
+        if end <= replica.commit or log.contains(end, run.term):
+            return True
+        position = max(position, log.start)
+        if position < log.end:
+            shared = position.offset
+            if log.term_at(position) == run.term:
+                shared = min(log.data_limit(position.marks), run.next_offset)
+            position = Position(shared, position.marks)
+            if not truncate_conflict(replica, position):
+                return False
+        run = replace(run, base_offset=position.offset)
     replica.run = run
     log.append_run(run)
     replica.has_ready = True

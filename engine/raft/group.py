@@ -10,10 +10,12 @@ from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.batches as batch_lists
 from engine.base.errors import OperatingError
 from engine.model.ids import NodeId
 from engine.raft import salvage
-from engine.raft.batches import Batches, find_mismatch, has_removed_records, split_run, starting_at
+from engine.raft.batches import Batches, find_mismatch, starting_at
 from engine.raft.codec import Trim
 from engine.raft.core import RaftCore
 from engine.raft.durable_records import StoredGroup
@@ -60,9 +62,12 @@ class Group:
         "_lost",
         "_manager",
         "_next_transfer_tick",
+        "_outbox",
         "_payload",
         "_reported_durable",
         "_reported_leader",
+        "_reported_term",
+        "_space",
         "_state",
         "_trim_to",
         "_trimming",
@@ -125,11 +130,14 @@ class Group:
         self.staged: dict[NodeId, tuple[Run, list[Buffer]]] = {}
         """Batches read from disk for a follower that is far behind, until they are sent."""
         self._manager = manager
+        self._outbox = manager.outbox
+        self._space = manager.storage.space
         self._payload: Batches | None = None
         self._state = b""
         self._next_transfer_tick = 0
         self._reported_durable = log.durable_offset
-        self._reported_leader: tuple[NodeId | None, int] = (None, -1)
+        self._reported_leader: NodeId | None = None
+        self._reported_term = -1
         self._lost: tuple[int, int] | None = None
         self._earlier_waiver: tuple[NodeId, int] | None = None
         self._trim_to = 0
@@ -265,8 +273,11 @@ class Group:
 
     # Events, called by the manager.
 
-    def step(self, message: Message | Trim, payload: memoryview, sender: NodeId) -> None:
-        """Process a message from a peer. Drop it if it is invalid or from a member that was removed by force."""
+    def step(self, message: Message | Trim, payload: memoryview, sender: NodeId, log_start: int = 0) -> None:
+        """Process a message from a peer. Drop it if it is invalid or from a member that was removed by force.
+
+        `log_start` is the log start offset that the leader sent with the message.
+        """
         if self.given_up and sender in self.given_up:
             return
         if self.error is not None or self._closed:
@@ -276,9 +287,14 @@ class Group:
         if self._lost is not None:
             self._truncate_lost(*self._lost)
         if isinstance(message, Trim):
-            self._handle_trim(message, sender)
-            return
-        if isinstance(message, AppendRequest) and message.run is not None:
+            log_start = message.offset
+        else:
+            self._step_core(message, payload, sender)
+        if log_start > self.log.start_offset:
+            self._handle_trim(message.term, log_start, sender)
+
+    def _step_core(self, message: Message, payload: memoryview, sender: NodeId) -> None:
+        if isinstance(message, AppendRequest):
             if not self._accepts_run(message, payload, sender):
                 self._payload = None
                 return
@@ -286,7 +302,8 @@ class Group:
             self._state = bytes(payload)
         elif self._earlier_waiver is not None or type(message) is VoteResponse:
             self._count_earlier_waiver(message)
-        self.core.wants_commits = not self.leads and self.owner.group_wants_commits()
+        if self._payload is None:  # data is acknowledged by `process_events`
+            self.core.wants_commits = not self.leads and self.owner.group_wants_commits()
         self.core.step(message)
         self.process_ready()
         self._payload = None
@@ -305,19 +322,20 @@ class Group:
     def _accepts_run(self, request: AppendRequest, payload: memoryview, sender: NodeId) -> bool:
         """Parse the request's batches into `_payload`. Return False to drop the request, which the leader then repeats."""
         core, run = self.core, request.run
-        assert run is not None
-        space = self._manager.storage.space
+        if run is None:
+            return True
+        space = self._space
         if space.congested or (space.refusing and space.refusal(self.log.partition.topic) is not None):
             self._manager.refused_runs += 1
             self.note_dropped(sender, "the disk is overloaded" if space.congested else "the disk is full")
             return False
-        self._payload = split_run(payload, run)
+        self._payload = batch_lists.split_run(payload, run)
         if self._payload is None:
             self.note_dropped(sender, "its batches do not match its header")
             return False
         if core.log.start.offset == core.log.end_offset:
             self.filled_term = request.term
-        if has_removed_records(self._payload, run) and request.term >= core.term:
+        if batch_lists.has_removed_records(self._payload, run) and request.term >= core.term:
             return request.term == core.term and self._manager.copies.accepts_compacted(
                 self, sender, run, request.end.marks
             )
@@ -349,12 +367,8 @@ class Group:
             self._truncate_lost(*self._lost)
         store = self.store
         self.core.wants_commits = not self.leads and self.owner.group_wants_commits()
-        self.core.advance(
-            generation=store.generation,
-            offset=self.log.durable_offset if not store.busy else None,
-            marks=store.marks_durable if not store.busy else None,
-            hard_state=store.hard_state_durable,
-        )
+        offset, marks = (-1, -1) if store.busy else (self.log.durable_offset, store.marks_durable)
+        self.core.advance(store.generation, offset, marks, store.hard_state_durable)
         self.process_ready()
         self._report_progress()
         if self.on_follower_progress is not None:
@@ -426,7 +440,7 @@ class Group:
         for message in ready.messages:
             self._send(message)
         for heartbeat in ready.heartbeats:
-            self._manager.outbox.add(heartbeat.to, self.group_id, heartbeat)
+            self._outbox.add(heartbeat.to, self.group_id, heartbeat)
         for request in ready.reads:
             self._manager.recovery.request(self, request)
         if ready.configuration is not None:
@@ -452,44 +466,52 @@ class Group:
     def _batches_from(self, offset: int) -> Batches:
         """The batches of the request being processed that this log does not have yet."""
         batches = self._payload or []
-        if batches and batches[0][0].base_offset < offset:
-            return starting_at(batches, offset)
+        if batches:
+            first = batches[0][0]
+            if first.base_offset < offset:
+                return starting_at(batches, offset)
         return batches
 
     def _send(self, message: Message) -> None:
-        payload: list[Buffer] = []
-        log_start = 0
         if isinstance(message, AppendRequest):
-            log_start = self.log.start_offset
-            if message.run is not None:
-                batches = self._find_batches(message.to, message.run)
-                if batches is None:
-                    self.core.run_unavailable(message.to, message.run)
-                    return
-                payload = batches
+            self._send_append(message)
         elif isinstance(message, ResetRequest):
             state = self.owner.group_state(message.start.offset)
-            payload = [state] if state else []
-        self._manager.outbox.add(message.to, self.group_id, message, payload, log_start)
+            self._outbox.add(message.to, self.group_id, message, [state] if state else [])
+        else:
+            self._outbox.add(message.to, self.group_id, message)
+
+    def _send_append(self, request: AppendRequest) -> None:
+        run = request.run
+        batches = [] if run is None else self._find_batches(request.to, run)
+        if batches is not None:
+            self._outbox.add(request.to, self.group_id, request, batches, self.log.start_offset)
+        elif run is not None:
+            self.core.run_unavailable(request.to, run)
 
     def _find_batches(self, peer: NodeId, run: Run) -> list[Buffer] | None:
         """Return the batches of a run: staged for this follower, from memory, or from the log.
 
         Return None if the log does not have exactly that run. `Recovery` then reads it, and tells compaction from corruption.
         """
-        staged = self.staged.get(peer)
+        staged = self.staged.get(peer) if self.staged else None
         if staged is not None and staged[0] == run:
             del self.staged[peer]
             return staged[1]
         batches = self.recent.gather(run.base_offset, run.next_offset)
         if batches is not None:
-            return batches if sum(map(len, batches)) == run.bytes else None
+            size = 0
+            for batch in batches:
+                size += len(batch)
+            return batches if size == run.bytes else None
         try:
             read = read_from(self.log, run.base_offset, run.bytes, run.next_offset)
             data = memoryview(read.checked() if read.bytes == run.bytes else b"")
         except (CorruptFile, OffsetOutOfRange, OSError):
             return None
-        if split_run(data, run) is None or self.find_mismatch(data, run.base_offset, run.next_offset):
+        if batch_lists.split_run(data, run) is None or self.find_mismatch(
+            data, run.base_offset, run.next_offset
+        ):
             return None
         return [data]
 
@@ -615,8 +637,8 @@ class Group:
                 self._start_leading(leading.term_start.offset)
         else:
             self.recent.forget_below(leading.replicated_offset())
-        if (core.leader, core.term) != self._reported_leader:
-            self._reported_leader = (core.leader, core.term)
+        if core.term != self._reported_term or core.leader != self._reported_leader:
+            self._reported_leader, self._reported_term = core.leader, core.term
             self.owner.group_leader_changed(core.leader, core.term)
             self._manager.leader_changed(self)
 
@@ -696,7 +718,7 @@ class Group:
         others = [voter for voter in core.configuration.voters if voter != core.node]
         if others:
             to = others[attempt % len(others)]
-            self._manager.outbox.add(to, self.group_id, TimeoutNow(sender=core.node, to=to, term=core.term))
+            self._outbox.add(to, self.group_id, TimeoutNow(sender=core.node, to=to, term=core.term))
 
     # Log start offset.
 
@@ -713,11 +735,11 @@ class Group:
         if self.leads and self.log.start_offset > 0:
             for node in self.core.configuration.members:
                 if node != self.core.node:
-                    self._manager.outbox.add(node, self.group_id, Trim(self.core.term, self.log.start_offset))
+                    self._outbox.add(node, self.group_id, Trim(self.core.term, self.log.start_offset))
 
-    def _handle_trim(self, trim: Trim, sender: NodeId) -> None:
-        if trim.offset > self.log.start_offset and trim.term == self.core.term and sender == self.core.leader:
-            self._trim_to = max(self._trim_to, trim.offset)
+    def _handle_trim(self, term: int, offset: int, sender: NodeId) -> None:
+        if term == self.core.term and sender == self.core.leader and self.error is None:
+            self._trim_to = max(self._trim_to, offset)
             self._maybe_start_trim()
 
     def _maybe_start_trim(self) -> None:

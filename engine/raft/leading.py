@@ -7,7 +7,7 @@ from collections import deque
 
 from engine.base.errors import InvariantError, invariant
 from engine.model.ids import NodeId
-from engine.raft.entries import ORIGIN, Mark, Position, Run, make_position, make_run
+from engine.raft.entries import ORIGIN, Mark, Position, Run
 from engine.raft.errors import ChangeRefused, RaftRefusal, TooMuchInFlight, TransferInProgress
 from engine.raft.membership import Configuration, check_change
 from engine.raft.messages import (
@@ -21,7 +21,7 @@ from engine.raft.messages import (
     TimeoutNow,
 )
 from engine.raft.progress import NEVER, Progress, ProgressState
-from engine.raft.quorum import is_quorum, reached
+from engine.raft.quorum import is_quorum, majority, reached
 from engine.raft.reads import Reads
 from engine.raft.ready import MissingEntries, ReadRequest
 from engine.raft.replica import Replica
@@ -41,12 +41,15 @@ class LeaderState:
 
     __slots__ = (
         "_heartbeat_deadline",
+        "_is_voter",
+        "_majority",
         "_quorum_deadline",
         "_quorum_since",
         "_tail",
         "_transfer_deadline",
         "_uncommitted",
         "_uncommitted_bytes",
+        "_voters",
         "active_at",
         "is_heartbeat_due",
         "missing_entries",
@@ -64,8 +67,12 @@ class LeaderState:
         log = replica.log
         self.progress: dict[NodeId, Progress] = {}
         """The replication state of every other member."""
+        self._voters: list[Progress] = []
+        """The followers that vote. `_update_followers` derives it, `_is_voter` and `_majority` from the members."""
+        self._is_voter = True
+        self._majority = 1
         self._tail = Tail(config.tail_runs_max)
-        self._uncommitted: deque[tuple[int, int]] = deque()
+        self._uncommitted: deque[Run] = deque()
         self._uncommitted_bytes = 0
         self.reads = Reads()
         self.read_requests: list[ReadRequest] = []
@@ -95,7 +102,7 @@ class LeaderState:
         """The reason why `size` more bytes cannot be proposed now, or None."""
         if self.transfer_target is not None:
             return TransferInProgress(self.transfer_target)
-        if self.replica.log.has_unsynced_change:
+        if self.replica.log.has_unsynced_change():
             return TooMuchInFlight("a membership change or trim is not durable yet")
         limit = self.replica.config.uncommitted_bytes_max
         if self._uncommitted_bytes and self._uncommitted_bytes + size > limit:
@@ -107,9 +114,9 @@ class LeaderState:
         replica = self.replica
         if replica.marks:
             raise InvariantError("marks were not taken before data was proposed")
-        run = make_run((base_offset, next_offset, replica.term, size))
+        run = Run(base_offset, next_offset, replica.term, size)
         replica.log.append_run(run)
-        self._uncommitted.append((next_offset, size))
+        self._uncommitted.append(run)
         self._uncommitted_bytes += size
         if replica.is_quiet:
             self.wake()
@@ -192,18 +199,23 @@ class LeaderState:
             progress = self.progress[node] = previous.get(node) or Progress(node, next_position, now)
             if new_are_empty and node not in previous:
                 progress.caught_up_at = NEVER
-        if self.transfer_target not in self.replica.configuration.voters:
+        voters = self.replica.configuration.voters
+        self._voters = [self.progress[node] for node in voters if node != self.replica.node]
+        self._is_voter = self.replica.is_voter
+        self._majority = majority(len(voters))
+        if self.transfer_target not in voters:
             self.transfer_target = None
 
     # --- responses ---
 
     def receive_append_response(self, response: AppendResponse) -> None:
         """A follower acknowledged entries, rejected a request, or became active."""
-        progress = self._record_response(response)
+        progress = self._record_response(response.sender, response.lost_log)
         if progress is None:
             return
+        replica = self.replica
         progress.wants_commits = response.wants_commits
-        if self.replica.is_quiet:
+        if replica.is_quiet:
             self.wake()
         if response.rejection is None:
             self._acknowledged(progress, response.matched, response.durable)
@@ -211,28 +223,34 @@ class LeaderState:
             progress.acknowledge(response.matched, response.durable)
             self._rejected(progress, response.rejection)
             self.count()
+        if self._may_need_request(progress) or (
+            progress.wants_commits and progress.sent_commit < replica.commit
+        ):
+            replica.has_ready = True
 
-    def _record_response(self, response: AppendResponse | HeartbeatResponse) -> Progress | None:
-        progress = self.progress.get(response.sender)
+    def _record_response(self, sender: NodeId, lost_log: bool) -> Progress | None:  # noqa: FBT001  # C functions have no keyword-only arguments
+        progress = self.progress.get(sender)
         if progress is not None:
             progress.last_contact_tick = self.replica.clock.now
-            progress.lost_log = response.lost_log
-            if response.lost_log:
+            progress.lost_log = lost_log
+            if lost_log:
                 progress.missing_entries = None  # the follower knows already
             elif progress.missing_entries is not None:
                 self._report_missing_entries(progress, progress.missing_entries)
-            self.replica.has_ready = True
             if progress.is_down:
-                self.peer_up(response.sender)
+                self.peer_up(sender)
         return progress
 
     def _acknowledged(self, progress: Progress, matched: Position, durable: Position) -> None:
+        replica = self.replica
         progress.acknowledge(matched, durable)
-        progress.note_caught_up(self.replica.log.end, self.replica.clock.now)
+        progress.note_caught_up(replica.log.end, progress.last_contact_tick)
         if progress.state is not _REPLICATE and matched >= progress.next:
             progress.to_replicate(matched)
-        self.count()
-        self._transfer_if_caught_up()
+        if progress.durable > replica.commit:
+            self.count()
+        if self.transfer_target is not None:
+            self._transfer_if_caught_up()
 
     def _rejected(self, progress: Progress, rejection: Rejection) -> None:
         log = self.replica.log
@@ -259,6 +277,7 @@ class LeaderState:
         log = self.replica.log
         if position >= log.start:
             self.missing_entries.append(MissingEntries(progress.node, position, log.term_at(position)))
+            self.replica.has_ready = True
         else:
             progress.missing_entries = None  # already deleted here: it cannot be checked
 
@@ -271,9 +290,10 @@ class LeaderState:
 
     def receive_heartbeat_response(self, response: HeartbeatResponse) -> None:
         """Update the follower's progress, confirm read rounds, and check whether the group is idle."""
-        progress = self._record_response(response)
+        progress = self._record_response(response.sender, response.lost_log)
         if progress is None:
             return
+        self.replica.has_ready = True
         progress.is_waiting = False
         if progress.counts:
             progress.round = max(progress.round, response.round)
@@ -314,13 +334,22 @@ class LeaderState:
     def fill(self) -> None:
         """Create append requests as far as the in-flight windows allow, and due heartbeats."""
         for progress in self.progress.values():
-            while self._send_next(progress):
+            while self._may_need_request(progress) and self._send_next(progress):
                 pass
         if self.is_heartbeat_due or self.reads.is_round_due:
             self._send_heartbeats()
         for progress in self.progress.values():
             if progress.wants_commits and progress.sent_commit < self.replica.commit:
                 self._send_commit(progress)
+
+    def _may_need_request(self, progress: Progress) -> bool:
+        """Whether the follower is being probed or reset, or was not sent the whole log."""
+        end = self.replica.log.end
+        return (
+            progress.state is not _REPLICATE
+            or progress.next.offset != end.offset
+            or progress.next.marks != end.marks
+        )
 
     def _send_next(self, progress: Progress) -> bool:
         """Create the follower's next request, and return whether another may follow."""
@@ -329,7 +358,7 @@ class LeaderState:
         if progress.is_waiting or progress.is_down or progress.missing_entries is not None:
             return False
         # A follower that restored its marks from its data may be past the start, but lack marks that precede it.
-        if next_position < log.start or next_position.marks < log.start.marks:
+        if next_position.offset < log.start.offset or next_position.marks < log.start.marks:
             self._reset(progress)
         if progress.state is _RESET:
             self._send_reset(progress)
@@ -350,9 +379,7 @@ class LeaderState:
             return False
         self._send_append(progress, marks, run)
         offset = next_position.offset if run is None else run.next_offset
-        progress.sent(
-            make_position((offset, next_position.marks + len(marks))), 0 if run is None else run.bytes
-        )
+        progress.sent(Position(offset, next_position.marks + len(marks)), 0 if run is None else run.bytes)
         return True
 
     def _next_run(self, progress: Progress, next_position: Position, marks: int) -> Run | None:
@@ -393,6 +420,7 @@ class LeaderState:
     def _send_append(self, progress: Progress, marks: tuple[Mark, ...], run: Run | None) -> None:
         replica = self.replica
         progress.sent_commit = replica.commit
+        progress.sent_at = replica.clock.now
         replica.send(
             AppendRequest(
                 sender=replica.node,
@@ -461,28 +489,35 @@ class LeaderState:
         """Commit what is durable on a majority, once that includes this term's mark (thesis 3.6.2)."""
         replica = self.replica
         committed = self._durable_on_majority()
-        if committed <= replica.commit or committed < self.term_start:
+        if committed is None or committed < self.term_start:
             return
         is_first = replica.commit < self.term_start
         replica.advance_commit(committed)
         self.active_at = replica.clock.now
-        while self._uncommitted and self._uncommitted[0][0] <= committed.offset:
-            self._uncommitted_bytes -= self._uncommitted.popleft()[1]
+        while self._uncommitted:
+            run = self._uncommitted[0]
+            if run.next_offset > committed.offset:
+                break
+            self._uncommitted_bytes -= run.bytes
+            self._uncommitted.popleft()
         if is_first:
             self.reads.first_commit(committed)
             self._confirm_reads()
         self._tail.forget_below(self.replicated_offset())
-        if not replica.is_voter and not self._change_in_flight():
+        if not self._is_voter and not self._change_in_flight():
             self._step_down_after_removal()
 
-    def _durable_on_majority(self) -> Position:
-        replica = self.replica
-        own = replica.log.durable
-        if not self.progress and replica.is_voter:
-            return own
-        voters = replica.configuration.voters
-        positions = [own if voter == replica.node else self.progress[voter].counted for voter in voters]
-        return reached(positions)
+    def _durable_on_majority(self) -> Position | None:
+        """The highest position that is durable on a majority of the voters, or None if that is committed already."""
+        commit, own = self.replica.commit, self.replica.log.durable
+        ahead = [own] if self._is_voter and own > commit else []
+        for progress in self._voters:
+            if progress.durable > commit and progress.counts:
+                ahead.append(progress.durable)
+        if len(ahead) < self._majority:
+            return None
+        ahead.sort()
+        return ahead[-self._majority]
 
     def in_sync(self, lag_ticks: int) -> tuple[NodeId, ...]:
         """Return this node and the members that are caught up, or were at most `lag_ticks` ago."""
@@ -527,11 +562,11 @@ class LeaderState:
 
     def replicated_offset(self) -> int:
         """The offset below which every replicating follower has the data durably; the log end if there is none."""
-        lowest = None
+        lowest = self.replica.log.end_offset
         for progress in self.progress.values():
-            if progress.state is _REPLICATE and (lowest is None or progress.durable.offset < lowest):
+            if progress.state is _REPLICATE and progress.durable.offset < lowest:
                 lowest = progress.durable.offset
-        return self.replica.log.end_offset if lowest is None else lowest
+        return lowest
 
     def _step_down_after_removal(self) -> None:
         """The removal of this replica is committed (thesis 4.2.2): step down in favour of the most complete voter."""
@@ -600,6 +635,8 @@ class LeaderState:
         """Restart all timers; heartbeats are due at once."""
         config, now = self.replica.config, self.replica.clock.now
         self._heartbeat_deadline = now
+        for progress in self.progress.values():
+            progress.sent_at = NEVER  # an earlier append does not postpone this heartbeat
         self._quorum_since = now
         self._quorum_deadline = self._transfer_deadline = now + config.election_ticks
 
@@ -616,12 +653,21 @@ class LeaderState:
         if self.replica.is_quiet or not self.progress:
             return
         if now >= self._heartbeat_deadline:
-            self.is_heartbeat_due = True
-            self.replica.has_ready = True
+            self._heartbeat_deadline = self._last_exchange_tick() + self.replica.config.heartbeat_ticks
+            if now >= self._heartbeat_deadline:
+                self.is_heartbeat_due = True
+                self.replica.has_ready = True
         if self.transfer_target is not None and now >= self._transfer_deadline:
             self.transfer_target = None
         if now >= self._quorum_deadline:
             self._check_quorum(now)
+
+    def _last_exchange_tick(self) -> int:
+        """The latest tick since which every follower was sent an append and has responded, which replaces a heartbeat."""
+        tick = self.replica.clock.now
+        for progress in self.progress.values():
+            tick = min(tick, progress.sent_at, progress.last_contact_tick)
+        return tick
 
     def _check_quorum(self, now: int) -> None:
         """Step down if a majority has not responded within an election timeout (thesis 6.2)."""

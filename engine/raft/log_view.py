@@ -6,7 +6,7 @@ It holds no data. Marks below the log start are reduced to their number, the las
 from collections.abc import Sequence
 
 from engine.base.errors import InvariantError, invariant
-from engine.raft.entries import ORIGIN, Mark, Position, Run, make_position
+from engine.raft.entries import ORIGIN, Mark, Position, Run
 from engine.raft.membership import Configuration
 
 
@@ -18,12 +18,15 @@ class LogView:
     """The metadata of one replica's log. Invariant: start ≤ durable ≤ end, except while a reset is being written."""
 
     __slots__ = (
+        "_damaged_from",
         "_durable_marks",
         "_durable_offset",
         "configuration",
-        "damaged_from",
+        "durable",
+        "end",
         "end_offset",
         "generation",
+        "last_term",
         "marks",
         "start",
         "start_configuration",
@@ -53,9 +56,15 @@ class LogView:
         self._durable_marks = start.marks + len(self.marks)
         self.configuration = configuration
         """The latest configuration in the log, committed or not (thesis 4.1), unless `Replica.force_members` replaced it."""
-        self.damaged_from: int | None = None
-        """Data from this offset on is damaged: it does not count as durable. None: nothing is damaged."""
+        self._damaged_from: int | None = None
+        # Derived from the fields above; every change of the log updates them.
+        self.end = start
+        self.durable = start
+        """The end of the longest durable prefix of data and marks."""
+        self.last_term = start_term
+        """The term of the last entry, or -1 for an empty log at the origin."""
         self._find_configuration()
+        self._marks_changed()
 
     @classmethod
     def restore(
@@ -94,43 +103,17 @@ class LogView:
 
     # --- positions ---
 
-    @property
-    def end(self) -> Position:
-        return make_position((self.end_offset, self.start.marks + len(self.marks)))
-
-    @property
-    def last_term(self) -> int:
-        """The term of the last entry, or -1 for an empty log at the origin."""
-        return self.marks[-1].term if self.marks else self.start_term
-
-    @property
-    def durable(self) -> Position:
-        """The end of the longest durable prefix of data and marks."""
-        offset, marks = self._durable_offset, self._durable_marks
-        if self.damaged_from is not None:
-            offset = min(offset, self.damaged_from)
-        at = marks - self.start.marks
-        if (
-            at == len(self.marks)
-            and (not at or self.marks[-1].offset <= offset)
-            and offset >= self.start.offset
-        ):
-            return make_position((offset, marks))
-        if offset < self.start.offset or at < 0:
-            return ORIGIN
-        if at < len(self.marks) and self.marks[at].offset < offset:
-            return self.marks[at].before
-        while at and self.marks[at - 1].offset > offset:
-            at -= 1
-        return Position(offset, self.start.marks + at)
-
     def term_at(self, position: Position) -> int:
         """Term of the entry before `position`, which is not before the start."""
+        if position.marks == self.end.marks:
+            return self.last_term
         at = position.marks - self.start.marks
         return self.marks[at - 1].term if at else self.start_term
 
     def contains(self, position: Position, term: int) -> bool:
         """Whether this log has `term` at `position`: then it matches any other log that does, up to there."""
+        if position.offset == self.end_offset and position.marks == self.end.marks:
+            return term == self.last_term
         at = position.marks - self.start.marks
         if at < 0 or at > len(self.marks):
             return False
@@ -180,11 +163,9 @@ class LogView:
         first = self.start.marks
         return _has_change(self.marks[max(after - first, 0) : upto - first])
 
-    @property
     def has_unsynced_change(self) -> bool:
         """Whether a configuration or trim mark is not durable yet."""
-        end = self.start.marks + len(self.marks)
-        return self._durable_marks < end and self.has_change(self._durable_marks, end)
+        return self._durable_marks < self.end.marks and self.has_change(self._durable_marks, self.end.marks)
 
     def marks_from(self, position: Position, marks_max: int) -> tuple[Mark, ...]:
         """The marks directly at `position`, at most `marks_max`."""
@@ -215,6 +196,7 @@ class LogView:
         self.marks.append(mark)
         if mark.configuration is not None:
             self.configuration = mark.configuration
+        self._marks_changed()
 
     def append_run(self, run: Run) -> None:
         if not run.base_offset == self.end_offset < run.next_offset:
@@ -222,6 +204,7 @@ class LogView:
         if run.term != self.last_term:
             raise InvariantError("data must have the term of the preceding mark")
         self.end_offset = run.next_offset
+        self.end = Position(run.next_offset, self.end.marks)
 
     def truncate(self, end: Position) -> None:
         invariant(self.start <= end <= self.end, f"truncation at {end} of a log {self.start}…{self.end}")
@@ -231,6 +214,7 @@ class LogView:
         self._durable_marks = min(self._durable_marks, end.marks)
         self.generation += 1
         self._find_configuration()
+        self._marks_changed()
 
     def reset(self, start: Position, start_term: int, configuration: Configuration) -> None:
         """Remove all entries and restart at `start`; nothing is durable until the new generation is reported."""
@@ -240,6 +224,7 @@ class LogView:
         self._durable_offset = self._durable_marks = -1
         self.generation += 1
         self._find_configuration()
+        self._marks_changed()
 
     def move_start(self, offset: int) -> None:
         """Move the log start to `offset`; marks before it are merged into the start."""
@@ -256,16 +241,30 @@ class LogView:
                 self.start_configuration = mark.configuration
         del self.marks[:folded]
         self.start = Position(offset, self.start.marks + folded)
+        self._marks_changed()
 
-    def note_durable(self, offset: int | None, marks: int | None) -> None:
-        """Data below `offset` and the first `marks` marks are durable (of the current generation)."""
-        if offset is not None and offset > self._durable_offset:
-            if offset > self.end_offset:
-                raise InvariantError(f"durable to {offset}, the log ends at {self.end_offset}")
+    def note_durable(self, offset: int, marks: int) -> bool:
+        """Data below `offset` and the first `marks` marks are durable (of the current generation).
+
+        Return whether that changed `durable`.
+        """
+        if offset <= self._durable_offset and marks <= self._durable_marks:
+            return False
+        if offset > self.end_offset or marks > self.end.marks:
+            raise InvariantError(f"durable to {offset}+{marks}, the log ends at {self.end}")
+        if offset > self._durable_offset:
             self._durable_offset = offset
-        if marks is not None and marks > self._durable_marks:
-            invariant(marks <= self.end.marks, f"{marks} marks durable of {self.end.marks}")
+        if marks > self._durable_marks:
             self._durable_marks = marks
+        return self._update_durable()
+
+    def set_damaged_from(self, offset: int | None) -> bool:
+        """Data from `offset` on is damaged and does not count as durable; None: nothing is damaged.
+
+        Return whether that changed `durable`.
+        """
+        self._damaged_from = offset
+        return self._update_durable()
 
     def prefix(self, offset: int, marks: int) -> Position:
         """The longest prefix with data below `offset` and at most the first `marks` marks."""
@@ -274,6 +273,30 @@ class LogView:
             at -= 1
         limit = self.data_limit(self.start.marks + at)
         return Position(max(min(offset, limit), self.start.offset), self.start.marks + at)
+
+    def _marks_changed(self) -> None:
+        self.end = Position(self.end_offset, self.start.marks + len(self.marks))
+        self.last_term = self.marks[-1].term if self.marks else self.start_term
+        self._update_durable()
+
+    def _update_durable(self) -> bool:
+        before, self.durable = self.durable, self._durable_prefix()
+        return self.durable.offset != before.offset or self.durable.marks != before.marks
+
+    def _durable_prefix(self) -> Position:
+        offset = self._durable_offset
+        if self._damaged_from is not None:
+            offset = min(offset, self._damaged_from)
+        if offset == self.end_offset and self._durable_marks == self.end.marks:
+            return self.end
+        at = self._durable_marks - self.start.marks
+        if offset < self.start.offset or at < 0:
+            return ORIGIN
+        if at < len(self.marks) and self.marks[at].offset < offset:
+            return self.marks[at].before
+        while at and self.marks[at - 1].offset > offset:
+            at -= 1
+        return Position(offset, self.start.marks + at)
 
     def _find_configuration(self) -> None:
         self.configuration = self.start_configuration

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from engine.model.ids import NodeId
-from engine.raft.entries import Mark, Position, Run, make_position
+from engine.raft.entries import Mark, Position, Run
 from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 
@@ -52,7 +52,7 @@ class VoteResponse:
     read that as a refusal."""
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(kw_only=True)
 class AppendRequest:
     """Entries that follow `prev` in the leader's log: first `marks`, all at `prev.offset`, then `run` (thesis 3.5).
 
@@ -74,7 +74,7 @@ class AppendRequest:
     def end(self) -> Position:
         """The position after the request's last entry."""
         offset = self.prev.offset if self.run is None else self.run.next_offset
-        return make_position((offset, self.prev.marks + len(self.marks)))
+        return Position(offset, self.prev.marks + len(self.marks))
 
 
 @dataclass(slots=True, kw_only=True)
@@ -103,7 +103,7 @@ class Rejection(NamedTuple):
     """The position at which `hint_term` ends in the follower's log."""
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(kw_only=True)
 class AppendResponse:
     """The follower's matched and durable positions. If `term` is newer than the leader's, the leader steps down."""
 

@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.codec as codec
 from engine.model.ids import NodeId
-from engine.raft.codec import Trim, encode, encode_frame_header
 from engine.raft.messages import Message
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
@@ -45,7 +46,7 @@ class Outbox:
         self,
         to: NodeId,
         group: int,
-        message: Message | Trim,
+        message: "Message | codec.Trim",
         payload: Sequence[Buffer] = (),
         log_start: int = 0,
     ) -> None:
@@ -53,8 +54,10 @@ class Outbox:
         frame = self._frames.get(to)
         if frame is None:
             frame = self._frames[to] = _Frame()
-        size = sum(map(len, payload)) if payload else 0
-        frame.parts.append(encode(group, message, log_start, size))
+        size = 0
+        for part in payload:
+            size += len(part)
+        frame.parts.append(codec.encode(group, message, log_start, size))
         frame.count += 1
         if size:
             frame.parts.extend(payload)
@@ -76,7 +79,7 @@ class Outbox:
             self._send(to, frame)
 
     def _send(self, to: NodeId, frame: _Frame) -> None:
-        frame.parts[0] = encode_frame_header(self.incarnation, frame.count)
+        frame.parts[0] = codec.encode_frame_header(self.incarnation, frame.count)
         self.messages += frame.count
         self.sent_nodes.add(to)
         if not self._network.send_now(to, _RAFT, frame.parts):

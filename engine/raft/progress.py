@@ -7,7 +7,6 @@
 Only `durable` counts for commit; it is kept across state changes.
 """
 
-from collections import deque
 from enum import Enum
 
 from engine.model.ids import NodeId
@@ -52,6 +51,7 @@ class Progress:
         "read_offset",
         "refill",
         "round",
+        "sent_at",
         "sent_commit",
         "state",
         "wants_commits",
@@ -66,7 +66,7 @@ class Progress:
         """The position that the follower acknowledged as durable. It decreases only if the follower lost entries."""
         self.matched = ORIGIN
         """The position that the follower had received as of its last response."""
-        self.inflight: deque[tuple[Position, int]] = deque()
+        self.inflight: list[tuple[Position, int]] = []
         """(end, bytes) of append requests that are not acknowledged as durable."""
         self.inflight_bytes = 0
         self.is_waiting = False
@@ -93,6 +93,8 @@ class Progress:
         """The latest read index round that the follower responded to."""
         self.wants_commits = False
         """Whether the follower requested commit notices in its last response."""
+        self.sent_at = NEVER
+        """The tick of the last append request."""
         self.sent_commit = ORIGIN
         """The last committed position sent to the follower."""
         self.caught_up_at = now
@@ -163,4 +165,4 @@ class Progress:
             self.durable = durable
             self.is_unproven = False
         while self.inflight and self.inflight[0][0] <= self.durable:
-            self.inflight_bytes -= self.inflight.popleft()[1]
+            self.inflight_bytes -= self.inflight.pop(0)[1]

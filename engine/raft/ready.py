@@ -83,7 +83,7 @@ class MissingEntries(NamedTuple):
     term: int
 
 
-@dataclass(slots=True, kw_only=True)
+@dataclass(kw_only=True)
 class Ready:
     """Work for the driver, to be processed in the order of the fields. Treated as immutable."""
 

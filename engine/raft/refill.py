@@ -144,8 +144,8 @@ class Refill:
             self._checks[key] = self._manager.loop.create_task(self._check_lost(group, missing))
 
     async def _check_lost(self, group: "RecoveringGroup", missing: MissingEntries) -> None:
-        term = group.term
-        request = HasEntryRequest(group.group_id, term, *missing.position, missing.term)
+        term, position = group.term, missing.position
+        request = HasEntryRequest(group.group_id, term, position.offset, position.marks, missing.term)
         try:
             response = await Method.HAS_ENTRY.call(
                 self._network, missing.node, request, timeout_ms=TIMEOUT_MS

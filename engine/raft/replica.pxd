@@ -1,3 +1,4 @@
+from engine.raft.entries cimport Position, Run
 from engine.raft.log_view cimport LogView
 
 cdef object _COMPLETE
@@ -7,13 +8,13 @@ cdef class Replica:
     cdef public list _held
     cdef public object _timeout
     cdef public object clock
-    cdef public object commit
+    cdef public Position commit
     cdef public object config
     cdef public bint configuration_changed
     cdef public object election_deadline
-    cdef public object hard_state_number
+    cdef public long long hard_state_number
     cdef public bint hard_state_changed
-    cdef public object hard_state_durable
+    cdef public long long hard_state_durable
     cdef public bint has_caught_up
     cdef public bint has_ready
     cdef public object last_contact_tick
@@ -25,7 +26,7 @@ cdef class Replica:
     cdef public object led_term
     cdef public LogView log
     cdef public list marks
-    cdef public object matched
+    cdef public Position matched
     cdef public list messages
     cdef public object node
     cdef public object random_below
@@ -34,8 +35,8 @@ cdef class Replica:
     cdef public object replacement
     cdef public object reset
     cdef public object role
-    cdef public object run
-    cdef public object term
+    cdef public Run run
+    cdef public long long term
     cdef public object truncation
     cdef public object vote
     cdef public bint wants_commits
@@ -46,6 +47,6 @@ cdef class Replica:
 
     cpdef send(self, message)
 
-    cpdef note_hard_state_durable(self, number)
+    cpdef note_hard_state_durable(self, long long number)
 
-    cpdef advance_commit(self, commit)
+    cpdef advance_commit(self, Position commit)

@@ -1,17 +1,24 @@
 cimport cython
 
+from engine.raft.entries cimport Run
+
+cdef Py_ssize_t _COMPACT_AT
+
 
 cdef class Tail:
-    cdef public list _bases
     cdef public Py_ssize_t _head
     cdef public list _runs
     cdef public Py_ssize_t _runs_max
 
-    cpdef append(self, run)
+    cpdef append(self, Run run)
 
-    cpdef forget_below(self, offset)
+    @cython.locals(head=Py_ssize_t)
+    cpdef forget_below(self, long long offset)
 
-    @cython.locals(at=Py_ssize_t, index=Py_ssize_t)
-    cpdef gather(self, offset, upto, bytes_max)
+    @cython.locals(at=Py_ssize_t, index=Py_ssize_t, first=Run, run=Run, next_offset="long long", size="long long")
+    cpdef Run gather(self, long long offset, long long upto, long long bytes_max)
+
+    @cython.locals(low=Py_ssize_t, high=Py_ssize_t, middle=Py_ssize_t, run=Run)
+    cdef Py_ssize_t _first_ending_after(self, long long offset) except -1
 
     cdef _shrink(self)

@@ -1,8 +1,6 @@
 """The leader's index of its latest data, from which append requests for live followers are built."""
 
-from bisect import bisect_left
-
-from engine.raft.entries import Run, make_run
+from engine.raft.entries import Run
 
 _COMPACT_AT = 512
 
@@ -10,11 +8,10 @@ _COMPACT_AT = 512
 class Tail:
     """A limited number of consecutive runs; the oldest are dropped first."""
 
-    __slots__ = ("_bases", "_head", "_runs", "_runs_max")
+    __slots__ = ("_head", "_runs", "_runs_max")
 
     def __init__(self, runs_max: int) -> None:
         self._runs: list[Run] = []
-        self._bases: list[int] = []
         self._head = 0
         self._runs_max = runs_max
 
@@ -23,16 +20,16 @@ class Tail:
 
     def append(self, run: Run) -> None:
         self._runs.append(run)
-        self._bases.append(run.base_offset)
         if len(self._runs) - self._head > self._runs_max:
             self._head += 1
             self._shrink()
 
     def forget_below(self, offset: int) -> None:
         """Drop runs that end at or below `offset`."""
-        while self._head < len(self._runs) and self._runs[self._head].next_offset <= offset:
-            self._head += 1
-        self._shrink()
+        head = self._first_ending_after(offset)
+        if head > self._head:
+            self._head = head
+            self._shrink()
 
     def gather(self, offset: int, upto: int, bytes_max: int) -> Run | None:
         """Merge the runs from exactly `offset` and below `upto` into one of at most `bytes_max`, or return
@@ -40,18 +37,33 @@ class Tail:
 
         The first run is included even if it is larger.
         """
-        at = bisect_left(self._bases, offset, self._head)
-        if at == len(self._runs) or self._bases[at] != offset or self._runs[at].next_offset > upto:
+        at = self._first_ending_after(offset)
+        if at == len(self._runs):
             return None
-        _, next_offset, term, size = self._runs[at]
+        first = self._runs[at]
+        if first.base_offset != offset or first.next_offset > upto:
+            return None
+        next_offset, size = first.next_offset, first.bytes
         for index in range(at + 1, len(self._runs)):
             run = self._runs[index]
             if run.base_offset != next_offset or run.next_offset > upto or size + run.bytes > bytes_max:
                 break
             next_offset, size = run.next_offset, size + run.bytes
-        return make_run((offset, next_offset, term, size))
+        return first if next_offset == first.next_offset else Run(offset, next_offset, first.term, size)
+
+    def _first_ending_after(self, offset: int) -> int:
+        """A binary search that reads typed fields when compiled, which `bisect` cannot."""
+        low, high = self._head, len(self._runs)
+        while low < high:
+            middle = (low + high) >> 1
+            run = self._runs[middle]
+            if run.next_offset <= offset:
+                low = middle + 1
+            else:
+                high = middle
+        return low
 
     def _shrink(self) -> None:
         if self._head >= _COMPACT_AT or self._head == len(self._runs):
-            del self._runs[: self._head], self._bases[: self._head]
+            del self._runs[: self._head]
             self._head = 0

@@ -58,7 +58,7 @@ class PurgeGuard:
     async def all_have_log_below(self, group: "CompactedGroup", offset: int) -> bool:
         """Return whether every other member has the log below `offset`, and if so, record it as the purged offset."""
         position, term = group.core.log.position_at(offset)
-        contains_request = ContainsRequest(group.group_id, *position, term)
+        contains_request = ContainsRequest(group.group_id, position.offset, position.marks, term)
         members = group.configuration.members
         responses = await asyncio.gather(
             *(self._peer_has_log(node, contains_request) for node in members if node != group.node)

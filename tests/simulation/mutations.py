@@ -102,7 +102,22 @@ def _commit_old_terms() -> AbstractContextManager[object]:
 
 
 def _acknowledge_before_durable() -> AbstractContextManager[object]:
-    return patch.object(LogView, "durable", property(lambda self: self.end))
+    return patch.object(LogView, "durable", property(lambda self: self.end, lambda self, value: None))
+
+
+def _commit_by(count) -> AbstractContextManager[object]:
+    """Make leaders commit the position that `count` returns, which they compute after every response."""
+
+    def durable_on_majority(self):
+        position = count(self)
+        return position if position > self.replica.commit else None
+
+    def acknowledged(self, *arguments):
+        real(self, *arguments)
+        self.count()
+
+    real = LeaderState._acknowledged
+    return patch.multiple(LeaderState, _durable_on_majority=durable_on_majority, _acknowledged=acknowledged)
 
 
 def _leader_counts_unsynced() -> AbstractContextManager[object]:
@@ -113,12 +128,12 @@ def _leader_counts_unsynced() -> AbstractContextManager[object]:
             for voter in self.replica.configuration.voters
         )
 
-    return patch.object(LeaderState, "_durable_on_majority", count)
+    return _commit_by(count)
 
 
 def _marks_need_not_be_durable() -> AbstractContextManager[object]:
     return patch.object(
-        LogView, "durable", property(lambda self: self.prefix(self._durable_offset, self.end.marks))
+        LogView, "_durable_prefix", lambda self: self.prefix(self._durable_offset, self.end.marks)
     )
 
 
@@ -126,14 +141,14 @@ def _commit_without_majority() -> AbstractContextManager[object]:
     def count(self):
         return max([self.replica.log.durable, *(follower.durable for follower in self.progress.values())])
 
-    return patch.object(LeaderState, "_durable_on_majority", count)
+    return _commit_by(count)
 
 
 def _count_learners() -> AbstractContextManager[object]:
     def count(self):
         return reached([self.replica.log.durable, *(follower.durable for follower in self.progress.values())])
 
-    return patch.object(LeaderState, "_durable_on_majority", count)
+    return _commit_by(count)
 
 
 def _count_unsynced_entries() -> AbstractContextManager[object]:
@@ -143,7 +158,7 @@ def _count_unsynced_entries() -> AbstractContextManager[object]:
             for voter in self.replica.configuration.voters
         )
 
-    return patch.object(LeaderState, "_durable_on_majority", count)
+    return _commit_by(count)
 
 
 def _follower_commits_unmatched_entries() -> AbstractContextManager[object]:
@@ -288,8 +303,7 @@ def _accept_stale_completions() -> AbstractContextManager[object]:
         return self.prefix(min(self._durable_offset, self.end_offset), self._durable_marks)
 
     real = LogView.truncate
-    stack = patch.multiple(LogView, truncate=truncate, durable=property(durable))
-    return stack
+    return patch.multiple(LogView, truncate=truncate, durable=property(durable, lambda self, value: None))
 
 
 def _candidate_without_own_majority() -> AbstractContextManager[object]:

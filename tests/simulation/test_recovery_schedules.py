@@ -14,6 +14,7 @@ from engine.storage.layout import STAGED_SNAPSHOT
 from engine.storage.snapshots import has_staged_snapshot
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
+from tests.support.fakes.raft_frames import rewrite
 
 FIVE_HOSTS = (1, 1, 1, 1, 1)
 CACHED = {"write.caching": True, "flush.ms": 600_000}
@@ -201,19 +202,17 @@ async def test_the_lost_one_of_two_replicas_is_refilled_if_it_runs_cluster_versi
     await cluster.stop(2)
     cluster.lose_files(2, "log")
     await cluster.start(2)
-    outbox = cluster.world.shards[2].cluster.groups.outbox
-    add = outbox.add
 
-    def add_as_version_22(to, group, message, *arguments):
+    def as_version_22(group, message):
         if group == cluster.history.log_id and cluster.replica(2).group.core.lost_log:
             if isinstance(message, VoteResponse) and message.granted:
                 term = message.term - message.prevote
                 message = replace(message, term=term, granted=False, restricted=Integrity.COMPLETE)
             elif isinstance(message, AppendResponse | HeartbeatResponse):
                 message.lost_log = True
-        add(to, group, message, *arguments)
+        return message
 
-    outbox.add = add_as_version_22
+    rewrite(cluster.world.shards[2].cluster.groups.outbox, 2, as_version_22)
     await cluster.settle()
 
 

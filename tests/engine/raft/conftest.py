@@ -19,6 +19,7 @@ from engine.storage.storage import Storage
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch, iter_records
 from tests.support.fakes.memory_network import MemoryHub
+from tests.support.fakes.raft_frames import mute
 
 DRIVER = DriverConfig(
     tick_ms=10,
@@ -137,7 +138,7 @@ class Node:
     async def kill(self):
         """Simulate SIGKILL: the node sends, receives and writes nothing more."""
         await self.world.disconnect(self.node_id)
-        self.manager.outbox.add = lambda *args: None
+        mute(self.manager.outbox)
         await self.manager.close()
         for log in self.storage.logs.values():
             self.storage.drop_queued(log)

@@ -21,13 +21,13 @@ class Node:
     syncs: bool = True
     """Whether writes become durable at once."""
     generation: int = 0
-    unsynced_hard: int | None = None
+    unsynced_hard: int = 0
     readies: list[Ready] = field(default_factory=list)
 
     def sync(self) -> None:
         """Mark all writes as durable."""
         core = self.core
-        number, self.unsynced_hard = self.unsynced_hard, None
+        number, self.unsynced_hard = self.unsynced_hard, 0
         self.generation = core.generation
         core.advance(
             generation=core.generation,

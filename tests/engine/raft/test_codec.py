@@ -159,7 +159,7 @@ def test_the_log_start_travels_with_data():
         commit=Position(9, 1),
     )
     _, decoded = read_all(memoryview(b"".join(frame(1, [(encode(7, request, 4),)]))))
-    assert [received.message for received in decoded] == [request, Trim(5, 4)]
+    assert [(received.message, received.log_start) for received in decoded] == [(request, 4)]
 
 
 @given(

@@ -1,6 +1,7 @@
 """Corrupt batches on a leader's disk are never replicated, and a follower with an intact copy takes over."""
 
 import struct
+from dataclasses import replace
 
 import pytest
 
@@ -91,9 +92,9 @@ def test_run_evicted_from_the_cache_is_checked_for_corruption(in_memory, waiting
         read = log.read(30, 1, 31)
         size = struct.unpack(">i", read.read()[8:12])[0] + 12
         run = leader.group().core.leading._tail.gather(59, 60, 1)
-        damaged = run._replace(base_offset=30, next_offset=31, bytes=size)
+        damaged = replace(run, base_offset=30, next_offset=31, bytes=size)
         assert leader.group()._find_batches(other.node_id, damaged) is None
-        good = damaged._replace(base_offset=31, next_offset=32)
+        good = replace(damaged, base_offset=31, next_offset=32)
         assert leader.group()._find_batches(other.node_id, good)
 
     in_memory(scenario)

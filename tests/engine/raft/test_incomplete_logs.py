@@ -161,7 +161,7 @@ def test_a_vote_keeps_its_restriction_on_the_wire(trust, prevote):
     assert response.restricted is (None if trust is Integrity.COMPLETE else trust)
     frame = struct.pack(codec._FRAME.format, codec.VERSION, 1, 1) + codec.encode(7, response)
     _, messages = codec.decode(memoryview(frame), response.sender, response.to)
-    assert [received[:2] for received in messages] == [(7, response)]
+    assert [(received.group, received.message) for received in messages] == [(7, response)]
 
 
 @pytest.mark.parametrize("prevote", [False, True])

@@ -9,20 +9,21 @@ from engine.raft.durable_records import StoredGroup, load
 from engine.raft.entries import Mark, Position
 from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
-from engine.raft.messages import VoteRequest
+from engine.raft.messages import VoteRequest, VoteResponse
 from engine.raft.ports import Assignment
+from tests.support.fakes.raft_frames import rewrite
 
 
 def grants_prevote(group, candidate, last_term, last):
     sent = []
     outbox = group._manager.outbox
-    outbox.add = lambda _to, _group_id, message, *_: sent.append(message)
+    rewrite(outbox, group.node, lambda _group_id, message: sent.append(message) or message)
     request = VoteRequest(
         sender=candidate, to=group.node, term=9, last_term=last_term, last=last, prevote=True, transfer=False
     )
     group.step(request, memoryview(b""), candidate)
-    del outbox.add
-    return sent[-1].granted
+    outbox.flush()
+    return [message for message in sent if isinstance(message, VoteResponse)][-1].granted
 
 
 async def lead_with_learner(world, waiting):

@@ -99,6 +99,39 @@ def test_durable_is_the_longest_prefix_of_both_parts(entries, data):
 
 
 @given(logs(), st.data())
+def test_derived_fields_follow_every_change(entries, data):
+    log, _ = build(entries)
+    offset = marks = 0
+    damaged = None
+    for change in data.draw(
+        st.lists(st.sampled_from(["mark", "run", "sync", "truncate", "start", "damage"]))
+    ):
+        anywhere = log.prefix(
+            data.draw(st.integers(log.start.offset, log.end_offset)),
+            data.draw(st.integers(log.start.marks, log.end.marks)),
+        )
+        if change == "mark" or log.last_term < 0:
+            log.append_mark(Mark(log.last_term + 1, log.end.marks, log.end_offset))
+        elif change == "run":
+            log.append_run(Run(log.end_offset, log.end_offset + 2, log.last_term, 2))
+        elif change == "sync":
+            before = log.durable
+            offset, marks = max(offset, anywhere.offset), max(marks, anywhere.marks)
+            assert log.note_durable(offset, marks) == (log.durable != before)
+        elif change == "truncate":
+            log.truncate(anywhere)
+            offset, marks = min(offset, anywhere.offset), min(marks, anywhere.marks)
+        elif change == "start" and anywhere < log.durable:
+            log.move_start(anywhere.offset)
+        elif change == "damage":
+            damaged = data.draw(st.none() | st.just(anywhere.offset))
+            log.set_damaged_from(damaged)
+        assert log.end == Position(log.end_offset, log.start.marks + len(log.marks))
+        assert log.last_term == (log.marks[-1].term if log.marks else log.start_term)
+        assert log.durable == log.prefix(offset if damaged is None else min(offset, damaged), marks)
+
+
+@given(logs(), st.data())
 @settings(max_examples=examples(200))
 def test_restore_yields_a_prefix_with_all_durable_entries(entries, data):
     """Data and marks are cut at different points. The restored log is a prefix that includes everything

@@ -10,6 +10,7 @@ from engine.raft.entries import Position
 from engine.raft.membership import Configuration
 from engine.raft.messages import ResetRequest
 from engine.storage.snapshots import Snapshot, write_snapshot
+from tests.support.fakes.raft_frames import mute
 
 
 async def left_behind(world, waiting):
@@ -31,7 +32,7 @@ async def crash_during_reset(world, waiting, offline, where):
     crashed = []
 
     async def crash(*_arguments):
-        offline.manager.outbox.add = lambda *args: None
+        mute(offline.manager.outbox)
         crashed.append(where)
         raise OSError("no power")
 

@@ -16,6 +16,7 @@ from tests.engine.raft.conftest import Node, Owner
 from tests.engine.raft.fault_setup import DRIVER, STORAGE, LoopErrors
 from tests.engine.storage.conftest import SimulatedDisk
 from tests.support.fakes.memory_network import MemoryHub
+from tests.support.fakes.raft_frames import mute
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
 from tests.support.virtual_time import LoopFlusher, VirtualClock, run_virtually
 
@@ -55,7 +56,7 @@ class VirtualNode(Node):
     async def lose_power(self):
         disk = self.disk.crash()
         self.hub.kill(self.node_id)
-        self.manager.outbox.add = lambda *args: None
+        mute(self.manager.outbox)
         await self.manager.close()
         await self.storage.close()
         return disk

@@ -1,0 +1,14 @@
+cimport cython
+
+cimport engine.wire.batch_header as batch_header
+from engine.raft.entries cimport Run
+
+
+@cython.locals(batches=list, term="long long", header=batch_header.BatchHeader)
+cpdef list split_run(payload, Run run)
+
+@cython.locals(batches=list, at=Py_ssize_t, end=Py_ssize_t, size="long long", header=batch_header.BatchHeader)
+cpdef list split(payload, long long offset_min, bint checked=*)
+
+@cython.locals(missing="long long", header=batch_header.BatchHeader)
+cpdef bint has_removed_records(list batches, Run run) except -1

@@ -1,0 +1,15 @@
+cimport cython
+
+
+@cython.final
+cdef class Position:
+    cdef readonly long long offset
+    cdef readonly long long marks
+
+
+@cython.final
+cdef class Run:
+    cdef readonly long long base_offset
+    cdef readonly long long next_offset
+    cdef readonly long long term
+    cdef readonly long long bytes
