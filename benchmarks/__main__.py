@@ -3,7 +3,7 @@
 import argparse
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
@@ -27,7 +27,7 @@ from benchmarks.cells import (
 )
 from benchmarks.comparison.run import compare
 from benchmarks.comparison.schedule import Plan
-from benchmarks.comparison.workloads import WORKLOADS
+from benchmarks.comparison.workloads import PUBLISHED, WORKLOADS
 from benchmarks.machine import describe
 from benchmarks.report import Cell, render, save
 
@@ -48,6 +48,7 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
 }
 GROUPS = {
     "comparison": list(WORKLOADS),
+    "published": list(PUBLISHED),
     "perf_tools": [name for name in WORKLOADS if name.startswith("perf_")],
     "growth": list(growth.COSTS),
 }
@@ -98,7 +99,7 @@ def _parser() -> argparse.ArgumentParser:
         "--warm-up",
         type=_seconds,
         default=60.0,
-        help="most seconds that Kafka warms up in a cell; up to tripled in some (%(default)s)",
+        help="most seconds that Kafka warms up in a cell; up to four times that in some (%(default)s)",
     )
     add("--time-limit", type=_seconds, help="shorten the warm-ups to finish in about this many seconds")
     add("--kafka-fsync", action="store_true", help="also measure Kafka with flush.messages=1")
@@ -116,16 +117,19 @@ def _guarded(name: str, cells: Callable[[], Iterator[Cell]]) -> Iterator[Cell]:
         yield Cell(name, failures={name: f"{type(error).__name__}: {error}"})
 
 
+def _tails(seconds: float, output: Path) -> Iterator[Cell]:
+    """Run the tails cell so that `publish` finds it, and its plot beside the saved run."""
+    for cell in tails.steady_load(seconds, output.with_name("tails.svg")):
+        yield replace(cell, facts={**cell.facts, "tails": seconds})
+
+
 def _run(arguments: argparse.Namespace, plan: Plan) -> Iterator[Cell]:
     yield from _guarded("comparison", partial(compare, plan))
     for name in arguments.cells:
         if name in CELLS:
             yield from _guarded(name, partial(CELLS[name], arguments.rounds))
         elif name == "tails":
-            yield from _guarded(
-                name,
-                partial(tails.steady_load, arguments.tail_seconds, arguments.output.with_name("tails.svg")),
-            )
+            yield from _guarded(name, partial(_tails, arguments.tail_seconds, arguments.output))
         elif name == "many_shards":
             yield from _guarded(name, partial(many_shards.three_hosts, arguments.shards))
         elif name in growth.COSTS:

@@ -10,15 +10,23 @@ from engine.wire.records import build_batch
 
 VERSION = 12
 """The last version of Produce and Fetch that identifies topics by name rather than by ID."""
+PRODUCE_PARTITION_BYTES = 33
+"""The size of a partition without an error in a Produce response."""
 
 
 def produce_body(
-    topic: str, partitions: Iterable[int], *, records: int, size: int, producer_id: int = -1
+    topic: str,
+    partitions: Iterable[int],
+    *,
+    records: int,
+    size: int,
+    key: bytes | None = None,
+    producer_id: int = -1,
 ) -> dict[str, object]:
     """Build an acks=all Produce body with one batch per partition. With `producer_id`, the batch has sequence 0."""
     first = 0 if producer_id >= 0 else -1
     batch = build_batch(
-        [(None, bytes(size))] * records,
+        [(key, bytes(size))] * records,
         timestamp_ms=int(time.time() * 1000),
         producer_id=producer_id,
         producer_epoch=first,
@@ -46,9 +54,13 @@ def fetch_body(topic: str, offset: int, max_bytes: int) -> dict[str, object]:
     }
 
 
-def produce_frame(topic: str, partition: int, *, records: int, size: int) -> bytes:
-    """Encode a Produce request with one batch."""
-    return encode(ApiKey.PRODUCE, VERSION, produce_body(topic, [partition], records=records, size=size))
+def produce_frame(
+    topic: str, partitions: Iterable[int], *, records: int, size: int, key: bytes | None
+) -> bytes:
+    """Encode a Produce request with one batch per partition."""
+    return encode(
+        ApiKey.PRODUCE, VERSION, produce_body(topic, partitions, records=records, size=size, key=key)
+    )
 
 
 def fetch_frame(topic: str, offset: int, max_bytes: int) -> bytes:
@@ -62,7 +74,9 @@ def encode(key: ApiKey, version: int, body: Mapping[str, object]) -> bytes:
 
 
 def produce_error_at(topic: str) -> int:
-    """Return the position of the error code in the response to `produce_frame`, for a topic name below 127 bytes."""
+    """Return the position of the first error code in the response to `produce_frame`, for a topic name below 127 bytes
+    and fewer than 127 partitions.
+    """
     header, topic_count, name, partition_count, index = 5, 1, 1 + len(topic), 1, 4
     return header + topic_count + name + partition_count + index
 
@@ -71,12 +85,3 @@ def fetch_error_at(topic: str) -> int:
     """Return the position of the partition's error code in the response to `fetch_frame`."""
     throttle_time, error_code, session_id = 4, 2, 4
     return throttle_time + error_code + session_id + produce_error_at(topic)
-
-
-def login_frames(user: str, password: str) -> list[bytes]:
-    """Encode a SASL/PLAIN login. The error code of each response follows its correlation id."""
-    bodies = {
-        ApiKey.SASL_HANDSHAKE: {"mechanism": "PLAIN"},
-        ApiKey.SASL_AUTHENTICATE: {"auth_bytes": f"\0{user}\0{password}".encode()},
-    }
-    return [encode(key, 1, body) for key, body in bodies.items()]

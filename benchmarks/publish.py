@@ -1,5 +1,5 @@
 """`python -m benchmarks.publish RUN.json...`: merge saved runs into the published results, and write their tables and
-plot into the documents.
+plots into the documents.
 """
 
 import argparse
@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks import results, tables
+from benchmarks.comparison.workloads import PUBLISHED, PUBLISHED_BROKERS
 from benchmarks.plot import latency_plot
 from benchmarks.report import load
 
@@ -14,16 +15,22 @@ ROOT = Path(__file__).resolve().parents[1]
 
 
 def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
-    """Replace the results of the cells that the runs measured, keep the others, and return the files written.
+    """Replace the comparison, the tail latencies and each growth cost if a run measured them. Return the files written.
 
-    Raises ValueError, before it writes anything, if a run has nothing to publish or a document lacks its markers.
+    Raises ValueError, before it writes anything, if a run has nothing to publish or only a part of the comparison, or
+    if a document lacks its markers.
     """
     store = root / "benchmarks" / "published.jsonl"
-    merged = results.merge([*results.parse(store), *(each for path in run_paths for each in _read_run(path))])
+    page, readme = root / "docs" / "benchmarks.md", root / "README.md"
+    merged, texts = results.parse(store), {}
+    for path in run_paths:
+        measured = _read_run(path)
+        merged = results.merge(merged, measured)
+        if any("tails" in result.facts for result in measured):
+            texts[page.with_name("tails.svg")] = path.with_name("tails.svg").read_text()
+    texts[store] = results.serialize(merged)
     compared = [result for result in merged if "workload" in result.facts]
     grown = [result for result in merged if "growth" in result.facts]
-    page, readme = root / "docs" / "benchmarks.md", root / "README.md"
-    texts = {store: results.serialize(merged)}
 
     def fill(path: Path, name: str, content: str) -> None:
         begin, end = f"<!-- begin generated: {name} -->\n", f"<!-- end generated: {name} -->"
@@ -35,11 +42,14 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
 
     if compared:
         texts[page.with_name("latency.svg")] = latency_plot(compared)
-        image = "\n\n![Latency by percentile at fixed rates]({}latency.svg)"
-        fill(page, "comparison", tables.comparison(compared) + image.format(""))
+        image = "\n\n![Latency by percentile at fixed rates](latency.svg)"
+        fill(page, "comparison", tables.comparison(compared) + image)
         fill(readme, "comparison", tables.summary(compared))
     if grown:
         fill(page, "growth", tables.growth(grown))
+    for result in merged:
+        if "tails" in result.facts:
+            fill(page, "tails", tables.tails(result) + "\n\n![The worst latency of each second](tails.svg)")
     for path, text in texts.items():
         path.write_text(text)
     return list(texts)
@@ -51,7 +61,15 @@ def _read_run(path: Path) -> list[results.Result]:
     except (KeyError, TypeError, ValueError) as error:
         raise ValueError(f"{path} is not the --output of this version of make bench: {error!r}") from error
     if not measured:
-        raise ValueError(f"{path} has no results to publish: run the comparison or growth cells")
+        raise ValueError(f"{path} has no results to publish: run the comparison, tails or growth cells")
+    compared = {
+        (each.facts["workload"], each.facts["brokers"]) for each in measured if "workload" in each.facts
+    }
+    if compared and (missing := [name for name in PUBLISHED if (name, PUBLISHED_BROKERS) not in compared]):
+        raise ValueError(
+            f"{path} would replace the whole comparison, but lacks {', '.join(missing)}: "
+            f"run make bench with --cells published --brokers {PUBLISHED_BROKERS}"
+        )
     return measured
 
 

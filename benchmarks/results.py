@@ -1,4 +1,4 @@
-"""The published results: the latest medians of each cell, with the run that measured them."""
+"""The published results: the medians of each cell, with the run that measured them."""
 
 import json
 import statistics
@@ -8,17 +8,20 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.comparison.run import CACHED, FSYNC
-from benchmarks.comparison.workloads import WORKLOADS
+from benchmarks.comparison.workloads import PUBLISHED, WORKLOADS
 from benchmarks.growth import COSTS
 from benchmarks.machine import Figures, Window
 from benchmarks.report import Cell
 
 RUN_FIELDS = ("commit", "date", "arguments", "cores", "processor", "python", "is_compiled", "kafka")
+KINDS = {"workload", "growth", "tails"}
+"""A cell is published if it has one of these facts."""
+TABLE_ORDER = list(dict.fromkeys([*PUBLISHED, *WORKLOADS]))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
-    """One cell of the comparison at one cluster size, or one cost that grows with age."""
+    """One cell of the comparison at one cluster size, one cost that grows with age, or the tail latencies."""
 
     facts: Mapping[str, Any]
     medians: Mapping[str, Figures]
@@ -29,14 +32,16 @@ class Result:
     @property
     def position(self) -> tuple[int, int]:
         """The result's identity and sort key: its cluster size (0 for a cost) and the number of its cell."""
+        if "tails" in self.facts:
+            return -1, 0
         if "growth" in self.facts:
             return 0, list(COSTS).index(self.facts["growth"])
-        return self.facts["brokers"], list(WORKLOADS).index(self.facts["workload"])
+        return self.facts["brokers"], TABLE_ORDER.index(self.facts["workload"])
 
 
 def summarize(run: Mapping[str, Any], cells: Sequence[Cell]) -> list[Result]:
-    """Reduce a run's comparison and growth cells to their medians."""
-    cells = [cell for cell in cells if {"workload", "growth"} & cell.facts.keys()]
+    """Reduce a run's comparison, growth and tails cells to their medians."""
+    cells = [cell for cell in cells if KINDS & cell.facts.keys()]
     steal = [window.steal_percent for cell in cells for side in cell.windows.values() for window in side]
     if not steal:
         return []
@@ -45,15 +50,19 @@ def summarize(run: Mapping[str, Any], cells: Sequence[Cell]) -> list[Result]:
     results = []
     for cell in cells:
         medians = {side: _medians(windows) for side, windows in cell.windows.items()}
-        if FSYNC in medians and WORKLOADS[cell.facts["workload"]].is_read_only:
+        if FSYNC in medians and "workload" in cell.facts and WORKLOADS[cell.facts["workload"]].is_read_only:
             medians[CACHED] = medians[FSYNC]
         results.append(Result(facts=cell.facts, medians=medians, failures=cell.failures, run=described))
     return results
 
 
-def merge(results: Iterable[Result]) -> list[Result]:
-    """Keep the last result of each cell, in the order of the tables. All sides of a cell are from one run."""
-    latest = {result.position: result for result in results}
+def merge(published: Sequence[Result], measured: Sequence[Result]) -> list[Result]:
+    """Replace published results with those of one run, in the order of the tables. The comparison is replaced as a
+    whole, so that all its rows are from one commit.
+    """
+    if any("workload" in result.facts for result in measured):
+        published = [result for result in published if "workload" not in result.facts]
+    latest = {result.position: result for result in (*published, *measured)}
     return [latest[position] for position in sorted(latest)]
 
 

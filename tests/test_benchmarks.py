@@ -8,20 +8,23 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from xml.etree import ElementTree
 
 import pytest
 
 from benchmarks import __main__ as bench
 from benchmarks import frames, tables
-from benchmarks.comparison import run
-from benchmarks.comparison.generator import Request, generator
+from benchmarks.comparison import clusters, raw_loads, run
+from benchmarks.comparison.generator import Request, Sample, generator
 from benchmarks.comparison.probes import VERSIONS, expecting
 from benchmarks.comparison.request_loads import staggered
-from benchmarks.comparison.run import CACHED, FSYNC, KAFKA
+from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, KAFKA_FSYNC
 from benchmarks.comparison.schedule import Plan
 from benchmarks.comparison.tool_loads import parse_producer
-from benchmarks.comparison.windows import CLIENT_CPU, CPU, JIT, PERCENTILES, RATE, is_steady
+from benchmarks.comparison.topics import Topic
+from benchmarks.comparison.windows import CLIENT_CPU, CPU, JIT, PERCENTILES, RATE, WarmUp, is_steady
+from benchmarks.comparison.workloads import PUBLISHED
 from benchmarks.machine import Window
 from benchmarks.publish import publish
 from benchmarks.report import Cell, load, save
@@ -71,10 +74,10 @@ def fetch(*, error=0, size=0):
     return requests, canned_server(ApiKey.FETCH, {"responses": [{"topic": "t", "partitions": [partition]}]})
 
 
-def produce(*, error):
-    topic = {"name": "t", "partition_responses": [{"index": 0, "error_code": error}]}
-    requests = [Request(frame=b"request", error_at=frames.produce_error_at("t"))]
-    return requests, canned_server(ApiKey.PRODUCE, {"responses": [topic]})
+def produce(*errors, partitions=1):
+    responses = [{"index": at, "error_code": error} for at, error in enumerate(errors)]
+    body = {"responses": [{"name": "t", "partition_responses": responses}]}
+    return [raw_loads.produce_request("t", range(partitions))], canned_server(ApiKey.PRODUCE, body)
 
 
 @needs_compiler
@@ -82,6 +85,22 @@ def test_the_generator_sends_every_request_that_is_due():
     requests, server = fetch(size=300_000)  # more than one read
     with server as port, generator(requests, port, connections=1, depth=2, rate=800) as load:
         assert [len(load.run(seconds).latencies) for seconds in (0.125, 0.0625)] == [100, 50]
+
+
+def test_keyed_sends_each_leader_its_partitions_and_counts_batches(monkeypatch):
+    sent = {}
+
+    def fake_generator(requests, port, **options):
+        sent[port] = (requests[0].error_count, options["tls"])
+        sample = Sample(operations=10, seconds=1, latencies=[0.1] * 10)
+        return nullcontext(SimpleNamespace(start=lambda seconds: None, finish=lambda: sample))
+
+    monkeypatch.setattr(raw_loads, "generator", fake_generator)
+    cluster = clusters.Cluster(bootstrap="", pids=(), tls_ports={1: 11, 2: 12})
+    with raw_loads.keyed(Topic(name="t", cluster=cluster, leader_ports=[1, 2, 1, 1]), tls=True) as window:
+        sample = window(1)
+    assert sent == {11: (3, True), 12: (1, True)}
+    assert (sample.operations, len(sample.latencies)) == (40, 20)
 
 
 def offsets(*errors):
@@ -135,7 +154,9 @@ def test_only_the_summary_of_a_complete_producer_run_counts():
 @pytest.mark.parametrize(
     ("exchange", "message"),
     [
-        (lambda: produce(error=6), "error code 6$"),
+        (lambda: produce(6), "error code 6$"),
+        (lambda: produce(*[0] * 98, 7, partitions=99), "error code 7$"),
+        (lambda: produce(0, 0, partitions=3), "expected at least"),
         (lambda: fetch(error=1), "error code 1$"),
         (lambda: commit(22, 22), "error code 22$"),
         (lambda: commit(0), "expected at least"),
@@ -164,8 +185,16 @@ def test_warm_ups_share_the_remaining_time_limit():
     timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 20, "limit_seconds": 127}
     plan = Plan(cells=["small", "smp"], brokers=[1, 3], has_kafka_fsync=False, **timing)
     # Three cells need 27 s and the second cluster 30 s, which leaves 70 s for 3 + 1 + 3 shares.
-    assert plan.warm_up_bound(1, "small", 0) == 30
-    assert [plan.warm_up_bound(3, "small", elapsed) for elapsed in (0, 88, 500)] == [60, 30, 0]
+    one, three = plan.stages()
+    assert plan.warm_up_bound(one, "small", 0) == 30
+    assert [plan.warm_up_bound(three, "small", elapsed) for elapsed in (0, 88, 500)] == [60, 30, 0]
+
+
+def test_secured_and_plain_cells_run_on_separate_clusters():
+    timing = {"rounds": 1, "window_seconds": 1, "warm_up_seconds": 1}
+    plan = Plan(cells=["tls", "keyed", "keyed_tls"], brokers=[3], has_kafka_fsync=False, **timing)
+    stages = [(stage.is_secured, stage.cells) for stage in plan.stages()]
+    assert stages == [(True, ["tls", "keyed_tls"]), (False, ["keyed"])]
 
 
 def test_failure_of_one_side_does_not_abort_the_run(monkeypatch):
@@ -175,8 +204,8 @@ def test_failure_of_one_side_does_not_abort_the_run(monkeypatch):
     monkeypatch.setattr(run, "_load", fake_load)
     monkeypatch.setattr(run.os, "sync", lambda: None)
     monkeypatch.setattr(run.apache_kafka, "missing", lambda: None)
-    monkeypatch.setattr(run.clusters, "bundled", nullcontext)
-    monkeypatch.setattr(run.clusters, "apache", nullcontext)
+    monkeypatch.setattr(run.clusters, "bundled", lambda brokers, is_secured: nullcontext())
+    monkeypatch.setattr(run.clusters, "apache", lambda brokers, is_secured: nullcontext())
     timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 60}
     cells = run.compare(Plan(cells=["small", "fetch"], brokers=[1], has_kafka_fsync=False, **timing))
     outcomes = [
@@ -185,17 +214,21 @@ def test_failure_of_one_side_does_not_abort_the_run(monkeypatch):
     assert outcomes == [([FSYNC], {CACHED: 2, KAFKA: 2})] * 2
 
 
-@pytest.mark.parametrize(("counted_jit", "expected"), [(0, True), (39, False)])
-def test_kafka_is_steady_only_if_its_compiler_stays_idle(monkeypatch, counted_jit, expected):
-    jit = iter([0, 0, 0, 0, counted_jit])
-    monkeypatch.setattr(run, "_load", lambda *_: nullcontext(lambda seconds: figures(jit=next(jit))))
-    monkeypatch.setattr(run.os, "sync", lambda: None)
-    timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 60}
-    cell = Cell("small", facts={"workload": "small", "brokers": 1})
-    run._measure_cell(
-        cell, Plan(cells=["small"], brokers=[1], has_kafka_fsync=False, **timing), {KAFKA: None}, 60
+@pytest.mark.parametrize(
+    ("later_jit", "counted_jit", "is_steady"),
+    [([0], 0, True), ([39, 0], 0, True), ([39, 38, 37, 0], 37, False)],
+)
+def test_a_window_with_a_busy_compiler_is_repeated_while_time_remains(
+    monkeypatch, later_jit, counted_jit, is_steady
+):
+    monkeypatch.setattr(
+        "benchmarks.comparison.windows.measure",
+        lambda window, seconds: Window(value=window(seconds), seconds=seconds, steal_percent=0),
     )
-    assert (cell.failures, cell.facts["steady"]) == ({}, expected)
+    jit = iter([0, 0, 0, *later_jit])
+    warm_up = WarmUp(lambda seconds: figures(jit=next(jit)), window_seconds=1000, seconds_max=2900)
+    warm_up.run()
+    assert (warm_up.measure().value[JIT], warm_up.is_steady) == (counted_jit, is_steady)
 
 
 @pytest.mark.parametrize(("has_error", "status"), [(False, 0), (True, 1)])
@@ -214,18 +247,26 @@ def test_only_a_failure_sets_the_exit_status(monkeypatch, tmp_path, capsys, has_
     assert "MISSED TARGET: 3 s, above 2" in capsys.readouterr().out
 
 
+def measured(sides, **facts):
+    cell = Cell("cell", facts=facts)
+    for side, values in sides.items():
+        cell.add(side, [Window(value=value, seconds=1, steal_percent=0) for value in values])
+    return cell
+
+
+def published_cells(sides):
+    return [measured(sides, workload=name, brokers=3, steady=False, warm_up_seconds=5) for name in PUBLISHED]
+
+
 @pytest.fixture
 def root(tmp_path):
-    """Documents with markers, and a saved run of one cell."""
-    cell = Cell("paced", facts={"workload": "paced", "brokers": 1, "steady": False, "warm_up_seconds": 5})
+    """Documents with markers, and a saved run of the published cells."""
     sides = {
         FSYNC: [figures(rate=500, cpu=70, latency=3)],
         CACHED: [figures(rate=990, cpu=cpu, latency=2) for cpu in (30, 900, 40)],
         KAFKA: [figures(latency=2)],
     }
-    for side, values in sides.items():
-        cell.add(side, [Window(value=value, seconds=1, steal_percent=0) for value in values])
-    save(RUN, [cell], tmp_path / "run.json")
+    save(RUN, published_cells(sides), tmp_path / "run.json")
     (tmp_path / "docs").mkdir()
     (tmp_path / "benchmarks").mkdir()
     for name in ("README.md", "docs/benchmarks.md"):
@@ -241,9 +282,10 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
     assert "| **500** / 1,000 | **70** / 50 | **3** / 2 | **3** / 2 |" in readme
-    assert "more CPU than Kafka in 1 of 1 cases" in readme
+    assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in readme.split("---")[-1][:80]
+    assert f"more CPU than Kafka in {len(PUBLISHED)} of {len(PUBLISHED)} cases" in readme
     assert "Kafka was not steady" in readme
-    assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 3
+    assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 9
 
 
 @pytest.mark.parametrize(("cpu", "entry"), [(500.2, "500"), (501, "**501**"), (None, "no result")])
@@ -255,26 +297,46 @@ def test_the_summary_shows_ties_small_losses_and_failed_sides(cpu, entry):
     assert f"| {entry} / 500 |" in tables.summary(summarize(RUN, [cell]))
 
 
-def save_run(path, commit, workload, sides):
-    cell = Cell(workload, facts={"workload": workload, "brokers": 1})
-    for side, value in sides.items():
-        cell.add(side, [Window(value=value, seconds=1, steal_percent=0)])
-    save({**RUN, "commit": commit, "date": "2026-03-04"}, [cell], path)
-    return path
-
-
-def test_publishing_a_partial_run_keeps_the_other_cells(root):
-    publish([root / "run.json"], root)
-    sides = {FSYNC: {RATE: 9, CPU: 2}, KAFKA: {RATE: 8, CPU: 4}}  # one bundled side, and no latencies
-    publish([save_run(root / "new.json", "def", "perf_consume", sides)], root)
+def test_publishing_replaces_the_whole_comparison(root):
+    cells = published_cells({FSYNC: [figures(cpu=7)]})
+    sides = {FSYNC: [{RATE: 9, CPU: 2}], KAFKA: [{RATE: 8, CPU: 4}]}  # one bundled side, and no latencies
+    save(
+        {**RUN, "commit": "def"},
+        [*cells, measured(sides, workload="perf_consume", brokers=1)],
+        root / "old.json",
+    )
+    publish([root / "old.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    assert "| 5 s, not steady |" in page
     assert "| 9 / 9 / 8 | 2 / 2 / 4 | not reported | not reported | none |" in page
-    assert "different commits" in (root / "README.md").read_text()
+    assert "| 7 / no result / no result |" in page
 
-    publish([save_run(root / "new.json", "def", "paced", {FSYNC: figures(cpu=7)})], root)
+    publish([root / "run.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    assert "| 7 / no result / no result |" in page and "`abc`" not in page
+    assert "`abc`" in page and "`def`" not in page and "consumer-perf-test" not in page
+
+
+def test_a_part_of_the_comparison_is_not_published(root):
+    save(RUN, published_cells({FSYNC: [figures()]})[1:], root / "run.json")
+    with pytest.raises(ValueError, match="lacks keyed_tls: run make bench with --cells published"):
+        publish([root / "run.json"], root)
+
+
+def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
+    def steady_load(seconds, plot):
+        plot.write_text("<svg/>")
+        yield measured(
+            {side: [{"p99.9 ms": ms}] for side, ms in {FSYNC: 10, KAFKA_FSYNC: 40, "disk": 5}.items()}
+        )
+
+    monkeypatch.setattr(bench.tails, "steady_load", steady_load)
+    monkeypatch.setattr("sys.argv", ["bench", "--cells", "tails", "--output", str(root / "tails.json")])
+    assert bench.main() == 0
+    page = root / "docs" / "benchmarks.md"
+    page.write_text(MARKED + MARKED.replace("comparison", "tails"))
+    publish([root / "run.json", root / "tails.json"], root)
+    for text in ("| 5 s, not steady |", "| this broker, fsync | 10 |", "| disk | 5 |", "p99.9 is 0.25 times"):
+        assert text in page.read_text()
+    assert page.with_name("tails.svg").read_text() == "<svg/>"
 
 
 def test_the_page_shows_the_published_results(tmp_path):

@@ -1,6 +1,7 @@
-"""The clusters under comparison. Each broker has a plaintext listener, and one with TLS and SASL.
+"""The clusters under comparison, either plain or secured.
 
-Brokers authenticate each other over TLS.
+A secured cluster replicates over TLS, and each broker has a listener with TLS and SASL/SCRAM for the load. Its plaintext
+listener serves the benchmark's setup.
 """
 
 import tempfile
@@ -16,7 +17,9 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.data.authority import write_server_files
 from tests.support.external.apache_kafka import (
+    ADD_SCRAM_USER,
     PASSWORD,
+    SCRAM,
     STOCK_JAVA,
     USER,
     ApacheKafka,
@@ -28,7 +31,7 @@ from tests.support.ports import free_ports
 COORDINATOR_PARTITIONS = 3
 """Partition count of the offsets and transaction topics in both systems."""
 PROPERTIES = {
-    "sasl_mechanisms": ["SCRAM", "PLAIN"],
+    "sasl_mechanisms": ["SCRAM"],
     "kafka_enable_authorization": False,  # as on Kafka's side
     "log_compaction_interval_ms": 10_000,
     "auto_create_topics_enabled": False,
@@ -51,26 +54,22 @@ class Cluster:
 
 
 @contextmanager
-def bundled(brokers: int) -> Iterator[Cluster]:
+def bundled(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
     """Run a cluster of bundled brokers, with developer mode off."""
     with _directory() as directory, ExitStack() as stack:
         cluster = ClusterProcesses(
             directory, brokers, cluster=PROPERTIES, environment={"RP_BOOTSTRAP_USER": f"{USER}:{PASSWORD}"}
         )
         stack.callback(cluster.stop)
-        files = {"cert_file": str(directory / "node.crt"), "key_file": str(directory / "node.key")}
         tls_ports = {}
         for broker, port in zip(cluster.brokers, free_ports(brokers), strict=True):
-            tls_ports[broker.kafka_port] = port
-            broker.add_listener("tls", port, "sasl")
+            if is_secured:
+                tls_ports[broker.kafka_port] = port
+                broker.add_listener("tls", port, "sasl")
             document = yaml.safe_load(broker.config_path.read_text())
-            document["redpanda"]["developer_mode"] = False
-            document["redpanda"]["kafka_api_tls"] = [{"name": "tls", "enabled": True, **files}]
-            document["redpanda"]["rpc_server_tls"] = {
-                "enabled": True,
-                "require_client_auth": True,
-                "truststore_file": str(directory / "ca.crt"),
-                **files,
+            document["redpanda"] |= {
+                "developer_mode": False,
+                **(_tls_settings(directory) if is_secured else {}),
             }
             broker.config_path.write_text(yaml.safe_dump(document))
         cluster.start().wait_healthy(brokers=brokers)
@@ -83,6 +82,15 @@ def bundled(brokers: int) -> Iterator[Cluster]:
         )
 
 
+def _tls_settings(directory: Path) -> dict[str, object]:
+    """Return a bundled broker's settings for TLS to clients, and mutual TLS to other brokers."""
+    tls = {"enabled": True, "cert_file": str(directory / "node.crt"), "key_file": str(directory / "node.key")}
+    return {
+        "kafka_api_tls": [{"name": "tls", **tls}],
+        "rpc_server_tls": {"require_client_auth": True, "truststore_file": str(directory / "ca.crt"), **tls},
+    }
+
+
 @contextmanager
 def sharded(shards: int) -> Iterator[Cluster]:
     """Run one bundled broker with `--smp`."""
@@ -93,19 +101,23 @@ def sharded(shards: int) -> Iterator[Cluster]:
 
 
 @contextmanager
-def apache(brokers: int) -> Iterator[Cluster]:
+def apache(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
     """Run Apache Kafka with its default durability and thread counts. Every broker is also a controller."""
     with _directory() as directory, ExitStack() as stack:
-        settings = {
+        settings: dict[str, object] = {
             "offsets.topic.replication.factor": brokers,
             "offsets.topic.num.partitions": COORDINATOR_PARTITIONS,
             "transaction.state.log.replication.factor": brokers,
             "transaction.state.log.num.partitions": COORDINATOR_PARTITIONS,
             "log.segment.delete.delay.ms": 0,  # free the disk before the next cell
             "log.retention.check.interval.ms": 10_000,
-            "inter.broker.listener.name": "TLS",
-            **secured_listener(directory),
         }
+        if is_secured:
+            settings |= {
+                "inter.broker.listener.name": "TLS",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+                **secured_listener(directory, SCRAM),
+            }
         controllers, cluster = dict(enumerate(free_ports(brokers), 1)), cluster_id()
         nodes = [
             ApacheKafka(
@@ -115,13 +127,15 @@ def apache(brokers: int) -> Iterator[Cluster]:
                 controllers=controllers,
                 cluster=cluster,
                 java=STOCK_JAVA,
+                format_arguments=ADD_SCRAM_USER if is_secured else (),
             )
             for node in controllers
         ]
         tls_ports = {}
         for node, port in zip(nodes, free_ports(brokers), strict=True):
-            tls_ports[node.kafka_port] = port
-            node.add_listener("TLS", port, "SASL_SSL")
+            if is_secured:
+                tls_ports[node.kafka_port] = port
+                node.add_listener("TLS", port, "SASL_SSL")
             stack.callback(node.kill)
         with ThreadPoolExecutor(brokers) as pool:
             list(pool.map(lambda node: node.start(240), nodes))

@@ -3,10 +3,13 @@
  * usage: generator FRAMES PORT CONNECTIONS DEPTH RATE LOGIN
  *
  * FRAMES is a file of size-prefixed requests, sent in a cycle to 127.0.0.1:PORT with at most DEPTH in flight on each
- * connection. RATE is requests per second over all connections, or 0 for a closed loop. Two big-endian 32-bit
- * integers precede each request in the file: the position of an error code in its response, which must be zero, and the
- * minimum size of that response. Both count from after the size prefix. The first LOGIN requests are not in the cycle:
- * each connection sends them once.
+ * connection. RATE is requests per second over all connections, or 0 for a closed loop. Four big-endian 32-bit
+ * integers precede each request in the file: the position of the first error code in its response, the number of error
+ * codes, the distance between them, and the minimum size of the response. Each code must be zero. Positions and sizes
+ * count from after the size prefix.
+ *
+ * A SCRAM login cannot be replayed. So for each connection in turn, LOGIN requests in the same format are read from
+ * standard input, and each response is written to standard output with its size prefix.
  *
  * It prints "ready" once connected. Each line of standard input then starts a window of that many seconds, after
  * which it prints the line "COUNT SECONDS CPU_SECONDS" and COUNT latencies in seconds, as native doubles.
@@ -28,11 +31,11 @@
 #include <openssl/ssl.h>
 #endif
 
-enum { PREFIX = 4, HEAD_MAX = 512, EVENTS_MAX = 128, SILENCE_SECONDS_MAX = 15 };
+enum { PREFIX = 4, EXPECTATIONS = 16, HEAD_MAX = 4096, EVENTS_MAX = 128, SILENCE_SECONDS_MAX = 15 };
 
 struct pending {
     double due;
-    uint32_t error_at, response_min;
+    uint32_t error_at, error_count, error_stride, response_min;
 };
 
 struct connection {
@@ -48,7 +51,7 @@ static struct connection *connections;
 static long connection_count, depth, in_flight;
 static double rate;
 static unsigned char *frames;
-static size_t frames_size, next_frame, cycle_start;
+static size_t frames_size, next_frame;
 static double *latencies;
 static size_t latency_count, latency_capacity;
 static int poller, timer;
@@ -127,29 +130,35 @@ static void open_connection(struct connection *c, int port) {
 
 static int has_room(const struct connection *c) { return c->sent - c->answered < depth; }
 
-static void send_request(struct connection *c, double due) {
-    struct pending request = {due, integer_at(frames + next_frame), integer_at(frames + next_frame + 4)};
-    require(request.error_at <= HEAD_MAX - PREFIX - 2, "the error code must be in the first %d bytes", HEAD_MAX);
-    next_frame += 8;
-    size_t end = next_frame + frame_size(frames + next_frame);
-    while (next_frame < end) {
-        ssize_t count = transmit(c, frames + next_frame, end - next_frame);
+/* Send the request that follows its expectations at `entry`, and return the size of both. */
+static size_t send_entry(struct connection *c, const unsigned char *entry, double due) {
+    size_t end = EXPECTATIONS + frame_size(entry + EXPECTATIONS);
+    for (size_t at = EXPECTATIONS; at < end;) {
+        ssize_t count = transmit(c, entry + at, end - at);
         require(count > 0, "cannot send a request: %m");
-        next_frame += count;
+        at += count;
     }
-    if (next_frame == frames_size) next_frame = cycle_start;
-    c->pending[c->sent++ % depth] = request;
+    c->pending[c->sent++ % depth] =
+        (struct pending){due, integer_at(entry), integer_at(entry + 4), integer_at(entry + 8), integer_at(entry + 12)};
     in_flight++;
+    return end;
+}
+
+static void send_request(struct connection *c, double due) {
+    next_frame = (next_frame + send_entry(c, frames + next_frame, due)) % frames_size;
 }
 
 static void complete_response(struct connection *c) {
     size_t size = c->received - PREFIX;
     require(c->answered < c->sent, "the broker sent a response without a request");
     struct pending request = c->pending[c->answered++ % depth];
-    size_t error_at = request.error_at, response_min = request.response_min;
-    require(size >= error_at + 2, "a response of %zu bytes has no error code", size);
-    int16_t error = c->head[PREFIX + error_at] << 8 | c->head[PREFIX + error_at + 1];
-    require(error == 0, "the broker returned error code %d", error);
+    size_t response_min = request.response_min;
+    for (size_t i = 0, at = request.error_at; i < request.error_count; i++, at += request.error_stride) {
+        require(size >= at + 2, "a response of %zu bytes has no error code at byte %zu", size, at);
+        require(PREFIX + at + 2 <= HEAD_MAX, "the error codes must be in the first %d bytes", HEAD_MAX);
+        int16_t error = c->head[PREFIX + at] << 8 | c->head[PREFIX + at + 1];
+        require(error == 0, "the broker returned error code %d", error);
+    }
     require(size >= response_min, "a response has %zu bytes, expected at least %zu", size, response_min);
     if (latency_count == latency_capacity) {
         latency_capacity = 2 * latency_capacity + 65536;
@@ -223,12 +232,16 @@ static void run_window(double seconds) {
     fflush(stdout);
 }
 
-static void log_in(struct connection *c, int requests) {
-    for (next_frame = 0; requests > 0; requests--) {
-        send_request(c, 0);
-        while (in_flight) read_responses(c);
-    }
-    cycle_start = next_frame;
+static void relay_login_request(struct connection *c) {
+    unsigned char entry[HEAD_MAX], *frame = entry + EXPECTATIONS;
+    require(fread(entry, EXPECTATIONS + PREFIX, 1, stdin) == 1, "the login request is missing");
+    require(EXPECTATIONS + frame_size(frame) <= sizeof entry, "a login request exceeds %d bytes", HEAD_MAX);
+    require(fread(frame + PREFIX, integer_at(frame), 1, stdin) == 1, "the login request is incomplete");
+    send_entry(c, entry, 0);
+    while (in_flight) read_responses(c);
+    require(frame_size(c->head) <= HEAD_MAX, "a login response exceeds %d bytes", HEAD_MAX);
+    fwrite(c->head, frame_size(c->head), 1, stdout);
+    fflush(stdout);
 }
 
 static void load_frames(const char *path) {
@@ -256,7 +269,7 @@ int main(int count, char **arguments) {
     watch(timer, NULL);
     for (long i = 0; i < connection_count; i++) {
         open_connection(&connections[i], atoi(arguments[2]));
-        log_in(&connections[i], atoi(arguments[6]));
+        for (int left = atoi(arguments[6]); left > 0; left--) relay_login_request(&connections[i]);
     }
     puts("ready");
     fflush(stdout);

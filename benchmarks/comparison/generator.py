@@ -1,6 +1,7 @@
 """Builds and drives generator.c, which replays prebuilt requests at a fraction of a broker's cost."""
 
 import os
+import secrets
 import struct
 import subprocess
 import tempfile
@@ -11,8 +12,16 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
+from benchmarks import frames
+from engine.wire import cold
+from engine.wire.api_keys import ApiKey
+from tests.support.clients.scram_client import Scram
+from tests.support.external.apache_kafka import PASSWORD, SCRAM, USER
+
 SOURCE = Path(__file__).with_suffix(".c")
 BUILD = SOURCE.parents[2] / "build" / "bench"
+LOGIN_REQUESTS = 3
+"""SaslHandshake, and the two SaslAuthenticate requests of SCRAM."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,15 +43,25 @@ class Request:
 
     frame: bytes
     error_at: int
-    """The position of an error code in the response, which must be zero."""
+    """The position of the first error code in the response."""
+    error_count: int = 1
+    """How many error codes the response has, `error_stride` bytes apart. Each must be zero."""
+    error_stride: int = 0
     response_bytes_min: int = 0
+
+    def encode(self) -> bytes:
+        """Return the request in the generator's input format."""
+        expectations = self.error_at, self.error_count, self.error_stride, self.response_bytes_min
+        return struct.pack(">5i", *expectations, len(self.frame)) + self.frame
 
 
 class Generator:
     """A running generator, which keeps its connections between windows."""
 
-    def __init__(self, process: subprocess.Popen[bytes]) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], logins: int) -> None:
         self._process = process
+        for _ in range(logins):
+            self._log_in()
         self._read_line()
 
     def start(self, seconds: float) -> None:
@@ -67,10 +86,29 @@ class Generator:
         self.start(seconds)
         return self.finish()
 
+    def _log_in(self) -> None:
+        """Authenticate the generator's next connection with SCRAM, and verify the broker's signature."""
+        scram = Scram(SCRAM, USER, PASSWORD, secrets.token_hex(16))
+        self._exchange(ApiKey.SASL_HANDSHAKE, {"mechanism": SCRAM})
+        challenge = self._exchange(ApiKey.SASL_AUTHENTICATE, {"auth_bytes": scram.first()}).auth_bytes
+        scram.verify(
+            self._exchange(ApiKey.SASL_AUTHENTICATE, {"auth_bytes": scram.final(challenge)}).auth_bytes
+        )
+
+    def _exchange(self, key: ApiKey, body: Mapping[str, object]) -> cold.Message:
+        header_bytes = 4  # version 1 is not flexible, and its error code follows the correlation id
+        self._process.stdin.write(Request(frame=frames.encode(key, 1, body), error_at=header_bytes).encode())
+        self._process.stdin.flush()
+        size = int.from_bytes(self._received(self._process.stdout.read(4)))
+        return cold.decode_response(key, 1, self._process.stdout.read(size), header_bytes)
+
     def _read_line(self) -> bytes:
-        if line := self._process.stdout.readline():
-            return line
-        raise RuntimeError(f"the load generator stopped: {self._process.stderr.read().decode()}")
+        return self._received(self._process.stdout.readline())
+
+    def _received(self, output: bytes) -> bytes:
+        if not output:
+            raise RuntimeError(f"the load generator stopped: {self._process.stderr.read().decode()}")
+        return output
 
 
 def run_together(generators: Sequence[Generator], seconds: float) -> list[Sample]:
@@ -82,7 +120,11 @@ def run_together(generators: Sequence[Generator], seconds: float) -> list[Sample
 
 def run_combined(generators: Sequence[Generator], seconds: float) -> Sample:
     """Run one window of several generators at the same time, and combine their samples."""
-    samples = run_together(generators, seconds)
+    return combine(run_together(generators, seconds))
+
+
+def combine(samples: Sequence[Sample]) -> Sample:
+    """Combine the samples of loads that ran at the same time."""
     return Sample(
         operations=sum(sample.operations for sample in samples),
         seconds=max(sample.seconds for sample in samples),
@@ -100,23 +142,20 @@ def generator(
     depth: int = 1,
     rate: float = 0,
     tls: bool = False,
-    login: Sequence[Request] = (),
 ) -> Iterator[Generator]:
     """Start a generator that sends the requests in a cycle to a loopback port. `depth` is the requests in flight
-    per connection. `rate` 0 means a closed loop; at a fixed rate, the connections take turns.
+    per connection. `rate` 0 means a closed loop; at a fixed rate, the connections take turns. With `tls`, each
+    connection also authenticates with SCRAM.
     """
     with tempfile.NamedTemporaryFile(prefix="bench-frames-") as file:
-        for each in (*login, *requests):
-            file.write(
-                struct.pack(">iii", each.error_at, each.response_bytes_min, len(each.frame)) + each.frame
-            )
+        file.writelines(each.encode() for each in requests)
         file.flush()
-        numbers = (port, connections, depth, rate, len(login))
+        numbers = (port, connections, depth, rate, LOGIN_REQUESTS if tls else 0)
         command = [_executable(tls=tls), file.name, *map(str, numbers)]
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         with subprocess.Popen(command, **pipes) as process:
             try:
-                yield Generator(process)
+                yield Generator(process, connections if tls else 0)
             finally:
                 process.kill()
 

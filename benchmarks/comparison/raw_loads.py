@@ -1,14 +1,21 @@
 """Loads of prebuilt requests, sent by the generator. Each connects, then yields the function that runs a window."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
 
 from benchmarks import frames
-from benchmarks.comparison.generator import Generator, Request, Sample, generator, run_combined, run_together
+from benchmarks.comparison.generator import (
+    Generator,
+    Request,
+    Sample,
+    combine,
+    generator,
+    run_combined,
+    run_together,
+)
 from benchmarks.comparison.topics import Topic
-from tests.support.external.apache_kafka import PASSWORD, USER
 
 RunWindow = Callable[[float], Sample]
 
@@ -16,16 +23,33 @@ MIB = 1 << 20
 BACKLOG_MIB = 64
 
 
+def produce_request(
+    topic: str, partitions: Sequence[int], *, records: int = 1, size: int = 100, key: bytes | None = None
+) -> Request:
+    """Return a Produce request with one batch per partition, all of which must be acknowledged."""
+    return Request(
+        frame=frames.produce_frame(topic, partitions, records=records, size=size, key=key),
+        error_at=frames.produce_error_at(topic),
+        error_count=len(partitions),
+        error_stride=frames.PRODUCE_PARTITION_BYTES,
+        response_bytes_min=frames.produce_error_at(topic) + len(partitions) * frames.PRODUCE_PARTITION_BYTES,
+    )
+
+
 def _producer(
-    topic: Topic, *, partition: int = 0, records: int = 1, size: int = 100, tls: bool = False, **options: int
+    topic: Topic,
+    partitions: Sequence[int] = (0,),
+    *,
+    records: int = 1,
+    size: int = 100,
+    key: bytes | None = None,
+    tls: bool = False,
+    **options: int,
 ) -> AbstractContextManager[Generator]:
-    frame = frames.produce_frame(topic.name, partition, records=records, size=size)
-    requests = [Request(frame=frame, error_at=frames.produce_error_at(topic.name))]
-    port = topic.leader_ports[partition]
-    if not tls:
-        return generator(requests, port, **options)
-    login = [Request(frame=each, error_at=4) for each in frames.login_frames(USER, PASSWORD)]
-    return generator(requests, topic.cluster.tls_ports[port], tls=True, login=login, **options)
+    """Start a generator that produces to partitions with the same leader."""
+    request = produce_request(topic.name, partitions, records=records, size=size, key=key)
+    port = topic.leader_ports[partitions[0]]
+    return generator([request], topic.cluster.tls_ports[port] if tls else port, tls=tls, **options)
 
 
 def _fetcher(
@@ -44,9 +68,7 @@ def _fetcher(
 
 def fill(topic: Topic, batches: int, *, partition: int = 0, records: int, size: int) -> None:
     """Produce at least this many batches to a partition."""
-    with _producer(
-        topic, partition=partition, records=records, size=size, connections=4, depth=4
-    ) as producer:
+    with _producer(topic, [partition], records=records, size=size, connections=4, depth=4) as producer:
         while batches > 0:
             batches -= producer.run(0.05).operations
 
@@ -64,10 +86,34 @@ def produce_to_each(topic: Topic, *, connections: int) -> Iterator[RunWindow]:
     count = len(topic.leader_ports)
     with ExitStack() as stack:
         producers = [
-            stack.enter_context(_producer(topic, partition=partition, connections=connections // count))
+            stack.enter_context(_producer(topic, [partition], connections=connections // count))
             for partition in range(count)
         ]
         yield partial(run_combined, producers)
+
+
+@contextmanager
+def keyed(topic: Topic, *, tls: bool = False) -> Iterator[RunWindow]:
+    """Send each broker requests with one small batch for every partition that it leads, as a producer with keys does.
+
+    The operations are batches; the latencies are those of requests.
+    """
+    led: dict[int, list[int]] = {}
+    for partition, port in enumerate(topic.leader_ports):
+        led.setdefault(port, []).append(partition)
+    with ExitStack() as stack:
+        producers = [
+            stack.enter_context(_producer(topic, partitions, key=bytes(16), size=500, tls=tls, connections=2))
+            for partitions in led.values()
+        ]
+
+        def run(seconds: float) -> Sample:
+            samples = zip(run_together(producers, seconds), led.values(), strict=True)
+            return combine(
+                [replace(each, operations=each.operations * len(partitions)) for each, partitions in samples]
+            )
+
+        yield run
 
 
 @contextmanager

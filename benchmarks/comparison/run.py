@@ -6,12 +6,13 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import partial
 
 from benchmarks.comparison import clusters
 from benchmarks.comparison.clusters import Cluster
-from benchmarks.comparison.schedule import Plan
+from benchmarks.comparison.schedule import Plan, Stage
 from benchmarks.comparison.topics import set_overrides, temporary_topics
-from benchmarks.comparison.windows import is_jit_quiet, run_window, warm_up
+from benchmarks.comparison.windows import WarmUp, run_window
 from benchmarks.comparison.workloads import WORKLOADS, Workload
 from benchmarks.machine import Figures, measure
 from benchmarks.report import Cell
@@ -31,31 +32,33 @@ FIRST_WINDOW_SECONDS = 0.2
 def compare(plan: Plan) -> Iterator[Cell]:
     """Yield each cell as it completes. A cluster or side that fails is recorded in `failures`."""
     run_began = time.monotonic()
-    for brokers in plan.brokers:
-        if plan.cells_for(brokers):
-            yield from _compare_clusters(plan, brokers, run_began)
+    for stage in plan.stages():
+        yield from _compare_clusters(plan, stage, run_began)
 
 
-def _compare_clusters(plan: Plan, brokers: int, run_began: float) -> Iterator[Cell]:
+def _compare_clusters(plan: Plan, stage: Stage, run_began: float) -> Iterator[Cell]:
+    brokers, is_secured = stage.brokers, stage.is_secured
     with ExitStack() as stack:
         sides: dict[str, Cluster] = {}
-        start = Cell(f"start of {brokers} broker(s)")
+        start = Cell(f"start of {brokers} {'secured' if is_secured else 'plain'} broker(s)")
         with _recording_failure(start, "bundled"):
-            sides[FSYNC] = sides[CACHED] = stack.enter_context(clusters.bundled(brokers))
+            sides[FSYNC] = sides[CACHED] = stack.enter_context(
+                clusters.bundled(brokers, is_secured=is_secured)
+            )
         if reason := apache_kafka.missing():
             start.notes.append(f"Apache Kafka left out: {reason}")
         else:
             with _recording_failure(start, KAFKA):
-                sides[KAFKA] = stack.enter_context(clusters.apache(brokers))
+                sides[KAFKA] = stack.enter_context(clusters.apache(brokers, is_secured=is_secured))
                 if plan.has_kafka_fsync:
                     sides[KAFKA_FSYNC] = sides[KAFKA]
         if start.failures or start.notes:
             yield start
-        for name in plan.cells_for(brokers):
+        for name in stage.cells:
             cell = Cell(f"{WORKLOADS[name].title}; {brokers} broker(s)")
             cell.facts = {"workload": name, "brokers": brokers}
             began = time.monotonic()
-            warm_up_seconds = plan.warm_up_bound(brokers, name, began - run_began)
+            warm_up_seconds = plan.warm_up_bound(stage, name, began - run_began)
             with _recording_failure(cell, "setup or cleanup"):
                 _measure_cell(cell, plan, sides, warm_up_seconds)
             cell.notes.append(f"the cell took {time.monotonic() - began:.0f} s")
@@ -74,20 +77,23 @@ def _measure_cell(cell: Cell, plan: Plan, sides: Mapping[str, Cluster], warm_up_
         for side, cluster in sides.items():
             with _recording_failure(cell, side):
                 windows[side] = stack.enter_context(_load(workload, side, cluster, cell.facts["brokers"]))
+        measurements = {
+            side: partial(measure, window, plan.window_seconds) for side, window in windows.items()
+        }
         if KAFKA in windows:
+            warm_up = WarmUp(windows[KAFKA], plan.window_seconds, warm_up_seconds)
+            measurements[KAFKA] = warm_up.measure
             with _recording_failure(cell, KAFKA):
-                seconds, steady = warm_up(windows[KAFKA], warm_up_seconds)
-                cell.facts |= {"warm_up_seconds": seconds, "steady": steady}
+                warm_up.run()
         for _ in range(plan.rounds):
             for side in [side for side in windows if side not in cell.failures]:
                 os.sync()  # or this side's fsync would wait for the dirty pages of the previous one
                 with _recording_failure(cell, side):
-                    cell.add(side, [measure(windows[side], plan.window_seconds)])
-        if "steady" in cell.facts:
-            # A JVM can start compiling again after a quiet warm-up.
-            cell.facts["steady"] &= is_jit_quiet([window.value for window in cell.windows.get(KAFKA, ())])
-            state = "steady" if cell.facts["steady"] else "NOT steady"
-            cell.notes.append(f"Kafka was {state} after {cell.facts['warm_up_seconds']:.0f} s")
+                    cell.add(side, [measurements[side]()])
+        if KAFKA in cell.windows:
+            cell.facts |= {"warm_up_seconds": warm_up.seconds, "steady": warm_up.is_steady}
+            state = "steady" if warm_up.is_steady else "NOT steady"
+            cell.notes.append(f"Kafka was {state} after {warm_up.seconds:.0f} s")
 
 
 @contextmanager

@@ -13,6 +13,15 @@ BROKER_START_SECONDS = 10
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Stage:
+    """The cells that share one cluster of each system."""
+
+    brokers: int
+    is_secured: bool
+    cells: Sequence[str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
     """The workloads, cluster sizes and durations of a comparison run."""
 
@@ -24,22 +33,29 @@ class Plan:
     has_kafka_fsync: bool
     limit_seconds: float | None = None
 
-    def cells_for(self, brokers: int) -> list[str]:
-        """Return the cells that run with this many brokers."""
-        return [name for name in self.cells if brokers == 1 or WORKLOADS[name].shards == 1]
+    def stages(self) -> list[Stage]:
+        """Return the stages in the order in which they run."""
+        stages = []
+        for brokers in self.brokers:
+            names = [name for name in self.cells if brokers == 1 or WORKLOADS[name].shards == 1]
+            for is_secured in (True, False):
+                if cells := [name for name in names if WORKLOADS[name].is_secured == is_secured]:
+                    stages.append(Stage(brokers=brokers, is_secured=is_secured, cells=cells))
+        return stages
 
-    def warm_up_bound(self, brokers: int, name: str, elapsed_seconds: float) -> float:
+    def warm_up_bound(self, stage: Stage, name: str, elapsed_seconds: float) -> float:
         """Return a cell's maximum warm-up in seconds: at most its share of the time not needed for the
         remaining windows.
         """
-        steps = [(size, cell) for size in self.brokers for cell in self.cells_for(size)]
-        left = steps[steps.index((brokers, name)) :]
+        stages = self.stages()
+        steps = [(each, cell) for each in stages for cell in each.cells]
+        left = steps[steps.index((stage, name)) :]
         shares = [
-            COLD_SHARES if cell == self.cells_for(size)[0] else WORKLOADS[cell].warm_up_shares
-            for size, cell in left
+            max(WORKLOADS[cell].warm_up_shares, COLD_SHARES if cell == each.cells[0] else 1)
+            for each, cell in left
         ]
         needed = sum(self._seconds_without_warm_up(WORKLOADS[cell]) for _, cell in left)
-        needed += BROKER_START_SECONDS * sum({size for size, _ in left} - {brokers})
+        needed += BROKER_START_SECONDS * sum(each.brokers for each in stages[stages.index(stage) + 1 :])
         spare = max(0, (self.limit_seconds or math.inf) - elapsed_seconds - needed)
         bound = shares[0] * min(self.warm_up_seconds, spare / sum(shares))
         return min(bound, WORKLOADS[name].warm_up_seconds_max)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from benchmarks.comparison.generator import Sample
 from benchmarks.comparison.raw_loads import RunWindow
-from benchmarks.machine import Figures, jit_seconds, tree_cpu_seconds
+from benchmarks.machine import Figures, Window, jit_seconds, measure, tree_cpu_seconds
 
 RATE, CPU, CLIENT_CPU, JIT = "operations/s", "broker CPU µs/operation", "client CPU %", "JIT compiler CPU %"
 PERCENTILES = {percent: f"p{percent} ms" for percent in (50, 75, 90, 95, 99)}
@@ -55,9 +55,30 @@ def is_steady(windows: Sequence[Figures]) -> bool:
     return all(max(values) <= STEADY_SPREAD * min(values) for values in series)
 
 
-def warm_up(window: Callable[[float], Figures], seconds_max: float) -> tuple[float, bool]:
-    """Run one-second windows until they are steady. Return the elapsed seconds, and whether they became steady."""
-    start, windows = time.monotonic(), []
-    while not is_steady(windows) and (left := start + seconds_max - time.monotonic()) > 0.1:
-        windows.append(window(min(1.0, left)))
-    return time.monotonic() - start, is_steady(windows)
+class WarmUp:
+    """The unmeasured windows of Kafka in one cell, which take about `seconds_max` at most."""
+
+    def __init__(self, window: Callable[[float], Figures], window_seconds: float, seconds_max: float) -> None:
+        self._window = window
+        self._window_seconds = window_seconds
+        self._seconds_max = seconds_max
+        self.seconds = 0.0
+        self.is_steady = False
+
+    def run(self) -> None:
+        """Run windows until they are steady, or the time is used up."""
+        start, windows = time.monotonic(), []
+        while not is_steady(windows) and (left := start + self._seconds_max - time.monotonic()) > 0.1:
+            windows.append(self._window(min(self._window_seconds, left)))
+        self.seconds, self.is_steady = time.monotonic() - start, is_steady(windows)
+
+    def measure(self) -> Window:
+        """Measure a window. A JVM can start compiling again: while time remains, such a window counts as warm-up."""
+        while True:
+            window = measure(self._window, self._window_seconds)
+            if is_jit_quiet([window.value]):
+                return window
+            if self.seconds + window.seconds > self._seconds_max:
+                self.is_steady = False
+                return window
+            self.seconds += window.seconds

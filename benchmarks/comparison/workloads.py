@@ -1,4 +1,4 @@
-"""The cells of the comparison, in the order in which they run."""
+"""The cells of the comparison, in the order in which they run on a cluster."""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -22,6 +22,8 @@ class Workload:
     is_read_only: bool = False
     """Whether the load writes no records, so that one measurement of each broker applies to both durability settings."""
     has_fixed_rate: bool = False
+    is_secured: bool = False
+    """Whether the cell runs on the secured clusters. On the others, replication is in plaintext too."""
     shards: int = 1
     """Above 1, the bundled side is a separate broker with `--smp`, and the cell does not run replicated."""
     warm_up_seconds_max: float = float("inf")
@@ -36,6 +38,7 @@ class Workload:
 
 
 _LIVE = {"connections": 4, "depth": 64, "rate": 1000}
+_keyed = partial(Workload, partitions=99, warm_up_shares=4, setup_seconds=6)
 _tool = partial(Workload, partitions=6, setup_seconds=8, window_overhead_seconds=3)
 _many_topics = partial(Workload, topics=90, partitions=10, is_read_only=True, setup_seconds=8)
 
@@ -55,6 +58,7 @@ WORKLOADS = {
     "tls": Workload(
         title="produce one 100 B record with TLS and SASL, 64 connections",
         load=partial(raw_loads.produce, connections=64, tls=True),
+        is_secured=True,
     ),
     "smp": Workload(
         title="produce one 100 B record, `--smp 2`",
@@ -84,6 +88,13 @@ WORKLOADS = {
     "metadata": Workload(
         title="Metadata of one topic", load=request_loads.topic_metadata, partitions=6, is_read_only=True
     ),
+    # These send few requests, so they follow the cells that have warmed Kafka's network code.
+    "keyed": _keyed(title="produce keyed batches to 99 partitions", load=raw_loads.keyed),
+    "keyed_tls": _keyed(
+        title="produce keyed batches to 99 partitions with TLS and SASL",
+        load=partial(raw_loads.keyed, tls=True),
+        is_secured=True,
+    ),
     # A fixed rate warms a JVM slowly, so these follow the cells that have exercised the same code.
     "catch_up": Workload(
         title="catch-up read of 1 MiB beside a live producer", load=partial(raw_loads.catch_up, **_LIVE)
@@ -91,6 +102,7 @@ WORKLOADS = {
     "paced": Workload(
         title="produce at 1,000 a second with TLS and SASL",
         load=partial(raw_loads.produce, tls=True, **_LIVE),
+        is_secured=True,
         has_fixed_rate=True,
     ),
     "end_to_end": Workload(
@@ -142,3 +154,17 @@ WORKLOADS = {
         load=partial(metadata_change.refresh_after_change, clients=40),
     ),
 }
+
+PUBLISHED = (
+    "keyed_tls",
+    "keyed",
+    "tls",
+    "paced",
+    "end_to_end",
+    "catch_up",
+    "commit",
+    "offset_fetch",
+    "perf_wide",
+)
+"""The cells that a published run must have, in the order of the tables: the main uses, and those that Kafka wins."""
+PUBLISHED_BROKERS = 3

@@ -26,6 +26,9 @@ _LOG = """<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</arti
 
 
 USER, PASSWORD = "app", "app-secret"
+SCRAM = "SCRAM-SHA-256"
+ADD_SCRAM_USER = ("--add-scram", f"{SCRAM}=[name={USER},password={PASSWORD}]")
+"""The `format_arguments` of a node whose `secured_listener` uses SCRAM."""
 
 
 def missing() -> str | None:
@@ -100,17 +103,18 @@ def cluster_id() -> str:
     return "c" + urlsafe_b64encode(uuid.uuid4().bytes).decode()[1:22]
 
 
-def secured_listener(directory: Path) -> dict[str, object]:
+def secured_listener(directory: Path, mechanism: str = "PLAIN") -> dict[str, object]:
     """Return the settings of a SASL_SSL listener named TLS, for the files of `write_server_files`."""
+    module = "plain.PlainLoginModule" if mechanism == "PLAIN" else "scram.ScramLoginModule"
     login = f'username="{USER}" password="{PASSWORD}" user_{USER}="{PASSWORD}"'
     return {
         "ssl.keystore.type": "PEM",
         "ssl.keystore.location": directory / "node.pem",
         "ssl.truststore.type": "PEM",
         "ssl.truststore.location": directory / "ca.crt",
-        "sasl.enabled.mechanisms": "PLAIN",
-        "sasl.mechanism.inter.broker.protocol": "PLAIN",
-        "listener.name.tls.plain.sasl.jaas.config": f"org.apache.kafka.common.security.plain.PlainLoginModule required {login};",
+        "sasl.enabled.mechanisms": mechanism,
+        "sasl.mechanism.inter.broker.protocol": mechanism,
+        f"listener.name.tls.{mechanism.lower()}.sasl.jaas.config": f"org.apache.kafka.common.security.{module} required {login};",
     }
 
 
@@ -131,6 +135,7 @@ class ApacheKafka:
         controllers: Mapping[int, int] | None = None,
         cluster: str | None = None,
         java: Sequence[str] = QUICK_JAVA,
+        format_arguments: Sequence[str] = (),
     ) -> None:
         self.directory = directory
         directory.mkdir(parents=True, exist_ok=True)
@@ -140,6 +145,7 @@ class ApacheKafka:
         voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in controllers.items())
         self.heap = heap
         self.java = java
+        self.format_arguments = format_arguments
         self.cluster = cluster or cluster_id()
         self.log_path = directory / "kafka.log"
         self.environment = dict(os.environ)
@@ -216,6 +222,7 @@ class ApacheKafka:
                 *("-t", self.cluster),
                 *("-c", str(self.properties)),
                 *("--feature", "share.version=1"),
+                *self.format_arguments,
             )
             subprocess.run(command, check=True, capture_output=True, timeout=120)
         with self.log_path.open("ab") as log:
