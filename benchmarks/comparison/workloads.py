@@ -131,7 +131,8 @@ WORKLOADS = {
         title="producer-perf-test, 1 KB to 200 partitions",
         load=partial(tool_loads.producer_performance, size=1000, records_per_second=100_000),
         partitions=200,
-        window_overhead_seconds=4.5,
+        setup_seconds=25,
+        window_overhead_seconds=8,
     ),
     "perf_consume": _tool(
         title="consumer-perf-test, 1 KB",
