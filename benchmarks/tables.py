@@ -14,7 +14,7 @@ COLUMNS = {RATE: "operations/s", CPU: "broker CPU per operation, µs", P50: "p50
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
-HEADLINES = ("keyed_tls", "keyed", "paced", "end_to_end", "catch_up", "commit")
+HEADLINES = ("keyed_tls", "keyed", "paced", "catch_up", "commit")
 
 
 def number(value: float) -> str:

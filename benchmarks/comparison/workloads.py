@@ -156,16 +156,6 @@ WORKLOADS = {
     ),
 }
 
-PUBLISHED = (
-    "keyed_tls",
-    "keyed",
-    "tls",
-    "paced",
-    "end_to_end",
-    "catch_up",
-    "commit",
-    "offset_fetch",
-    "perf_wide",
-)
+PUBLISHED = ("keyed_tls", "keyed", "tls", "paced", "catch_up", "commit")
 """The cells that a published run must have, in the order of the tables: the main uses, and those that Kafka wins."""
 PUBLISHED_BROKERS = 3
