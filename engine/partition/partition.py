@@ -875,8 +875,13 @@ class Partition:
         return producers.before(offset)
 
     def group_wants_commits(self) -> bool:
-        """Return whether a fetch (KIP-392) or a state machine waits for commits on this replica."""
-        return bool(self.waiters.fetches or self.waiters.on_commit)
+        """Return whether a consumer (KIP-392) or a state machine reads commits on this replica.
+
+        A consumer that has read here still counts, because it has no waiting fetch between two requests.
+        """
+        return bool(
+            self.waiters.fetches or self.waiters.on_commit or self.counters.fetched_from_follower_bytes
+        )
 
     def group_became_leader(self, term: int) -> None:
         if self._replay.is_stale:

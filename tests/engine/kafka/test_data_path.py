@@ -129,7 +129,9 @@ def test_fetch_from_a_follower(with_engine):
             result = fetched(await client.request(ApiKey.FETCH, 12, body))[0]
             return result.error_code, values(result)
 
+        assert not partition.group_wants_commits()
         assert await fetch_from(0) == (0, [b"a"]), "a follower serves only records below its high watermark"
+        assert partition.group_wants_commits(), "commit notices continue between a consumer's fetches"
         assert await fetch_from(0, rack="") == (ErrorCode.NOT_LEADER_OR_FOLLOWER, [])
         partition.group.core.lost_log = True
         assert await fetch_from(0) == (ErrorCode.NOT_LEADER_OR_FOLLOWER, []), (
