@@ -93,7 +93,7 @@ def summary(results: Sequence[Result]) -> str:
     unsteady = sum(not result.facts.get("steady") for result in results)
     if unsteady:
         caveats += (
-            f" In {unsteady} cases Kafka was not steady after its warm-up, which can favor this broker."
+            f" In {unsteady} of them Kafka was not steady after its warm-up, which can favor this broker."
         )
     return f"{introduction}\n\n{table}\n\n{caveats}"
 

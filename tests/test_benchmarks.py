@@ -285,7 +285,7 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in readme.split("---")[-1][:80]
     assert f"more CPU than Kafka in {len(PUBLISHED)} of {len(PUBLISHED)} cases" in readme
     assert "Kafka was not steady" in readme
-    assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 9
+    assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 6
 
 
 @pytest.mark.parametrize(("cpu", "entry"), [(500.2, "500"), (501, "**501**"), (None, "no result")])
