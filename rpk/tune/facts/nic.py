@@ -56,6 +56,15 @@ class Nic:
     ntuple: bool | None = None
     addresses: tuple[str, ...] = ()
 
+    @property
+    def receive_queues(self) -> int:
+        """The number of active receive queues, as ethtool reports it, or else from their directories."""
+        if self.channels is not None and (count := self.channels.combined + self.channels.rx):
+            return min(count, len(self.rx))
+        if self.driver == "mlx5_core":  # Linux 5.3 to 6.0 lists a second directory per channel, for AF_XDP
+            return min(len(self.rx), len(self.tx))
+        return len(self.rx)
+
 
 def probe_nics(
     host: HostReader, labels: Mapping[int, str], addresses: Mapping[str, tuple[str, ...]]

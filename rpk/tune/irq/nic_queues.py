@@ -10,7 +10,7 @@ from rpk.tune.irq.topology import CpuSet, distribute_single, restrict
 
 RSS_QUEUES_MAX = {"ixgbe": 16, "ixgbevf": 4, "i40e": 64, "i40evf": 16, "iavf": 16}
 """The maximum number of RSS receive queues by driver, regardless of the number of interrupts."""
-DRIVERS_WITH_CHANNELS = ("ena", "virtio_net", "virtio", "gve", "mlx5_core", "mana")
+DRIVERS_WITH_CHANNELS = ("ena", "virtio_net", "virtio", "gve", "gvnic", "mlx5_core", "mana")
 """Drivers whose queue counts may be set."""
 
 _CONTROL = re.compile(r"[-_:.](?:event|async|config|mgmn?t|misc|mbx|mailbox|ctrl|cmd|pages|fdir|hwc)", re.I)

@@ -91,7 +91,7 @@ NTUPLE_DRIVERS = ("ixgbe", "i40e", "ice", "mlx5_core", "bnxt_en")
 
 def channel_count(nic: Nic, placement: Placement, parameters: Parameters) -> tuple[int, SetChannels | None]:
     """Return the NIC's resulting receive queue count, and the action, if any, that sets one queue per interrupt CPU."""
-    queues = len(nic.rx)
+    queues = nic.receive_queues
     channels = nic.channels
     allowed = parameters.dedicated_allowed or placement.mode == "dedicated"
     if channels is None or nic.driver not in DRIVERS_WITH_CHANNELS or not allowed:

@@ -112,6 +112,18 @@ def test_each_active_receive_queue_gets_its_own_core(tmp_path, driver, control, 
     assert f"/proc/irq/{other[0]}/smp_affinity" not in masks
 
 
+@pytest.mark.parametrize(("driver", "channels"), [("mlx5_core", None), ("other", (4, 8))])
+def test_queue_directories_beyond_the_channel_count_are_not_queues(tmp_path, driver, channels):
+    fake_host = Machine(str(tmp_path), 8)
+    fake_host.topology([0b10001 << core for core in range(4)])
+    irqs = [fake_host.irq(f"PCI-MSI {n}-edge mlx5_comp{n}@pci") for n in range(8)]
+    fake_host.nic("eth0", f"{PCI}/0000:00:04.0", driver, irqs=irqs, rx=8, tx=4, channels=channels)
+    plan = plan_of(fake_host.finish().kernel(), ["net"], everything(mode="mq"))
+    masks = values(plan, "smp_affinity")
+    assert [masks[f"/proc/irq/{irq}/smp_affinity"] for irq in irqs[:4]] == ["1", "2", "4", "8"]
+    assert list(values(plan, "rps_cpus").values()) == ["ff"] * 4
+
+
 @pytest.mark.parametrize(
     ("mode", "cpu_set"), [(None, None), ("sq", None), ("dedicated", None), ("sq-split", 0xFF)]
 )
