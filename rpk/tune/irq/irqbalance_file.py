@@ -20,7 +20,7 @@ def banned(text: str, key: str) -> set[int]:
 
 
 def ban(text: str, key: str, irqs: Iterable[int]) -> str:
-    """Return the file with `--banirq=N` added for each IRQ that is not yet banned. Raises OptionsUnclear."""
+    """Return the file with `--banirq=N` added for each IRQ that is not yet banned. Raises AmbiguousOptions."""
     missing = sorted(set(irqs) - banned(text, key))
     if not missing:
         return text

@@ -128,7 +128,7 @@ def _boot_options(facts: HostFacts) -> Proposal | None:
 
 
 def _grub_settings(facts: HostFacts, defaults: str, options: list[str]) -> tuple[str, str]:
-    """Return the path and new text of the GRUB settings file with the highest precedence. Raises CmdlineUnclear."""
+    """Return the path and new text of the GRUB settings file with the highest precedence. Raises AmbiguousCmdline."""
     drop_ins = {
         path: file.text
         for path, file in sorted(facts.files.items())
