@@ -13,6 +13,7 @@ from rpk.tune.actions import Comparison, canonical
 from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.parameters import BROKER_UNIT
+from rpk.tune.tuners.disk_write_cache import needs_no_flush
 
 FREE_GIB_MIN = 10
 FILE_SYSTEM = "xfs"
@@ -163,7 +164,9 @@ def _target(facts: HostFacts, source: str, problem: str | None) -> list[Row]:
         ),
     ]
     if facts.machine.cloud == "gcp":
-        caches = {disk.name: disk.write_cache for disk in disks if disk.write_cache is not None}
+        caches = {
+            disk.name: disk.write_cache for disk in disks if disk.write_cache and needs_no_flush(facts, disk)
+        }
         rows.append(
             boolean(
                 "write_cache",

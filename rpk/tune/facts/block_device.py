@@ -33,6 +33,7 @@ class Disk:
     controllers: tuple[str, ...]
     irqs: tuple[int, ...]
     numa_node: int | None
+    model: str = ""
 
     @property
     def nvme(self) -> bool:
@@ -196,4 +197,5 @@ def probe_disk(host: HostReader, path: str, irqs: Sequence[int]) -> Disk:
         controllers=tuple(controllers),
         irqs=tuple(irqs),
         numa_node=node if node is not None and node >= 0 else None,
+        model=(host.read(f"{path}/device/model") or "").strip(),
     )

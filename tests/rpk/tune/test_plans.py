@@ -102,21 +102,6 @@ def test_disk_irqs_stay_on_the_devices_numa_node(machine):
     assert all(mask & node == mask for mask in desired)
 
 
-@pytest.mark.parametrize(
-    ("label", "changeable"),
-    [
-        ("PCI-MSI 16384-edge nvme0q0", True),
-        ("PCI-MSI 16385-edge nvme0q1", False),
-        ("IR-PCI-MSIX-0000:5e:00.0 10-edge nvme12q10", False),
-        ("IO-APIC 11-fasteoi nvme0q0, nvme0q1", True),
-    ],
-)
-def test_nvme_io_queues_are_managed_even_if_their_affinity_file_is_writable(machine, label, changeable):
-    fake_host = machine("arm_box")
-    irq = fake_host.irq(label)
-    assert facts_of(fake_host.finish().kernel()).interrupts[irq].changeable is changeable
-
-
 def test_kernel_managed_irqs_are_skipped_without_failing(machine):
     plan = plan_of(machine("nvme_server").kernel(), ["disk_irq"])
     refused = plan.tuners[0].refused

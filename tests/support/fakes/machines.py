@@ -251,7 +251,7 @@ def ec2_ena(root, *, queues=4):
     return machine.finish()
 
 
-def gcp_virtio(root, *, live=4, queues=4):
+def gcp_virtio(root, *, live=4, queues=4, model="EphemeralDisk   "):
     """Build a GCP VM with the topology of `ec2_ena`, a virtio-scsi disk, and a virtio NIC that uses `live` of
     its `queues` interrupt pairs.
     """
@@ -267,7 +267,8 @@ def gcp_virtio(root, *, live=4, queues=4):
     machine.nic("eth0", device, "virtio_net", irqs=irqs, rx=live, tx=live, channels=(live, queues), msi=False)
     machine.file(f"{device}/modalias", "virtio:d00000001v00001AF4")
     scsi = [machine.irq(f"PCI-MSIX-0000:00:03.0 {n}-edge virtio0-req.{n}") for n in range(3)]
-    machine.disk("sda", f"{PCI}/0000:00:03.0/virtio0/host0/target0:0:1/0:0:1:0", "8:0", irqs=scsi)
+    disk = machine.disk("sda", f"{PCI}/0000:00:03.0/virtio0/host0/target0:0:1/0:0:1:0", "8:0", irqs=scsi)
+    machine.file(f"{disk}/device/model", model)
     machine.mount("/", "8:0", "xfs", "/dev/sda")
     machine.file("/sys/class/dmi/id/sys_vendor", "Google")
     machine.file("/sys/class/dmi/id/product_name", "Google Compute Engine")
