@@ -13,7 +13,7 @@ import fcntl
 import json
 import os
 import zlib
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any
@@ -23,6 +23,7 @@ from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune.actions import Action, WriteValue
+from rpk.tune.facts.interrupts import MANAGED_FILE, managed_line, probe_interrupts
 from rpk.tune.plan import Step
 from rpk.tune.records import RecordError, from_record, to_record
 
@@ -66,6 +67,7 @@ class Journal:
     """
 
     def __init__(self, host: HostWriter) -> None:
+        self._host = host
         self._path = host.at(FILE)
         self._descriptor = -1
         self._next = 1
@@ -138,9 +140,9 @@ class Journal:
         self._open()
 
     def _remove_if_empty(self) -> None:
-        """Remove the journal, and the directories created for it, if nothing is left to revert."""
+        """Remove the journal, and the directories created for it, if nothing is left to revert or remember."""
         lines = _parse(self._data())[0]
-        if entries_of(lines):
+        if entries_of(lines) or self._host.exists(MANAGED_FILE):
             return
         os.unlink(self._path)
         created = [path for line in lines if line["what"] == "start" for path in line["made"]]
@@ -177,6 +179,20 @@ class Journal:
     def dropped(self, ids: Sequence[int]) -> None:
         """Record that these steps need no revert, because they were reverted or never happened."""
         self._append([{"what": "undone", "id": each} for each in ids])
+
+    def remember_managed(self, boot_id: str, paths: Collection[str]) -> None:
+        """Record that the kernel refused these IRQ affinity files, so that no plan or check of this boot demands them."""
+        lines = (
+            managed_line(boot_id, each.number, each.label) + "\n"
+            for each in probe_interrupts(self._host).values()
+            if each.path in paths or not each.changeable
+        )
+        files.write_text(self._host.at(MANAGED_FILE), "".join(lines), mode=0o644)
+
+    def forget_managed(self) -> None:
+        """Delete what `remember_managed` recorded."""
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self._host.at(MANAGED_FILE))
 
     def _sync(self) -> None:
         try:

@@ -106,6 +106,8 @@ def command(
         undone = undo.revert(
             host, journal, boot_id, names=requested, forced=force, timeout_s=run.timeout_s(COMMAND_S)
         )
+        if not journal.entries():
+            journal.forget_managed()
     results = [_item(each) for each in undone]
     rows = [{**item.fields, "name": item.name} for item in results]
     run.out.document(

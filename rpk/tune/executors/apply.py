@@ -47,6 +47,8 @@ def apply_plan(
                 continue
             done.append(apply_step(host, step, step_id, journal, timeout_s=timeout_s))
         results.append(TunerResult(plan=tuner, steps=tuple(done)))
+    if managed := {each.step.action.target for result in results for each in result.steps if each.excused}:
+        journal.remember_managed(plan.boot_id, managed)
     return results
 
 

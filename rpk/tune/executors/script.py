@@ -28,6 +28,8 @@ failed=0
 
 fail() {{ echo "failed: $*" >&2; failed=$((failed + 1)); }}
 put() {{ printf '%s\\n' "$2" > "$root$1" || fail "$1 = $2"; }}
+affinity() {{ if [ -w "$root$1" ]; then printf '%s\\n' "$2" 2>/dev/null > "$root$1" \\
+  || echo "skipped: $1 is managed by the kernel" >&2; else fail "$1 = $2"; fi; }}
 file() {{ printf '%s' "$3" > "$root$1.rpk-tune" && chmod "$2" "$root$1.rpk-tune" \\
   && mv -f "$root$1.rpk-tune" "$root$1" || fail "$1"; }}
 remove() {{ rm -f "$root$1" || fail "remove $1"; }}
@@ -70,7 +72,8 @@ def _lines(action: Action, *, undo: bool = False) -> str:
     comment = f"# {_plain(action.why)}\n" if action.why and not undo else ""
     match action:
         case WriteValue():
-            text = f"put {quote(action.path)} {quote(action.new)}\n"
+            verb = "affinity" if action.path.startswith("/proc/irq/") else "put"
+            text = f"{verb} {quote(action.path)} {quote(action.new)}\n"
         case WriteFile():
             if action.new is None:
                 text = f"remove {quote(action.path)}\n"

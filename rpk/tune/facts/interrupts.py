@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 from rpk.system.host import HostReader
 from rpk.tune.irq.masks import parse_mask
 
-_MANAGED = re.compile(r"[^,]* nvme\d+q[1-9]\d*")
-"""Labels of NVMe I/O queues with a vector of their own, whose affinity the kernel manages.
+MANAGED_FILE = "/var/lib/rpk/tune/managed-irqs"
+"""The interrupts whose affinity the kernel refused to change, as lines of `managed_line`. The journal writes it.
 
-Recent kernels make their smp_affinity read-only. Older ones, such as 6.1, only fail the write with EIO.
+Before Linux 6.12, only a write shows that an interrupt is managed. Unlike the journal, the file is readable without root.
 """
 
 
@@ -71,16 +70,24 @@ def parse_interrupts(text: str) -> dict[int, str]:
 
 def probe_interrupts(host: HostReader) -> dict[int, Interrupt]:
     """Return every interrupt that has a number."""
+    managed = set((host.read(MANAGED_FILE) or "").splitlines())
+    boot_id = host.read("/proc/sys/kernel/random/boot_id") or ""
     return {
         number: Interrupt(
             number=number,
             label=label,
             affinity=_mask(host, f"/proc/irq/{number}/smp_affinity"),
             effective=_mask(host, f"/proc/irq/{number}/effective_affinity"),
-            changeable=host.writable(f"/proc/irq/{number}/smp_affinity") and not _MANAGED.fullmatch(label),
+            changeable=host.writable(f"/proc/irq/{number}/smp_affinity")
+            and managed_line(boot_id, number, label) not in managed,
         )
         for number, label in sorted(parse_interrupts(host.read("/proc/interrupts") or "").items())
     }
+
+
+def managed_line(boot_id: str, number: int, label: str) -> str:
+    """Identify an interrupt in MANAGED_FILE. Its number is reused after a reboot, or when a driver is reloaded."""
+    return f"{boot_id} {number} {label}".strip()
 
 
 def _mask(host: HostReader, path: str) -> int | None:

@@ -4,7 +4,7 @@ import pytest
 
 from rpk.tune.actions import SetChannels, WriteFile
 from rpk.tune.irq.masks import parse_mask
-from tests.rpk.tune.conftest import everything, facts_of, plan_of, values
+from tests.rpk.tune.conftest import everything, plan_of, values
 
 
 def nic_masks(plan, machine, word):
@@ -177,6 +177,22 @@ def test_clock_sources(machine):
     assert arm.is_optional
     azure = plan_of(machine("azure").kernel(), ["clocksource"]).tuners[0]
     assert "not available" in azure.unsupported
+
+
+@pytest.mark.parametrize(
+    ("model", "is_local"),
+    [
+        ("nvme_card", True),
+        ("nvme_card1", True),
+        ("nvme_card-pd", False),
+        ("PersistentDisk", False),
+        ("", False),
+    ],
+)
+def test_flushes_are_disabled_only_on_local_ssds(machine, model, is_local):
+    (tuner,) = plan_of(machine("gcp_virtio", model=model).kernel(), ["disk_write_cache"]).tuners
+    assert len(tuner.steps) == is_local
+    assert tuner.unsupported == (None if is_local else "no disk is a Local SSD")
 
 
 def test_write_through_is_set_only_on_gcp_or_on_request(machine):
