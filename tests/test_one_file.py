@@ -5,6 +5,7 @@ Python.
 """
 
 import os
+import shutil
 import signal
 import subprocess
 import time
@@ -92,6 +93,16 @@ def test_start_recovers_from_a_kill_during_unpacking(program, home):
     assert [name[:5] for name in left(home)] == [".new."]
     assert run(program, home)[0] == 0
     assert [name[:5] for name in left(home)] == ["0.2.7"]
+
+
+@pytest.mark.parametrize("missing", ["flock", "tar", "gzip"])
+def test_each_missing_program_is_named(program, home, tmp_path, missing):
+    for name in {"flock", "tar", "gzip", "readlink", "mkdir", "chmod", "rm"} - {missing}:
+        (tmp_path / name).symlink_to(shutil.which(name))
+    variables = {"PATH": str(tmp_path), "RPK_UNPACK_DIR": str(home)}
+    done = subprocess.run([program], env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert done.stderr.startswith(f"error: rpk cannot be unpacked: {missing} is not installed\n")
 
 
 @pytest.mark.parametrize("damage", ["cut", "changed"])

@@ -41,7 +41,9 @@ clean() {
 
 unpack() {
     umask 022
-    command -v flock tar gzip >/dev/null || fail "flock, tar and gzip are needed" "install util-linux, tar and gzip"
+    for program in flock tar gzip; do
+        command -v "$program" >/dev/null || fail "$program is not installed" "install util-linux (for flock), tar and gzip"
+    done
     exec 9>"$1/.lock"
     flock 9
     [ -e "$1/$version/.done" ] && return
