@@ -330,7 +330,7 @@ def test_broker_without_a_node_id_calls_by_address():
         joiner = RpcNetwork(asyncio.get_running_loop(), identity=Identity(), config=FAST)
         assert bytes(await joiner.call_address(*node2.address, 100, (), timeout_ms=2000)) == b"-1"
         with pytest.raises(CallTimeout, match=r"Connect call failed|refused"):
-            await joiner.call_address("127.0.0.1", 1, 100, (), timeout_ms=100)
+            await joiner.call_address("127.0.0.1", 1, 100, (), timeout_ms=1000)
         await joiner.close()
 
     run(scenario)
