@@ -26,6 +26,16 @@ class _Frame:
 class Outbox:
     """The pending outgoing frame for each peer node. Loop thread only."""
 
+    __slots__ = (
+        "_frame_bytes_max",
+        "_frames",
+        "_network",
+        "dropped",
+        "incarnation",
+        "messages",
+        "sent_nodes",
+    )
+
     def __init__(self, network: Network, incarnation: int, frame_bytes_max: int) -> None:
         self._network = network
         self.incarnation = incarnation

@@ -23,13 +23,15 @@ def declared_attributes(text):
 
 
 def slots(text):
-    """Class name → names in __slots__, of a .py file."""
+    """Class name → names in __slots__, or the fields of a dataclass, of a .py file."""
     found = {}
     for node in ast.parse(text).body:
         if isinstance(node, ast.ClassDef):
             for statement in node.body:
                 if isinstance(statement, ast.Assign) and statement.targets[0].id == "__slots__":
                     found[node.name] = set(ast.literal_eval(statement.value))
+            if any(ast.unparse(each).startswith("dataclass") for each in node.decorator_list):
+                found[node.name] = {each.target.id for each in node.body if isinstance(each, ast.AnnAssign)}
     return found
 
 
