@@ -76,6 +76,8 @@ def command(
     empty_seed_starts_cluster, so that the cluster forms once all seeds are up. Without --self, the host must
     have exactly one private address.
 
+    Without --ips, the file keeps its seeds, with this host's new address in place of its old one.
+
     Asks for confirmation before replacing addresses or seeds that differ from the installed defaults.
 
     If --self is a host name, the broker listens on all interfaces and advertises the name, so its IP address
@@ -91,6 +93,8 @@ def command(
             f"--ips {' '.join(ips)!r} contains no address",
             hint="omit --ips to create a single-host cluster that other brokers can join later",
         )
+    if ips is None:
+        seeds = _kept_seeds(file, advertised(advertised_rpc, host_address, RPC_PORT, "--advertised-rpc"))
     before = {key: file.get(key) for key in WRITTEN_KEYS}
     if file.get("redpanda.data_directory") is None:
         file.set("redpanda.data_directory", DATA_DIRECTORY)
@@ -108,7 +112,7 @@ def command(
         "redpanda.advertised_rpc_api", advertised(advertised_rpc, host_address, RPC_PORT, "--advertised-rpc")
     )
     file.set("redpanda.seed_servers", [{"host": seed} for seed in seeds])
-    if seeds:
+    if ips:
         file.set("redpanda.empty_seed_starts_cluster", value=False)
     check(file)
     edited = [key for key, old in before.items() if old != file.get(key) and not is_packaged_default(old)]
@@ -120,6 +124,20 @@ def command(
         file.save()
     addresses = [f"{seed['address']}:{seed['port']}" for seed in seeds]
     run.out.done(f"Wrote {file.path} for {host_address}.", silent=True, address=host_address, seeds=addresses)
+
+
+def _kept_seeds(file: NodeFile, own: dict[str, object]) -> list[dict[str, object]]:
+    """Return the file's seeds, with `own` in place of this host's previous RPC address."""
+
+    def endpoint(entry: object) -> dict[str, object]:
+        inner = entry.get("host", entry) if isinstance(entry, Mapping) else None
+        port = inner.get("port") if isinstance(inner, Mapping) else None
+        return {"address": listener_host(inner), "port": port or RPC_PORT}
+
+    previous = [endpoint(file.get(f"redpanda.{key}")) for key in ("advertised_rpc_api", "rpc_server")]
+    entries = file.get("redpanda.seed_servers")
+    seeds = map(endpoint, entries if isinstance(entries, list) else ())
+    return [own if seed in previous else seed for seed in seeds if seed["address"]]
 
 
 def is_packaged_default(value: object) -> bool:

@@ -136,6 +136,13 @@ def test_bootstrap_writes_a_file_that_set_and_print_understand(invoke, home):
     assert path.read_text() == before
 
 
+def test_bootstrap_with_a_new_address_keeps_the_seeds(invoke, home):
+    words = ("redpanda", "config", "bootstrap", "--config", home / "new.yaml", "--yes", "--format", "json")
+    assert invoke(*words, "--self", "10.0.0.1", "--ips", "10.0.0.1,10.0.0.2:4000").status == 0
+    moved = invoke(*words, "--self", "10.0.0.7")
+    assert json.loads(moved.stdout)["seeds"] == ["10.0.0.7:33145", "10.0.0.2:4000"]
+
+
 def test_bootstrap_requires_confirmation_to_replace_custom_values(invoke, home):
     path = home / "redpanda.yaml"
     path.write_text(
