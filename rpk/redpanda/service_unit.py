@@ -37,6 +37,8 @@ def unit_text(*, program: Sequence[str], config: str, user: str, data_directory:
 Description=Message broker with the Kafka API
 Wants=network-online.target
 After=network-online.target local-fs.target time-sync.target rpk-tune.service
+# These would overwrite what the tuners set.
+After=tuned.service irqbalance.service
 RequiresMountsFor={unit_word(data_directory)}
 # Keep retrying: an address, a port or a disk may become available later.
 StartLimitIntervalSec=0
