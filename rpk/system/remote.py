@@ -8,18 +8,23 @@ import re
 import shlex
 import shutil
 import subprocess
+import tempfile
 import threading
-from collections.abc import Iterator, Sequence
+import weakref
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 
 from rpk.out.errors import OperationFailed, TransientError, UsageError
 
 CONNECT_S = 10
+IDLE_S = 60
+"""How long an unused connection stays open, also after this process is killed."""
 HOLD_S = 40.0
 """How long a script of `Remote.holding` may take."""
 FAILED = 255
 """The exit status with which ssh reports its own failure. Any other status is the script's."""
 LOCK = """
+command -v flock >/dev/null || { printf 'error: flock is not installed\\nhint: install util-linux\\n' >&2; exit 1; }
 # Wait briefly: the lock of a killed process is released when its connection closes.
 exec 9>>/run/rpk.lock && flock -w 10 9 || {
     echo 'error: another rpk process is modifying the servers' >&2
@@ -30,6 +35,8 @@ exec 9>>/run/rpk.lock && flock -w 10 9 || {
 LOCAL = "localhost"
 _OUTPUT_START = "-- rpk output --"
 """Separates a script's output from text that the host's shell start-up files print."""
+_SOCKET_PARENT_MAX = 55
+"""The longest directory that leaves room for ssh's control socket in a socket address of 104 bytes."""
 _SUDO_WARNING = "sudo: unable to resolve host"
 _SSH_HINTS = (
     (
@@ -47,6 +54,40 @@ _NAME = re.compile(r"([\w.-]+@)?[\w\[][\w.:\]%-]*", re.ASCII)
 _ADDRESS = re.compile(r"[\w:][\w.:%-]*", re.ASCII)
 
 
+class _Connection:
+    """The one SSH connection that all scripts on a host share, since firewalls limit the rate of new ones."""
+
+    def __init__(self, ssh: Sequence[str], name: str) -> None:
+        self._ssh, self._name = ssh, name
+        self._lock = threading.Lock()
+        self._sharing: list[str] = []
+
+    def command(self) -> list[str]:
+        """Return the ssh command line to which a remote command is appended. The first one to run connects."""
+        with self._lock:
+            self._sharing = self._sharing or self._share()
+        return [*self._ssh, *self._sharing, "--", self._name]
+
+    def _share(self) -> list[str]:
+        # The user's open connection may have needed a second factor, which a new one cannot ask for.
+        if os.path.exists(_settings(_evaluate(self._ssh, self._name).stdout).get("controlpath", "")):
+            return ["-o", "ControlMaster=no"]
+        is_short = len(tempfile.gettempdir()) <= _SOCKET_PARENT_MAX
+        directory = tempfile.mkdtemp(prefix="rpk-ssh-", dir=None if is_short else "/tmp")
+        path = os.path.join(directory, "socket")
+        weakref.finalize(self, _disconnect, [*self._ssh, "-S", path, "-O", "exit", "--", self._name], path)
+        return ["-S", path, "-o", "ControlMaster=auto", "-o", f"ControlPersist={IDLE_S}"]
+
+
+def _disconnect(command: Sequence[str], socket_path: str) -> None:
+    if os.path.exists(socket_path):
+        with suppress(OSError, subprocess.TimeoutExpired):
+            subprocess.run(
+                command, stdin=subprocess.DEVNULL, capture_output=True, timeout=CONNECT_S, check=False
+            )
+    shutil.rmtree(os.path.dirname(socket_path), ignore_errors=True)
+
+
 class Remote:
     """A host that is reached over SSH. `name` is passed to ssh; other hosts connect to `address`."""
 
@@ -55,7 +96,7 @@ class Remote:
         self.address = address
         self.is_explicit = is_explicit
         """Whether the user gave the address. Otherwise it is a default, such as the one that ssh connects to."""
-        self._options = options
+        self._connection = _Connection(options, name)
 
     def at(self, address: str) -> Remote:
         """Return the same host with another address for the other hosts."""
@@ -63,12 +104,21 @@ class Remote:
         host.address = address
         return host
 
-    def run(self, script: str, *, timeout_s: float, file: str | None = None, stdin: str = "") -> str:
+    def run(
+        self,
+        script: str,
+        *,
+        timeout_s: float,
+        file: str | None = None,
+        stdin: str = "",
+        warn: Callable[[str], object] | None = None,
+    ) -> str:
         """Run a shell script as root, with sudo if necessary, and return its stdout.
 
         The script reads the local `file`, or else the text `stdin`. Pass secrets that way: the script itself is
-        visible in the process list. Raises OperationFailed if the script fails, and TransientError if the host is
-        unreachable or the timeout expires.
+        visible in the process list. `warn` receives each warning that rpk prints in the script.
+
+        Raises OperationFailed if the script fails, and TransientError if the host is unreachable or the timeout expires.
         """
         line = self._line(f"echo '{_OUTPUT_START}'\n{script}")
         try:
@@ -85,8 +135,12 @@ class Remote:
             raise TransientError(f"{self.name}: timed out after {timeout_s:g} s") from error
         except OSError as error:
             raise _no_ssh(error) from error
+        stderr = done.stderr.decode(errors="replace")
+        if warn:
+            for warning in re.findall(r"^warning: (.*)", stderr, re.MULTILINE):
+                warn(warning)
         if done.returncode:
-            raise self._failure(done.returncode, done.stderr.decode(errors="replace"))
+            raise self._failure(done.returncode, stderr)
         return done.stdout.decode(errors="replace").partition(f"{_OUTPUT_START}\n")[2]
 
     def locked(self) -> AbstractContextManager[None]:
@@ -126,7 +180,7 @@ class Remote:
     def _line(self, script: str) -> list[str]:
         # The login shell may be tcsh or fish, which treat these characters specially even in single quotes.
         escaped = re.sub(r"[\n!'\\]", lambda match: f"\\0{ord(match[0]):03o}", _as_root(script))
-        return [*self._options, "--", self.name, f"""exec sh -c 'eval "$(printf %b "$1")"' sh '{escaped}'"""]
+        return [*self._connection.command(), f"""exec sh -c 'eval "$(printf %b "$1")"' sh '{escaped}'"""]
 
     def _failure(self, status: int, stderr: str) -> OperationFailed | TransientError:
         # sudo warns about a host name that is missing from /etc/hosts, but runs the script.
@@ -180,8 +234,6 @@ def remotes(entries: Sequence[str], config: str | None) -> list[Remote]:
     """
     options = ["ssh", *(("-F", config) if config else ())]
     options += ["-o", "BatchMode=yes", "-o", f"ConnectTimeout={CONNECT_S}", "-o", "ServerAliveInterval=10"]
-    # A control master that stays in the background would keep the pipes open, so the command would never end.
-    options += ["-o", "ControlMaster=no"]
     # Settings for interactive sessions would replace the script, corrupt its input or occupy local ports.
     options += ["-o", "RemoteCommand=none", "-o", "RequestTTY=no", "-o", "ClearAllForwardings=yes"]
     words = [part.strip() for each in entries for part in each.split(",")]
@@ -214,10 +266,10 @@ def _no_ssh(error: OSError) -> OperationFailed:
     return OperationFailed("cannot run ssh", cause=str(error), hint="install openssh-client")
 
 
-def _address(options: Sequence[str], name: str) -> str:
-    """Return the HostName that ssh_config(5) gives for `name`, or the name itself."""
+def _evaluate(options: Sequence[str], name: str) -> subprocess.CompletedProcess[str]:
+    """Let ssh print its configuration for `name`, without connecting."""
     try:
-        done = subprocess.run(
+        return subprocess.run(
             [*options, "-G", "--", name],
             capture_output=True,
             text=True,
@@ -226,7 +278,15 @@ def _address(options: Sequence[str], name: str) -> str:
         )
     except OSError as error:
         raise _no_ssh(error) from error
+
+
+def _settings(text: str) -> dict[str, str]:
+    return dict(line.split(" ", 1) for line in text.splitlines() if " " in line)
+
+
+def _address(options: Sequence[str], name: str) -> str:
+    """Return the HostName that ssh_config(5) gives for `name`, or the name itself."""
+    done = _evaluate(options, name)
     if done.returncode:
         raise UsageError(f"ssh rejected the host {name}", cause=done.stderr.strip().split("\n")[0])
-    known = dict(line.split(" ", 1) for line in done.stdout.splitlines() if " " in line)
-    return known.get("hostname", name.rpartition("@")[2])
+    return _settings(done.stdout).get("hostname", name.rpartition("@")[2])
