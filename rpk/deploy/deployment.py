@@ -13,7 +13,7 @@ from rpk.config.run import Run
 from rpk.deploy import inventory, preflight, readiness, release, rolling, servers
 from rpk.deploy.addresses import has_lost_address
 from rpk.deploy.cluster_setup import ClusterSetup
-from rpk.deploy.host_setup import HostSetup
+from rpk.deploy.host_setup import HostSetup, wait_active
 from rpk.deploy.options import Options
 from rpk.deploy.plan import ADMINISTRATOR, REPLICAS, Plan, first_properties, make_plan
 from rpk.deploy.release import Release
@@ -35,7 +35,10 @@ def checked_plan(
     """Inspect the hosts and their network without changing them, print the warnings, and return the plan."""
     inspected = stages.do("reach the servers", lambda: servers.inspect_all(hosts, options.data_directory))
     plan = make_plan(inspected, chosen, options)
-    for warning in (*plan.warnings, *stages.do("check the network", lambda: preflight.check(plan, options))):
+    for warning in (
+        *plan.warnings,
+        *stages.do("check the network", lambda: preflight.check(plan, chosen, options)),
+    ):
         run.out.warning(warning)
     return plan
 
@@ -109,6 +112,21 @@ class Deployment:
     def _run_on_hosts(self, hosts: Sequence[Server], act: Callable[[HostSetup], object]) -> None:
         run_on_all(map(self._host, hosts), act)
 
+    def _run_with_warnings(
+        self, hosts: Sequence[Server], act: Callable[[HostSetup, Callable[[str], object]], object]
+    ) -> None:
+        """Run `act` on the hosts, and print each warning once, with the hosts that gave it."""
+        warnings: dict[str, list[str]] = {server.name: [] for server in hosts}
+        try:
+            self._run_on_hosts(hosts, lambda host: act(host, warnings[host.server.name].append))
+        finally:
+            for text in dict.fromkeys(text for texts in warnings.values() for text in texts):
+                names = (name for name, texts in warnings.items() if text in texts)
+                self._run.out.warning(f"{', '.join(names)}: {text}")
+
+    def _wait_active(self, hosts: Sequence[Server]) -> None:
+        wait_active([self._host(server) for server in hosts], self._run.out.warning)
+
     def _setup_steps(self, hosts: Sequence[Server]) -> list[Step]:
         steps: list[Step] = []
         if lacking := [server for server in hosts if not server.has(self._release)]:
@@ -117,8 +135,8 @@ class Deployment:
             steps.append(("write redpanda.yaml", lambda: self._run_on_hosts(empty, self._configure)))
         return [
             *steps,
-            ("tune", lambda: self._run_on_hosts(hosts, self._tune)),
-            ("check", lambda: self._run_on_hosts(hosts, HostSetup.check)),
+            ("tune", lambda: self._run_with_warnings(hosts, self._tune)),
+            ("check", lambda: self._run_with_warnings(hosts, HostSetup.check)),
             ("start the brokers", lambda: self._start(hosts)),
         ]
 
@@ -130,8 +148,8 @@ class Deployment:
         if self.plan.creating:
             host.write_first_properties(first_properties(host.server, len(self.plan.hosts), self._options))
 
-    def _tune(self, host: HostSetup) -> None:
-        if reason := host.tune():
+    def _tune(self, host: HostSetup, warn: Callable[[str], object]) -> None:
+        if reason := host.tune(warn):
             self.not_tuned.append(host.server.name)
             self._run.out.warning(f"not tuned: {reason}")
 
@@ -139,7 +157,7 @@ class Deployment:
         is_joining = hosts is self.plan.joining
         variables = {server.address: self._first_start(is_joining=is_joining) for server in hosts}
         self._run_on_hosts(hosts, lambda host: host.start(variables[host.server.address]))
-        self._run_on_hosts(hosts, HostSetup.wait_active)
+        self._wait_active(hosts)
         if is_joining:
             self.cluster.add_hosts([server.client_address for server in hosts])
 
@@ -168,14 +186,14 @@ class Deployment:
         settled = [each for each in plan.members if each not in serving]
         self._run_on_hosts([each for each in plan.moving if each in settled], HostSetup.change_addresses)
         self._run_on_hosts(plan.stopped, lambda host: host.start({}))
-        self._run_on_hosts(settled, HostSetup.wait_active)
+        self._wait_active(settled)
         for server in serving:
             if settled and not self._first_user:
                 others = self._cluster_at(settled)
                 others.connect()
                 rolling.prepare(others.run, readiness.HEALTHY_S)
             self._host(server).change_addresses()
-            self._host(server).wait_active()
+            self._wait_active([server])
             settled.append(server)
 
     def _secure(self) -> None:

@@ -5,21 +5,36 @@ from __future__ import annotations
 import json
 import os
 import shlex
-from collections.abc import Collection, Mapping, Sequence
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from rpk.deploy.addresses import listener_changes
-from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, JOIN_SECRET, REMOVED, UNFINISHED, Server, seed_host
+from rpk.deploy.servers import (
+    CONFIG,
+    FIRST_PROPERTIES,
+    JOIN_SECRET,
+    REMOVED,
+    UNFINISHED,
+    Server,
+    run_on_all,
+    seed_host,
+)
 from rpk.out.errors import OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import bind_address
 from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
 from rpk.system.accounts import LOST_AND_FOUND
+from rpk.tune.checks.row import WARNING
 
 STEP_S = 120.0
 START_S = 180.0
 DELETE_S = 1800.0
 POLL_S = 0.2
 FAILED_STARTS_MAX = 2
+ROUND_S = 3
+SLOW_START_S = 20.0
+SUDO_LINK = "/usr/sbin/rpk"
+"""In the secure_path of RHEL's sudo, which lacks /usr/local/bin. /usr/bin/rpk belongs to the package."""
 
 
 class HostSetup:
@@ -29,7 +44,8 @@ class HostSetup:
         """`program` is the path of rpk on the host."""
         self.server = server
         self._host = server.remote
-        self._rpk = f"{shlex.quote(program)} --no-input"
+        self._program = shlex.quote(program)
+        self._rpk = f"{self._program} --no-input"
         self._data = shlex.quote(server.data_directory)
 
     def stop(self) -> None:
@@ -101,17 +117,22 @@ class HostSetup:
         script = _write_stdin(FIRST_PROPERTIES, "644") if text else f"rm -f {FIRST_PROPERTIES}"
         self._host.run(script, timeout_s=STEP_S, stdin=text)
 
-    def tune(self) -> str | None:
+    def tune(self, warn: Callable[[str], object]) -> str | None:
         """Apply the enabled tuners. Return the reason if any of them could not be applied, as in a container."""
         try:
-            self._host.run(f"{self._rpk} redpanda tune all --config {CONFIG}", timeout_s=STEP_S)
+            self._host.run(f"{self._rpk} redpanda tune all --config {CONFIG}", timeout_s=STEP_S, warn=warn)
         except OperationFailed as error:
             return error.message if error.cause is None else f"{error.message}: {error.cause}"
         return None
 
-    def check(self) -> None:
-        """Run the host checks, and raise if one would prevent the broker from starting."""
-        self._host.run(f"{self._rpk} redpanda check --config {CONFIG}", timeout_s=STEP_S)
+    def check(self, warn: Callable[[str], object]) -> None:
+        """Run the host checks. Raise if one would prevent the broker from starting, and `warn` of the others."""
+        command = f"{self._rpk} redpanda check --config {CONFIG}"
+        # After a failure, the second run prints the error as text.
+        script = f"{command} --format json 2>/dev/null || {{ {command} >/dev/null; exit 1; }}"
+        for row in json.loads(self._host.run(script, timeout_s=STEP_S) or "{}").get("checks", ()):
+            if row["passed"] is False and row["severity"] == WARNING:
+                warn(f"{row['condition']}: {row['current']}, expected {row['required']}; {row['fix']}")
 
     def start(self, first_start: Mapping[str, str]) -> None:
         """Install and start the service, with the given variables in the broker's environment."""
@@ -125,22 +146,32 @@ class HostSetup:
                 "systemctl daemon-reload",
             ]
         commands.append(f"{self._rpk} redpanda service install --now --config {CONFIG}")
+        commands.append(
+            f"{{ ! sudo -n sh -c '! command -v rpk' || ln -s {self._program} {SUDO_LINK} || true; }} >/dev/null 2>&1"
+        )
         variables = "".join(f"{name}={value}\n" for name, value in first_start.items())
         self._host.run(" &&\n".join(commands), timeout_s=STEP_S, stdin=variables)
 
-    def wait_active(self) -> None:
-        """Wait until the broker is ready; raise the service's status on failure or timeout."""
+    def poll(self) -> tuple[str, int]:
+        """Wait briefly for the broker to be ready or to fail. Return the service's state and its number of restarts."""
         script = f"""
-end=$(($(date +%s) + {START_S:.0f}))
-restarts() {{ systemctl show --property NRestarts --value redpanda; }}
-limit=$(($(restarts) + {FAILED_STARTS_MAX}))
+end=$(($(date +%s) + {ROUND_S}))
 while state=$(systemctl is-active redpanda); [ "$state" != active ] && [ "$state" != failed ]; do
-    [ "$(date +%s)" -lt $end ] && [ "$(restarts)" -lt $limit ] || break
+    [ "$(date +%s)" -lt $end ] || break
     sleep {POLL_S}
 done
-[ "$state" = active ] || {{ {self._rpk} redpanda service status >/dev/null; exit 1; }}
+echo "$state $(systemctl show --property NRestarts --value redpanda)"
 """
-        self._host.run(script, timeout_s=START_S + STEP_S)
+        state, _, restarts = self._host.run(script, timeout_s=STEP_S).strip().partition(" ")
+        return state, int(restarts or 0)
+
+    def problem(self) -> OperationFailed | None:
+        """Return why the broker is not ready, with the cause from its log; None if it is ready."""
+        try:
+            self._host.run(f"{self._rpk} redpanda service status >/dev/null", timeout_s=STEP_S)
+        except OperationFailed as error:
+            return error
+        return None
 
     def forget_first_start(self) -> None:
         """Delete the password, CA key or join token of the first start."""
@@ -175,6 +206,28 @@ done
             f"rm -f {self._data}/cluster_members* {FIRST_PROPERTIES} {UNFINISHED} {CONFIG} {REMOVED}",
             timeout_s=DELETE_S,
         )
+
+
+def wait_active(hosts: Sequence[HostSetup], warn: Callable[[str], object]) -> None:
+    """Wait until all brokers are ready, and `warn` once of what the slow ones wait for.
+
+    Raises OperationFailed as soon as one fails: the others of a new cluster would wait for it until the timeout.
+    """
+    started_s, has_warned = time.monotonic(), False
+    first_restarts: dict[HostSetup, int] = {}
+    while hosts:
+        states = dict(zip(hosts, run_on_all(hosts, HostSetup.poll), strict=True))
+        hosts = [host for host in hosts if states[host][0] != "active"]
+        waited_s = time.monotonic() - started_s
+        for host in hosts:
+            state, restarts = states[host]
+            is_looping = restarts - first_restarts.setdefault(host, restarts) >= FAILED_STARTS_MAX
+            if (state == "failed" or is_looping or waited_s > START_S) and (error := host.problem()):
+                raise error
+        if waited_s > SLOW_START_S and not has_warned:
+            has_warned = True
+            for slow in filter(None, run_on_all(hosts, HostSetup.problem)):
+                warn(f"{slow.message} after {waited_s:.0f} s: {slow.cause or 'its log is empty'}")
 
 
 def _listeners(server: Server) -> dict[str, object]:

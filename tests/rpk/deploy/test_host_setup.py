@@ -1,0 +1,59 @@
+"""What the steps on a host report, with shell scripts in place of rpk and systemctl."""
+
+import json
+import os
+
+import pytest
+
+from rpk.deploy import host_setup
+from rpk.deploy.host_setup import HostSetup, wait_active
+from rpk.out.errors import OperationFailed
+from rpk.system.remote import Local
+from tests.rpk.deploy.hosts import server
+
+
+@pytest.fixture
+def host(home, monkeypatch):
+    """Returns a host whose rpk and systemctl are the given scripts."""
+    monkeypatch.setenv("PATH", f"{home}:{os.environ['PATH']}")
+    monkeypatch.setattr(host_setup, "ROUND_S", 0)
+
+    def make(rpk, systemctl=""):
+        for name, script in (("id", "echo 0"), ("fake-rpk", rpk), ("systemctl", systemctl)):
+            (home / name).write_text(f"#!/bin/sh\n{script}\n")
+            (home / name).chmod(0o755)
+        return HostSetup(server(remote=Local("10.0.0.1")), str(home / "fake-rpk"))
+
+    return make
+
+
+def test_the_warnings_of_tune_and_check_are_passed_on(host):
+    warnings = []
+    assert host("echo 'warning: TuneD undoes it' >&2").tune(warnings.append) is None
+    row = {"condition": "Swap", "current": "off", "required": "on", "severity": "warning", "fix": "swapon"}
+    checks = [row | {"passed": passed} for passed in (True, False, None)]
+    host(f"echo '{json.dumps({'checks': checks})}'").check(warnings.append)
+    assert warnings == ["TuneD undoes it", "Swap: off, expected on; swapon"]
+    with pytest.raises(OperationFailed, match="1 fatal finding"):
+        host("echo 'error: 1 fatal finding' >&2; exit 10").check(warnings.append)
+
+
+def test_a_failed_host_is_reported_while_the_others_wait_for_it(host, monkeypatch):
+    script = "echo 'error: the broker is failed' >&2; echo 'cause: bad key' >&2; exit 10"
+    failed = host(script, '[ "$1" = is-active ] && echo failed || echo 0')
+    waiting = HostSetup(server(remote=Local("10.0.0.2")), "false")
+    monkeypatch.setattr(waiting.server.remote, "run", lambda *_, **__: "activating 0")
+    with pytest.raises(OperationFailed, match="localhost: the broker is failed") as failure:
+        wait_active([waiting, failed], pytest.fail)
+    assert failure.value.cause == "bad key"
+
+
+def test_a_slow_host_says_what_it_waits_for(host, home, monkeypatch):
+    monkeypatch.setattr(host_setup, "SLOW_START_S", 0)
+    slow = host(
+        f"touch {home}/asked; echo 'cause: waiting for b' >&2; exit 10",
+        f'[ "$1" = is-active ] || exec echo 0; [ -e {home}/asked ] && echo active || echo activating',
+    )
+    warnings = []
+    wait_active([slow], warnings.append)
+    assert [each.rpartition(" s: ")[2] for each in warnings] == ["waiting for b"]
