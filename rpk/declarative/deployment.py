@@ -68,7 +68,7 @@ class HostPlan:
             with open_release(run, releases.fetch(run, section.release, ca_file), _KEY) as release:
                 plan = self._plan(inspected, release)
                 steps = list(self._steps(plan, release))
-            self.notes += [*plan.warnings, *(preflight.check(plan, self._options) if steps else ())]
+            self.notes += [*plan.warnings, *(preflight.check(plan, release, self._options) if steps else ())]
             self.steps = steps
         except RpkError as error:
             if self.cluster is None:

@@ -85,7 +85,11 @@ def _kept(server: Server) -> tuple[str, str]:
 
 def _requested(server: Server, options: Options) -> tuple[str, str]:
     private = public = server.address
-    if server.lacks(private):
+    # A name that the user chose for the brokers stays: the preflight checks test whether it routes back to the host.
+    is_public_name = (
+        not server.remote.is_explicit and server.resolved and all(map(server.lacks, server.resolved))
+    )
+    if server.lacks(private) or (is_public_name and server.main_ip_address):
         if server.remote.is_explicit or not server.main_ip_address:
             raise OperationFailed(
                 f"{private} is not an address of {server.name}",

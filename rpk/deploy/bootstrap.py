@@ -96,7 +96,7 @@ def command(
 ) -> None:
     """Deploy a tuned, secured cluster, or add hosts to it.
 
-    First checks the hosts' addresses, ports, clocks and firewalls. Then installs rpk on each host, writes
+    First checks the hosts' programs, disks, addresses, ports, clocks and firewalls. Then installs rpk on each host, writes
     redpanda.yaml, tunes the host, and starts the broker as a service, with the Schema Registry and the HTTP Proxy. A
     new cluster requires TLS and authentication from its first start; the credentials are saved in a new profile. The
     cluster is ready once it is healthy, every shard was reached, and a test record was written and read.

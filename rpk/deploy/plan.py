@@ -104,6 +104,8 @@ class Plan:
 
 def make_plan(inspected: Sequence[Server], release: Release, options: Options) -> Plan:
     """Assign each host its role. Raises OperationFailed if a host cannot be part of the cluster."""
+    unpacking = () if release.preparation else servers.UNPACKING_TOOLS
+    servers.require_tools((each for each in inspected if not each.is_member), (*servers.TOOLS, *unpacking))
     for server in inspected:
         servers.validate(server, release)
     warnings = [warning for server in inspected for warning in host_addresses.ignored(server, options)]

@@ -1,4 +1,4 @@
-"""Checks clocks, free ports and firewalls before a deployment changes anything.
+"""Checks resources, clocks, names, free ports and firewalls before a deployment changes anything.
 
 The hosts have no rpk yet. systemd-socket-activate(1) holds their ports open during the check, which distinguishes a
 firewall that rejects connections from a port that nobody listens on.
@@ -6,26 +6,35 @@ firewall that rejects connections from a port that nobody listens on.
 
 from __future__ import annotations
 
+import os
 import shlex
 import socket
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from rpk.config.endpoints import join_host_port
+from rpk.deploy import firewall_rules
 from rpk.deploy.addresses import is_loopback
 from rpk.deploy.host_ports import HostPorts, ports_of, spans
+from rpk.deploy.installation import DIRECTORY
 from rpk.deploy.options import Options
 from rpk.deploy.plan import Plan
-from rpk.deploy.servers import HOSTS_AT_ONCE, Listener, Server, enter_all
+from rpk.deploy.release import PROGRAM, Release
+from rpk.deploy.servers import FIRST_PROPERTIES, HOSTS_AT_ONCE, Listener, Server, enter_all
 from rpk.out.errors import OperationFailed
 from rpk.redpanda.config_bootstrap import bind_address, is_ip_address
+from rpk.redpanda.shard_count import SHARD_MEMORY_BYTES
 from rpk.security.rollout.begin import CLOCK_SKEW_S_MAX
 
 CLOCK_WARNING_S = 5.0
+GLIBC_MIN = (2, 28)
+DATA_FREE_KIB_MIN = 6 * 2**20
+"""The defaults of the ballast file and of storage_min_free_bytes, below which a broker rejects records."""
 CONNECT_S = 3
 CONNECTIONS_MAX = 200
 PROBE_S = 120.0
+_RESERVE = "storage_min_free_bytes"
 _WILDCARDS = ("*", "0.0.0.0", "::")
 _LISTEN = """
 systemd-socket-activate {flags} sleep {seconds} </dev/null >/dev/null 2>&1 &
@@ -74,20 +83,33 @@ class _Problem(NamedTuple):
     fix: str
 
 
-def check(plan: Plan, options: Options) -> list[str]:
+def check(plan: Plan, release: Release, options: Options) -> list[str]:
     """Raise OperationFailed with all problems of the first failing kind, or return warnings."""
     targets = [_target(server, ports_of(server, options)) for server in plan.hosts]
+    new = [*plan.creating, *plan.joining]
+    has_own_reserve = any(_RESERVE in each.first_properties for each in plan.hosts)
+    with_defaults = [each for each in plan.creating if each.config is None and not has_own_reserve]
     _raise(
         [
+            *(each for server in new for each in _resources(server, release)),
+            *_small_disks(with_defaults),
+            *_misresolved(plan.hosts),
             *_clocks(plan.hosts, CLOCK_SKEW_S_MAX),
             *(each for target in targets for each in _used_ports(target)),
         ]
     )
-    warnings = list(_clocks(plan.hosts, CLOCK_WARNING_S))
+    warnings = [
+        *_clocks(plan.hosts, CLOCK_WARNING_S),
+        *_oversubscribed(new, options.shards or 1),
+        *_small_disks(each for each in new if each not in with_defaults),
+    ]
 
     def needed(source: Server, target: _Target) -> list[int]:
         redeems_token = source in plan.joining and target.server in plan.members and not options.is_open
-        return [] if source is target.server else [*target.ports.rpc, *target.ports.admin[:redeems_token]]
+        if source is target.server:
+            # The shards of a host connect to each other at its advertised address.
+            return [*target.ports.rpc] if len(target.ports.rpc) > 1 else []
+        return [*target.ports.rpc, *target.ports.admin[:redeems_token]]
 
     def probe(source: Server) -> Failures:
         return _connect_from(
@@ -104,17 +126,21 @@ def check(plan: Plan, options: Options) -> list[str]:
     between: list[_Blocked] = []
     outside: list[_Blocked] = []
     optional: list[_Blocked] = []
+    looped: list[_Problem] = []
     for target in targets:
         server, ports = target.server, target.ports
         for source, failures in results:
             if blocked := target.blocked(server.address, ports.all, failures):
-                between.append(_Blocked(source, server, target.describe(blocked)))
+                if source is server:
+                    looped.append(_unreachable_from_itself(server, target.describe(blocked)))
+                else:
+                    between.append(_Blocked(source, server, target.describe(blocked)))
         if blocked := target.blocked(server.client_address, ports.all, own):
             (optional if blocked <= set(ports.http) else outside).append(
                 _Blocked(None, server, target.describe(blocked))
             )
     warnings += _firewalls(optional)
-    problems = [*_firewalls(between), *_firewalls(outside)]
+    problems = [*looped, *_firewalls(between), *_firewalls(outside)]
     _raise(
         problems,
         "Check cloud security groups too. To use other addresses, see --hosts and --public-addresses",
@@ -140,6 +166,74 @@ def _raise(problems: Sequence[_Problem], *advice: str) -> None:
             hint=". ".join(("; ".join(dict.fromkeys(each.fix for each in problems)), *advice)),
             name="PREFLIGHT_FAILED",
         )
+
+
+def _resources(server: Server, release: Release) -> Iterator[_Problem]:
+    """Yield what would stop the installation or the first start on a new host."""
+    name, programs = server.name, os.path.dirname(PROGRAM)
+    unused = {DIRECTORY, programs} if server.has(release) else {programs} if release.preparation else set()
+    for path in sorted(set(server.read_only) - unused):
+        yield _Problem(f"{path} on {name} is not writable", "mount its file system read-write")
+    for path in sorted({DIRECTORY, programs}.intersection(server.noexec) - unused):
+        yield _Problem(f"{path} on {name} is mounted noexec", "mount its file system with exec")
+    if server.glibc and server.glibc < GLIBC_MIN and not release.preparation:
+        version, needed = (".".join(map(str, each)) for each in (server.glibc, GLIBC_MIN))
+        yield _Problem(f"{name} has glibc {version}", f"use a distribution with glibc {needed} or later")
+    if server.foreign_unit:
+        yield _Problem(
+            f"{name} has {server.foreign_unit}, which rpk did not create",
+            "remove that service or its package",
+        )
+    if server.unwritable_data:
+        yield _Problem(
+            f"{server.unwritable_data} on {name} is not a writable directory", "correct it, or use --data-dir"
+        )
+
+
+def _small_disks(hosts: Iterable[Server]) -> Iterator[_Problem]:
+    for server in hosts:
+        if server.data_free_kib is not None and server.data_free_kib < DATA_FREE_KIB_MIN:
+            yield _Problem(
+                f"{server.name} has only {server.data_free_kib // 1024} MiB free for {server.data_directory}",
+                f"provide more than {DATA_FREE_KIB_MIN // 2**20} GiB, use --data-dir, or lower {_RESERVE} "
+                f"(for a new cluster, in {FIRST_PROPERTIES})",
+            )
+
+
+def _oversubscribed(hosts: Sequence[Server], shards: int) -> Iterator[_Problem]:
+    for server in hosts:
+        if 0 < server.memory_kib * 1024 < shards * SHARD_MEMORY_BYTES:
+            yield _Problem(
+                f"{server.name} has {server.memory_kib // 1024 // shards} MiB of memory per shard",
+                f"each needs {SHARD_MEMORY_BYTES // 2**20} MiB: add memory, or lower --shards",
+            )
+
+
+def _misresolved(hosts: Sequence[Server]) -> Iterator[_Problem]:
+    """Yield the names that lead to the wrong host, where a test connection would succeed too."""
+    for source in hosts:
+        for target in hosts:
+            found = source.peers.get(target.address)
+            if source is target or not found or is_ip_address(target.address):
+                continue
+            is_foreign = found not in target.ip_addresses and any(
+                found in each.ip_addresses for each in hosts
+            )
+            if is_foreign or is_loopback(found):
+                yield _Problem(
+                    f"{source.name} resolves {target.address} to {found}, which is not {target.name}",
+                    "correct DNS or /etc/hosts, or use --hosts HOST=ADDRESS",
+                )
+
+
+def _unreachable_from_itself(server: Server, ports: str) -> _Problem:
+    return _Problem(
+        f"{server.name} cannot reach itself at {server.address} on TCP port {ports}, as its shards must",
+        f"behind NAT, use --hosts {server.name}={server.main_ip_address or 'PRIVATE'} "
+        f"--public-addresses {server.name}={server.address}"
+        if any(map(server.lacks, server.resolved))
+        else f"on {server.name}, {firewall_rules.advice(server.firewall, [_ip_address(server)], ports)}",
+    )
 
 
 def _clocks(hosts: Sequence[Server], limit_s: float) -> Iterator[_Problem]:
@@ -175,14 +269,16 @@ def _firewalls(blocked: Sequence[_Blocked]) -> Iterator[_Problem]:
         targets = {
             each.target.name: each.target.address if sources else each.target.client_address for each in same
         }
-        rules = (
-            f"ufw allow proto tcp from {source} to any port {ports.replace('-', ':')}"
-            for source in sources.values() or ["CLIENT_NETWORK"]
+        firewalls = {each.target.name: each.target.firewall for each in same}
+        fixes = (
+            f"on {', '.join(name for name in targets if firewalls[name] == firewall)}, "
+            + firewall_rules.advice(firewall, [*sources.values()] or ["CLIENT_NETWORK"], ports)
+            for firewall in dict.fromkeys(firewalls.values())
         )
         yield _Problem(
             f"{'the other hosts' if sources.keys() & targets else ', '.join(sources) or 'this machine'} cannot reach "
             f"{', '.join(f'{name} at {address}' for name, address in targets.items())} on TCP port {ports}",
-            f"on {', '.join(targets)}, open them, for example with {' && '.join(rules)}",
+            "; ".join(fixes),
         )
 
 

@@ -17,7 +17,7 @@ from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
-from rpk.deploy.installation import LAUNCHER
+from rpk.deploy.installation import DIRECTORY, LAUNCHER
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
 from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
@@ -41,6 +41,9 @@ FIRST_USER_VARIABLE = "RP_BOOTSTRAP_USER"
 INSPECT_S = 30.0
 FREE_KIB_MIN = 1_000_000
 HOSTS_AT_ONCE = 16
+TOOLS = ("awk", "bash", "find", "findmnt", "flock", "getent", "grep", "ip", "sed", "sha256sum", "ss", "timeout", "useradd", "xargs")  # fmt: skip
+"""The programs that the scripts of a deployment run."""
+UNPACKING_TOOLS = ("gzip", "tar")
 # Each line of the output is KEY=VALUE. A key that is repeated has a list of values, such as the lines of a file.
 _INSPECT_HOST = f"""
 echo machine=$(uname -m)
@@ -60,7 +63,24 @@ pid=$(systemctl show --property MainPID --value redpanda 2>/dev/null)
 command -v systemd-socket-activate >/dev/null && echo holds_ports=yes
 echo runs=$(tr '\\0' '\\n' 2>/dev/null </proc/$pid/cmdline | head -n 1)
 echo free=$(df -Pk /opt | awk 'END {{ print $4 }}')
-for name in $names; do getent ahosts "$name" >/dev/null || echo unknown="$name"; done
+for name in $names; do
+    found=$(getent ahosts "$name") && echo "peer=$name ${{found%% *}}" || echo unknown="$name"
+done
+for tool in {" ".join((*TOOLS, *UNPACKING_TOOLS))}; do command -v $tool >/dev/null || echo missing=$tool; done
+echo libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)
+awk '$1 == "MemTotal:" {{ print "memory=" $2 }}' /proc/meminfo
+for path in {" ".join(service_unit.PACKAGED)}; do [ -e $path ] && echo foreign_unit=$path; done
+[ -e {service_unit.PATH} ] && ! grep -qF '{service_unit.HEAD}' {service_unit.PATH} && echo foreign_unit={service_unit.PATH}
+for path in {DIRECTORY} {os.path.dirname(PROGRAM)} {os.path.dirname(CONFIG)} {os.path.dirname(service_unit.PATH)}; do
+    at=$path; while [ ! -e $at ]; do at=$(dirname $at); done
+    [ -d $at ] && [ -w $at ] || echo read_only=$path
+    findmnt --noheadings --output OPTIONS --target $at 2>/dev/null | tail -n 1 | grep -qw noexec && echo noexec=$path
+done
+command -v firewall-cmd >/dev/null && systemctl --quiet is-active firewalld && echo firewall=firewalld
+grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf && echo firewall=ufw
+grep -qs . /proc/net/ip_tables_names && iptables -S INPUT 2>/dev/null | grep -qE 'DROP|REJECT' && echo firewall=iptables
+nft list chains 2>/dev/null | awk '$1 == "table" {{ table = $2 " " $3 }} $1 == "chain" {{ chain = $2 }}
+    /type filter hook input/ {{ print "firewall=" (chain == "INPUT" ? "iptables" : "nftables " table " " chain) }}'
 getent ahosts "$own" | awk '$2 == "STREAM" {{ print "resolved=" $1 }}'
 ip -o address show 2>/dev/null | awk '{{ sub("/.*", "", $4); print "ip=" $4 }}'
 device=$({{ ip route show default; ip -6 route show default; }} 2>/dev/null | sed -n '1s/.* \\(dev [^ ]*\\).*/\\1/p')
@@ -82,6 +102,9 @@ awk '{ print "secret=" $0 }' "$secret" 2>/dev/null
 findmnt --fstab --tab-file "$fstab" --list --noheadings --output TARGET 2>/dev/null | while read -r target; do
     case "$(readlink -m "$data")/" in "${target%/}"/*) mountpoint -q "$target" || echo "unmounted=$target" ;; esac
 done
+at=$(readlink -m "$data"); while [ ! -e "$at" ]; do at=$(dirname "$at"); done
+[ -d "$at" ] && [ -w "$at" ] || echo "unwritable=$at"
+echo free=$(df -Pk "$at" | awk 'END { print $4 }')
 true
 """
 
@@ -146,6 +169,22 @@ class Server:
     """How far the host's clock is at least ahead of this machine's; negative if it is behind."""
     can_hold_ports: bool = False
     """Whether the host has systemd-socket-activate(1)."""
+    peers: Mapping[str, str] = field(default_factory=dict)
+    """The IP address to which the host resolves each host's address."""
+    missing_tools: Sequence[str] = ()
+    glibc: tuple[int, ...] = ()
+    """The version of the C library; empty if it is not known."""
+    memory_kib: int = 0
+    foreign_unit: str = ""
+    """The path of a redpanda.service that rpk did not write; empty if there is none."""
+    read_only: Sequence[str] = ()
+    noexec: Sequence[str] = ()
+    """The directories of an installation that root cannot write to, and those in which no program can run."""
+    firewall: str = ""
+    """firewalld, ufw, iptables, or nftables and its input chain; empty if none was found."""
+    unwritable_data: str = ""
+    """The data directory or its closest existing parent, if root cannot create files in it."""
+    data_free_kib: int | None = None
     node_ids: frozenset[int] = frozenset()
     """The brokers in the data directory."""
     data_directory: str = DATA_DIRECTORY
@@ -299,6 +338,14 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
         cores=min(int(first.get("cores") or 0) or cpus, cpus),
         clock_offset_s=max(clock_s - time.time(), 0) or min(clock_s + 1 - sent_s, 0),
         can_hold_ports="holds_ports" in facts,
+        peers=dict(line.split(" ", 1) for line in facts.get("peer", ())),
+        missing_tools=facts.get("missing", ()),
+        glibc=tuple(map(int, re.findall(r"\d+", first.get("libc", ""))[:2])),
+        memory_kib=int(first.get("memory") or 0),
+        foreign_unit=first.get("foreign_unit", ""),
+        read_only=facts.get("read_only", ()),
+        noexec=facts.get("noexec", ()),
+        firewall=first.get("firewall", ""),
     )
 
 
@@ -348,6 +395,8 @@ def _with_data(server: Server, directory: str) -> Server:
         node_ids=frozenset(map(int, facts.get("node", ()))),
         join_secret="\n".join(facts.get("secret", ())),
         unmounted=facts.get("unmounted", [""])[0],
+        unwritable_data=facts.get("unwritable", [""])[0],
+        data_free_kib=int(free) if (free := facts.get("free", [""])[0]).isdigit() else None,
     )
 
 
@@ -358,6 +407,17 @@ def _facts(host: Remote, script: str, **variables: str) -> dict[str, list[str]]:
         key, _, value = line.partition("=")
         facts.setdefault(key, []).append(value)
     return facts
+
+
+def require_tools(hosts: Iterable[Server], tools: Sequence[str]) -> None:
+    """Raise OperationFailed, which names every host that lacks one of the programs."""
+    missing = {host.name: [tool for tool in tools if tool in host.missing_tools] for host in hosts}
+    if lacking := [f"{name} lacks {', '.join(names)}" for name, names in missing.items() if names]:
+        raise OperationFailed(
+            "; ".join(lacking),
+            hint="install these programs with the host's package manager",
+            name="PREFLIGHT_FAILED",
+        )
 
 
 def validate(server: Server, release: Release) -> None:
@@ -380,6 +440,8 @@ def validate(server: Server, release: Release) -> None:
         )
     if program is not None and not program.is_ours:
         raise OperationFailed(f"{name} has a different program at {path}", hint="move that file elsewhere")
+    if not server.has(release) and not release.preparation:
+        require_tools([server], UNPACKING_TOOLS)
     if server.unresolved_host:
         raise OperationFailed(
             f"{name} cannot resolve host {server.unresolved_host}",

@@ -31,14 +31,17 @@ def lan(request, tmp_path_factory):
     """A network of test servers, whose number is the test module's SERVERS."""
     if reason := servers.missing():
         pytest.skip(reason)
+    suites = getattr(request.module, "SUITES", (servers.SUITE,))
     try:
-        servers.debian()
+        for suite in suites:
+            servers.debian(suite=suite)
     except subprocess.CalledProcessError as error:
         pytest.skip(f"debootstrap failed: {error.stdout.decode()[-300:]}")
     network = servers.Servers(
         tmp_path_factory.mktemp("servers"),
         request.module.SERVERS,
         is_cloud=getattr(request.module, "IS_CLOUD", False),
+        suites=suites,
     )
     yield network
     network.close()

@@ -44,7 +44,7 @@ def test_network_problems_are_named_before_anything_changes(lan, admin):
     first, second = lan.servers[:2]
     closed = error()
     assert "server2 at 10.78.0.2, server3 at 10.78.0.3 on TCP port 33145,33155" in closed
-    assert "ufw allow proto tcp from 10.78.0.2 to any port 33145,33155" in closed
+    assert "allow TCP port 33145,33155 from 10.78.0.1, 10.78.0.2, 10.78.0.3" in closed
     for server in lan.servers:
         server.firewall(*DOCUMENTED_RULES)
     second.firewall("tcp dport 9102 reject with tcp reset", *DOCUMENTED_RULES)

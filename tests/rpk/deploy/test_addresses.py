@@ -3,7 +3,7 @@
 import pytest
 
 from rpk.client.members import reachable_hosts
-from rpk.deploy import addresses, preflight
+from rpk.deploy import addresses, firewall_rules, preflight
 from rpk.deploy.options import Options
 from rpk.deploy.plan import make_plan
 from rpk.deploy.servers import Listener
@@ -47,6 +47,53 @@ def test_a_host_behind_nat_gets_two_addresses():
         resolved(host(server, PUBLIC, is_explicit=True))
 
 
+def test_a_name_with_the_public_address_is_only_for_clients():
+    assert resolved(host(server, "a.test", resolved=[PUBLIC])) == ("10.0.0.1", "a.test")
+    for own in ("10.0.0.1", "127.0.1.1"):
+        assert resolved(host(server, "a.test", resolved=[own])) == ("a.test", "a.test")
+
+
+def test_a_host_with_several_shards_must_reach_itself(monkeypatch):
+    monkeypatch.setattr(preflight, "_connect", lambda _: {})
+    monkeypatch.setattr(preflight, "_connect_from", lambda _, endpoints: dict.fromkeys(endpoints, False))
+    plan = make_plan([host(server, "a.test", is_explicit=True, resolved=[PUBLIC])], RELEASE, Options())
+    assert preflight.check(plan, RELEASE, Options(shards=1)) == []
+    with pytest.raises(OperationFailed, match="cannot reach itself") as failure:
+        preflight.check(plan, RELEASE, Options(shards=2))
+    assert "--hosts host1=10.0.0.1 --public-addresses host1=a.test" in failure.value.hint
+
+
+@pytest.mark.parametrize(
+    ("state", "problem"),
+    [
+        ({"missing_tools": ["ss", "tar"]}, "host2 lacks ss, tar"),
+        ({"peers": {"a.test": "127.0.1.1"}}, "host2 resolves a.test to 127.0.1.1"),
+        ({"peers": {"a.test": "10.0.0.2"}, "ip_addresses": ["10.0.0.2"]}, "which is not host1"),
+        ({"glibc": (2, 17)}, "host2 has glibc 2.17"),
+        ({"data_free_kib": 2**20}, "host2 has only 1024 MiB free"),
+        ({"foreign_unit": "/lib/systemd/system/redpanda.service"}, "which rpk did not create"),
+    ],
+)
+def test_what_would_stop_the_deployment_is_found_first(state, problem):
+    hosts = [host(server, "a.test"), server(2, **state)]
+    with pytest.raises(OperationFailed, match=problem):
+        preflight.check(make_plan(hosts, RELEASE, Options()), RELEASE, Options())
+
+
+@pytest.mark.parametrize(
+    ("firewall", "rule"),
+    [
+        ("ufw", "ufw allow proto tcp from 10.0.0.2 to any port 9644,33145:33195"),
+        ("firewalld", "address=10.0.0.2 port port=33145-33195 protocol=tcp accept' && firewall-cmd --reload"),
+        ("iptables", "-s 10.0.0.2 -m multiport --dports 9644,33145:33195 -j ACCEPT"),
+        ("nftables inet filter input", "inet filter input ip saddr 10.0.0.2 tcp dport { 9644,33145-33195 }"),
+        ("", "security group"),
+    ],
+)
+def test_rules_are_for_the_firewall_of_the_host(firewall, rule):
+    assert rule in firewall_rules.advice(firewall, ["10.0.0.2"], "9644,33145-33195")
+
+
 def test_an_unfinished_host_takes_corrected_addresses_and_seeds():
     wrong = host(server, "10.0.0.1", config=configured(PUBLIC, PUBLIC), is_unfinished=True)
     assert resolved(wrong) == ("10.0.0.1", "10.0.0.1")
@@ -74,7 +121,7 @@ def test_clocks_and_the_ports_of_every_shard_are_checked():
     listeners = [Listener("*", 9102, "exporter"), Listener("127.0.0.1", 8081, "other")]
     plan = make_plan([server(cores=2, listeners=listeners, clock_offset_s=-3600)], RELEASE, Options())
     with pytest.raises(OperationFailed) as failure:
-        preflight.check(plan, Options())
+        preflight.check(plan, RELEASE, Options())
     assert failure.value.message == (
         "the clock of host1 is 3600 s behind this machine's; port 9102 of host1 is in use by exporter"
     )

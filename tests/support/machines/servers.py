@@ -14,6 +14,7 @@ import os
 import shutil
 import subprocess
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 import psutil
@@ -25,6 +26,7 @@ from tests.support.machines.hosts import missing as no_network
 PACKAGES = "openssh-server,iproute2,systemd,systemd-sysv,sudo,tcsh"
 TOOLS = ("debootstrap", "systemd-nspawn", "ssh", "ssh-keygen", "mkfs.ext4", "mkfs.xfs", "nft")
 BASE = Path(os.environ.get("RPK_TEST_DEBIAN", Path.home() / ".cache" / "rpk-tests" / "debian-servers"))
+SUITE = "bookworm"
 BOOT_SECONDS_MAX = 120
 PRIVATE, PUBLIC = "10.78.0", "203.0.113"
 DOCUMENTED_RULES = (
@@ -51,13 +53,15 @@ def missing() -> str | None:
     return None if os.listdir("/sys/fs/cgroup") else "there are no control groups"
 
 
-def debian(base: Path = BASE, packages: str = PACKAGES) -> Path:
+def debian(base: Path = BASE, packages: str = PACKAGES, suite: str = SUITE) -> Path:
     """A Debian root directory, built once; by default the servers'. Raises CalledProcessError if debootstrap fails."""
+    if suite != SUITE:
+        base = base.with_name(f"{base.name}-{suite}")
     if not base.exists():
         new = base.with_suffix(f".{os.getpid()}")
         try:
             subprocess.run(
-                ["debootstrap", "--variant=minbase", f"--include={packages}", "bookworm", new],
+                ["debootstrap", "--variant=minbase", f"--include={packages}", suite, new],
                 check=True,
                 capture_output=True,
             )
@@ -70,7 +74,7 @@ def debian(base: Path = BASE, packages: str = PACKAGES) -> Path:
 class Overlay:
     """A root directory that overlays an in-memory writable layer on the Debian base."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, suite: str = SUITE) -> None:
         self.root = directory / "root"
         self._changes = directory / "changes"
         for path in (self.root, self._changes):
@@ -78,7 +82,7 @@ class Overlay:
         _mount("-t", "tmpfs", "none", self._changes)
         for name in ("up", "work"):
             (self._changes / name).mkdir()
-        layers = f"lowerdir={debian()},upperdir={self._changes}/up,workdir={self._changes}/work"
+        layers = f"lowerdir={debian(suite=suite)},upperdir={self._changes}/up,workdir={self._changes}/work"
         _mount("-t", "overlay", "none", "-o", layers, self.root)
 
     def close(self) -> None:
@@ -90,12 +94,12 @@ class Overlay:
 class Server:
     """A server container that runs until `close`."""
 
-    def __init__(self, lan: "Servers", number: int) -> None:
+    def __init__(self, lan: "Servers", number: int, suite: str) -> None:
         self.address = f"{PRIVATE}.{number}"
         self.public_address = f"{PUBLIC}.{number}" if lan.is_cloud else self.address
         self._lan = lan
         self.name = f"server{number}"
-        self._overlay = Overlay(lan.directory / self.name)
+        self._overlay = Overlay(lan.directory / self.name, suite)
         self.root = self._overlay.root
         self._network = Namespace()
         self._system: subprocess.Popen[bytes] | None = None
@@ -187,9 +191,14 @@ class Server:
 
 
 class Servers:
-    """A network of servers. `prefix` runs a program in the administrator's network namespace."""
+    """A network of servers. `prefix` runs a program in the administrator's network namespace.
 
-    def __init__(self, directory: Path, count: int, *, is_cloud: bool = False) -> None:
+    The servers run the Debian releases in `suites`, in turn.
+    """
+
+    def __init__(
+        self, directory: Path, count: int, *, is_cloud: bool = False, suites: Sequence[str] = (SUITE,)
+    ) -> None:
         self.is_cloud = is_cloud
         self.ipv6_names = "".join(f"fd78::{n} six{n}.test\n" for n in range(1, count + 1))
         self.directory = directory
@@ -218,7 +227,7 @@ class Servers:
         with contextlib.ExitStack() as undo:
             undo.callback(self.close)
             for number in range(1, count + 1):
-                Server(self, number)
+                Server(self, number, suites[(number - 1) % len(suites)])
             names = "".join(f"Host {each.name}\n  HostName {each.public_address}\n" for each in self.servers)
             self.ssh_config.write_text(
                 f"{names}Host *\n  User root\n  IdentityFile {self.key}\n  IdentitiesOnly yes\n"
