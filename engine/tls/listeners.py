@@ -196,6 +196,11 @@ class BrokerTls:
         return warnings
 
     async def _watch(self) -> None:
+        try:
+            async with self._lock:  # earlier releases did not write the file
+                await self._in_thread(lambda: self._store.publish_authorities(self._state))
+        except ChangeRefused as refusal:
+            logger.warning("rpk on this host may not find the cluster's CA: %s", refusal.message)
         while True:
             with suppress(ChangeRefused):  # status requests report it
                 details = await self._describe_managed()
@@ -299,6 +304,19 @@ class BrokerTls:
             managed = await self._in_thread(
                 lambda: self._certificates.install(state, certificate, authorities, uri)
             )
+            await self._installed(managed)
+
+    async def renew(self, names: Sequence[str]) -> None:
+        """Sign and activate a new key and certificate, also valid for `names`. Raises `ChangeRefused`."""
+        async with self._lock:
+            state = self._state
+            managed = await self._in_thread(lambda: self._certificates.renew(state, names))
+            if managed is None:
+                raise ChangeRefused(
+                    400,
+                    "this broker does not have the key of its certificate's CA: run rpk security enable on the "
+                    "machine that has the key, or PUT /v1/security/tls/signer",
+                )
             await self._installed(managed)
 
     async def _installed(self, managed: ManagedCertificate) -> None:

@@ -150,8 +150,8 @@ class CertificateManager:
             time.time() - self._store.files(state.certificate)[0].stat().st_mtime > NODE_DAYS * 86_400 * 2 / 3
         )
 
-    def renew(self, state: TlsState) -> ManagedCertificate | None:
-        """Sign a new certificate with the current one's names; None if another CA issued the current one.
+    def renew(self, state: TlsState, extra_names: Iterable[str] = ()) -> ManagedCertificate | None:
+        """Sign a new certificate with the current names and `extra_names`; None without the key of the current CA.
 
         Raises `InvalidCertificate` or OSError, in which case nothing has changed.
         """
@@ -163,7 +163,7 @@ class CertificateManager:
         if current.issuer != describe(signer.certificate)[0].subject:
             return None
         uri = next(name for name in current.names if "://" in name)  # `install` requires one
-        request = self.request(uri, (name for name in current.names if "://" not in name))
+        request = self.request(uri, (name for name in (*current.names, *extra_names) if "://" not in name))
         return self.install(state, sign(signer, request, uri=uri), trusted.read_text(), uri)
 
     def _names(self) -> Iterator[str]:

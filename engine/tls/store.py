@@ -3,6 +3,7 @@
     state                the modes and the active certificate's number N, in a `checked_file` envelope
     node-N.pem           the key and the certificate chain (owner only)
     authorities-N.pem    the trusted CAs
+    ca.pem               a copy of the trusted CAs for rpk on this host, while clients may use TLS
     pending.key          the key of the last signing request (owner only)
     signer.pem           the cluster CA's key and certificate (owner only), for renewals and for brokers that join
 
@@ -11,6 +12,7 @@ A new certificate is a new pair of files that takes effect once `state` names it
 
 import json
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -101,6 +103,22 @@ class TlsStore:
         for name, _, _ in self._disk.list_directory(str(self._directory)):
             if name.startswith(("node-", "authorities-")) and self._directory / name not in kept:
                 self._disk.unlink(str(self._directory / name))
+        # The state is stored, so a failure must not make the caller discard its certificate. The next start retries.
+        with suppress(OSError):
+            self.publish_authorities(state)
+
+    def publish_authorities(self, state: TlsState) -> None:
+        """Bring `ca.pem` up to date with `state`. Raises OSError."""
+        path, trusted = str(self._directory / "ca.pem"), None
+        client_modes = (state.modes["kafka"], state.modes["admin"])
+        if state.certificate is not None and TlsMode.PLAINTEXT_ONLY not in client_modes:
+            trusted = read_whole(self._disk, str(self.files(state.certificate)[1]))
+        if trusted == read_whole(self._disk, path):
+            return
+        if trusted is None:
+            self._disk.unlink(path)
+        else:
+            replace_file(self._disk, path, trusted)
 
     def files(self, number: int) -> tuple[Path, Path]:
         """Return the paths of the key and certificate file and of the CA file."""

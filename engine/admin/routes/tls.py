@@ -27,6 +27,12 @@ class Certificate(Struct, forbid_unknown_fields=True):
     authorities: Text
 
 
+class Renewal(Struct, forbid_unknown_fields=True):
+    """Host names and IP addresses to add to those of the current certificate."""
+
+    names: Annotated[list[Annotated[str, Meta(min_length=1, max_length=253)]], Meta(max_length=100)] = []
+
+
 class Signer(Struct, forbid_unknown_fields=True):
     """The cluster's CA certificate and its key, in PEM."""
 
@@ -83,6 +89,12 @@ async def install_certificate(request: Request, tls: BrokerTls) -> None:
     """Install a certificate and the CAs to trust."""
     body = await read_as(request, Certificate)
     await tls.install(body.certificate, body.authorities)
+
+
+@routes.add("POST", "/v1/security/tls/renew")
+async def renew_certificate(request: Request, tls: BrokerTls) -> None:
+    """Replace this broker's key and certificate, signing with the stored CA key."""
+    await tls.renew((await read_as(request, Renewal)).names)
 
 
 @routes.add("PUT", "/v1/security/tls/signer")

@@ -85,6 +85,10 @@ class BrokerTls(Area):
             path("security/tls/certificate"), {"certificate": certificate, "authorities": authorities}
         )
 
+    def renew(self, names: list[str]) -> None:
+        """Have the broker sign a new certificate with its copy of the CA key, also valid for `names`."""
+        self._client.post(path("security/tls/renew"), {"names": names})
+
     def remove(self) -> None:
         self._client.delete(path("security/tls"))
 
