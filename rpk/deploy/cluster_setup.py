@@ -22,7 +22,7 @@ from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, Trans
 from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, RPC_PORT
 from rpk.security.enable import check_clients
 from rpk.security.rollout import begin, journal, plan
-from rpk.security.rollout.access import CA_FILE, RolloutClients, with_values
+from rpk.security.rollout.access import RolloutClients, with_values
 from rpk.security.rollout.certificates import save_authority
 from rpk.security.rollout.logins import adopt_initial_authentication
 from rpk.security.rotate_password import rotate
@@ -66,7 +66,7 @@ class ClusterSetup:
         """Save the CA with which a new cluster was started, and connect only with TLS from now on."""
         new = journal.load(self._directory, cluster)
         save_authority(new, authority)
-        self._anonymous = with_values(self._anonymous, _tls_values(new.path(CA_FILE)))
+        self._anonymous = with_values(self._anonymous, _tls_values(new.ca_file))
 
     def connect(self, first_user: str = "") -> None:
         """Find credentials that work: a journal of `rpk security enable`, the user's settings, or `first_user`."""
@@ -119,7 +119,7 @@ class ClusterSetup:
         if access.journal.steps:
             self.run.settings = with_values(access.settings, _endpoints(self._addresses))
             if access.has_own_tls:
-                self.run.settings = with_values(self.run.settings, _tls_values(access.journal.path(CA_FILE)))
+                self.run.settings = with_values(self.run.settings, _tls_values(access.journal.ca_file))
             self.profile = access.journal.data["profile"]
         elif self.run.settings.sasl is not None:
             self.profile = self.run.settings.profile or None

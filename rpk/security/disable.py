@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Option
 
 from rpk.client import admin
 from rpk.config.run import Run, current
-from rpk.out.errors import NotFound, RpkError
+from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import REMOVED, Column, Table
-from rpk.security.rollout import begin, clients, journal
+from rpk.security.rollout import begin, clients, journal, recovery
 from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.plan import roll_back, started_steps
 from rpk.security.state import read_security_state, requires_nothing
@@ -34,11 +35,11 @@ def command(
 
     The first steps make TLS and authentication optional. If clients still use TLS or the administrator's credentials, the command
     lists them and stops before removing either; reconfigure them and run it again. Users, ACLs and superusers added since are
-    kept.
+    kept. Without the journal of rpk security enable, the steps are derived from the cluster's state and all users are kept.
     """
     run = current()
     directory = begin.directory_of(run)
-    access = begin.find(run, directory)
+    access = recovery.find_or_recover(run, directory)
     if not access.journal.steps:
         with admin.connect(run) as client:
             state, brokers, _ = read_security_state(client)
@@ -47,11 +48,13 @@ def command(
             return
         raise NotFound(
             "cannot disable security: this host has no record of rpk security enable for this cluster",
-            cause=f"no journal in {directory}: the cluster was secured from another host, manually, or at its first start",
+            cause=f"no journal in {directory}: the cluster was secured manually or at its first start, or the profile lacks its CA or a superuser",
             hint="check the settings with rpk security status; see docs/authentication.md and docs/tls.md to change them manually",
         )
     if dry_run:
         begin.prepare_rollback(access)
+        with suppress(TransientError):  # a broker that is down does not prevent a dry run
+            recovery.reconcile(access)
         rows = [
             {"step": step.name, "undoes": step.undo_description(access)}
             for step in started_steps(access)
@@ -63,7 +66,7 @@ def command(
         )
         return
     with journal.locked(directory):
-        access = begin.find(
+        access = recovery.find_or_recover(
             run, directory
         )  # reload: another rpk may have changed the journal before the lock was taken
         if access.journal.steps:
@@ -75,11 +78,18 @@ def _undo(run: Run, access: RolloutClients, *, force: bool) -> None:
     """Revert all steps, and print how to resume if one fails."""
     begin.prepare_rollback(access)
     begin.require_all_reachable(access)
+    recovery.reconcile(access)
     try:
         roll_back(access, lambda: _check_clients(run, access, force=force), run.out.notice)
     except (RpkError, KeyboardInterrupt):
         run.out.notice("stopped; run rpk security disable to resume, or rpk security enable to roll back")
         raise
+    if access.journal.is_recovered:
+        settings = access.settings
+        run.out.notice(
+            "all users were kept; connect without TLS from now on: rpk profile create NAME "
+            f"-s brokers={settings.brokers[0]} -s admin.hosts={','.join(settings.admin_addresses)}"
+        )
 
 
 def _check_clients(run: Run, access: RolloutClients, *, force: bool) -> None:

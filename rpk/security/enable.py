@@ -13,8 +13,8 @@ from rpk.config.run import Run, current
 from rpk.out.errors import RpkError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import ADDED, UNCHANGED, Column, Table, Text
-from rpk.security.rollout import begin, clients, journal
-from rpk.security.rollout.access import CA_FILE, RolloutClients
+from rpk.security.rollout import begin, clients, journal, recovery
+from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.plan import apply_steps, steps_of
 
 EXAMPLES = (
@@ -62,13 +62,15 @@ def command(
         _report_already_secured(run, dry_run=dry_run)
         return
     if dry_run:
-        access = begin.find(run, directory)
+        access = recovery.find_or_recover(run, directory)
         begin.inspect_cluster(access, user)
+        recovery.reconcile(access)
         _show_steps(run, access)
         return
     with journal.locked(directory):
-        access = begin.find(run, directory)
+        access = recovery.find_or_recover(run, directory)
         begin.inspect_cluster(access, user)
+        recovery.reconcile(access)
         access.journal.save()
         if not access.journal.data["tls"] and run.settings.admin_tls is None:
             run.out.warning(
@@ -164,7 +166,7 @@ def _report(run: Run, access: RolloutClients, done: int) -> None:
     sentence = f"{required} {'are' if data['tls'] else 'is'} now required."
     if not done:
         sentence = f"{required} {'were' if data['tls'] else 'was'} already required; nothing was changed."
-    ca_file = f"{access.journal.path(CA_FILE)} and " if data["tls"] else ""
+    ca_file = f"{access.journal.ca_file} and " if data["tls"] else ""
     run.out.document(
         {"ok": True, "message": sentence, **facts},
         Text(

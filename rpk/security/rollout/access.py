@@ -22,7 +22,6 @@ from rpk.system.python import module_command
 
 REQUEST_TIMEOUT_S = 30.0
 """The timeout of each request, unless --timeout is given."""
-CA_FILE, CA_KEY_FILE = "ca.pem", "ca-key.pem"
 ACCEPT_TLS, LOGIN = "accept-tls", "user"
 """Names of the steps that change how rpk connects. The first is per broker, as in `accept-tls 0`."""
 VERIFY_COMMANDS = (("topic", "list"), ("security", "user", "list"))
@@ -81,7 +80,7 @@ class RolloutClients:
         }
         if with_tls:
             for prefix in ("tls.", "admin.tls."):
-                values |= {f"{prefix}enabled": "true", f"{prefix}ca": self.journal.path(CA_FILE)}
+                values |= {f"{prefix}enabled": "true", f"{prefix}ca": self.journal.ca_file}
         if self.journal.is_done(LOGIN):
             data = self.journal.data
             values |= {
@@ -93,7 +92,7 @@ class RolloutClients:
 
     def _tls(self, node_id: int, api: str) -> Tls | None:
         if self.journal.is_done(f"{ACCEPT_TLS} {node_id}"):
-            return Tls(ca_file=self.journal.path(CA_FILE))
+            return Tls(ca_file=self.journal.ca_file)
         settings = self.before
         return settings.admin_tls if api == "admin" else settings.kafka_tls
 
@@ -112,11 +111,11 @@ class RolloutClients:
         """Return an Admin API client for cluster-wide requests. `extra_addresses`: addresses that the journal may lack."""
         settings = self.settings
         addresses = list(dict.fromkeys((*settings.admin_addresses, *extra_addresses)))
-        return self._admin(settings, addresses, _allowing_expired(settings.admin_tls))
+        return self._admin(settings, addresses, allowing_expired(settings.admin_tls))
 
     def broker(self, node_id: int) -> AdminClient:
         """Return an Admin API client for one broker."""
-        tls = _allowing_expired(self._tls(node_id, "admin"))
+        tls = allowing_expired(self._tls(node_id, "admin"))
         return self._admin(self.settings, [self.address(node_id, "admin")], tls)
 
     def kafka(self, extra_addresses: Sequence[str] = ()) -> KafkaClient:
@@ -134,14 +133,7 @@ class RolloutClients:
     def _admin(
         self, settings: Settings, addresses: list[str] | tuple[str, ...], tls: Tls | None
     ) -> AdminClient:
-        return AdminClient(
-            settings,
-            start_deadline(self.run.timeout_s(REQUEST_TIMEOUT_S)),
-            addresses=addresses,
-            tls=tls,
-            debug=self.run.debug,
-            waiting=self.run.waiting,
-        )
+        return admin_client(self.run, settings, addresses, tls)
 
     # ---- verification
 
@@ -235,7 +227,19 @@ class RolloutClients:
                 )
 
 
-def _allowing_expired(tls: Tls | None) -> Tls | None:
+def admin_client(run: Run, settings: Settings, addresses: Sequence[str], tls: Tls | None) -> AdminClient:
+    """Return an Admin API client with the credentials of `settings`."""
+    return AdminClient(
+        settings,
+        start_deadline(run.timeout_s(REQUEST_TIMEOUT_S)),
+        addresses=list(addresses),
+        tls=tls,
+        debug=run.debug,
+        waiting=run.waiting,
+    )
+
+
+def allowing_expired(tls: Tls | None) -> Tls | None:
     """Accept expired certificates, so that they can be replaced. The verification requests do not use this."""
     return None if tls is None else tls._replace(allow_expired=True)
 

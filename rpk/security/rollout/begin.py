@@ -19,7 +19,14 @@ from rpk.config.run import Run
 from rpk.config.settings import GSSAPI, Settings, split_address
 from rpk.out.errors import ConfigError, NotFound, OperationFailed, RpkError, TransientError, UsageError
 from rpk.security.rollout import journal as journals
-from rpk.security.rollout.access import ACCEPT_TLS, LOGIN, RolloutClients, is_security_setting
+from rpk.security.rollout.access import (
+    ACCEPT_TLS,
+    LOGIN,
+    RolloutClients,
+    admin_client,
+    allowing_expired,
+    is_security_setting,
+)
 from rpk.security.rollout.certificates import (
     BOTH,
     CreateAuthority,
@@ -28,6 +35,7 @@ from rpk.security.rollout.certificates import (
     set_listener_modes,
 )
 from rpk.security.rollout.journal import Journal
+from rpk.security.rollout.plan import is_complete
 from rpk.security.state import is_fully_secured, read_security_state, tls_of
 
 CLOCK_SKEW_S_MAX = 1800.0
@@ -60,12 +68,47 @@ def find(run: Run, directory: str, expected: str = "") -> RolloutClients:
             try:
                 client = access.cluster(extra_addresses=run.settings.admin_addresses if is_expected else ())
                 if client.cluster.uuid()["cluster_uuid"] == journal.cluster:
-                    return access
+                    return _unless_stale(access)
             except RpkError as error:
                 run.debug(f"{journal.directory}: {error.message}")
-    with admin.connect(run) as client:
+    with connect(run) as client:
         cluster = client.cluster.uuid()["cluster_uuid"]
-    return RolloutClients(run, journals.load(directory, cluster))
+    return _unless_stale(RolloutClients(run, journals.load(directory, cluster)))
+
+
+def connect(run: Run) -> AdminClient:
+    """Return a client with the run's own settings that accepts expired certificates, so that they can be replaced."""
+    return admin_client(
+        run, run.settings, run.settings.admin_addresses, allowing_expired(run.settings.admin_tls)
+    )
+
+
+def _unless_stale(access: RolloutClients) -> RolloutClients:
+    """Return `access`, or one with an empty journal if the cluster accepts the run's settings but not the journal's.
+
+    That happens after another administrator has changed the password, replaced the CA or disabled security.
+    """
+    run, journal = access.run, access.journal
+    if not journal.is_done(LOGIN):
+        return access
+    _adopt_profile_password(run, journal)
+    try:
+        access.cluster(run.settings.admin_addresses).security.users()
+    except RpkError as error:
+        # An unfinished rollout whose broker lost its certificate can still be rolled back.
+        if error.name == "TLS_TO_PLAINTEXT" and not is_complete(access):
+            return access
+        run.debug(f"{journal.directory}: {error.message}")
+    else:
+        return access
+    try:
+        with connect(run) as client:
+            client.security.users()
+    except RpkError:
+        return access
+    empty = Journal(journal.directory, journal.cluster)
+    empty.replaces_stale = True
+    return RolloutClients(run, empty)
 
 
 def is_already_secured(run: Run, directory: str) -> bool:
@@ -80,10 +123,10 @@ def is_already_secured(run: Run, directory: str) -> bool:
 def find_secured(run: Run, directory: str) -> RolloutClients:
     """Like `find`, but raise NotFound unless the cluster was secured from this host."""
     access = find(run, directory)
-    if not access.journal.is_done(LOGIN):
+    if not access.journal.is_done(LOGIN) or access.journal.is_recovered:
         raise NotFound(
             "rpk security enable has not secured this cluster from this host",
-            cause=f"no journal for this cluster in {directory}",
+            cause=f"no current journal for this cluster in {directory}",
             hint="change a password with rpk security user update NAME; check certificates with rpk security status",
         )
     check_tls(access)
@@ -120,15 +163,23 @@ def inspect_cluster(access: RolloutClients, user: str | None) -> None:
             raise member.error
     at = {member.node_id: member.address for member in cluster_members}
     _check_brokers(client, sorted(at), lambda node: client.security.clients(at[node]))
-    data["settings"] = _security_settings(run.settings)
-    data["old_profile"] = run.settings.profile
-    data["names"] = _hosts(run.settings)
+    record_settings(access)
     data["tls"] = _has_tls(client, cluster_members)
-    data["profile"] = _unused_profile_name(run)
     _choose_user(client, access.journal, run, user)
     require_same_cluster(run, KAFKA)
     kafka = KafkaClient(run.settings, client.deadline, debug=run.debug, waiting=run.waiting)
     data["brokers"] = _addresses(at, kafka)
+
+
+def record_settings(access: RolloutClients) -> None:
+    """Record the run's settings in a new journal, and choose the name of its profile."""
+    run = access.run
+    access.journal.data |= {
+        "settings": _security_settings(run.settings),
+        "old_profile": run.settings.profile,
+        "names": _hosts(run.settings),
+        "profile": _unused_profile_name(run),
+    }
 
 
 def update_members(access: RolloutClients) -> None:

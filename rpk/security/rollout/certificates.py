@@ -15,9 +15,9 @@ from rpk.client import authority
 from rpk.client.admin import Json
 from rpk.client.authority import CertifiedKey
 from rpk.config.settings import split_address
-from rpk.out.errors import OperationFailed, RpkError, TransientError
-from rpk.security.rollout.access import ACCEPT_TLS, CA_FILE, CA_KEY_FILE, RolloutClients
-from rpk.security.rollout.journal import Journal
+from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError
+from rpk.security.rollout.access import ACCEPT_TLS, RolloutClients
+from rpk.security.rollout.journal import CA_FILE, CA_KEY_FILE, Journal
 from rpk.security.rollout.step import POLL_S, SETTLE_S, PreviousState, Step
 from rpk.system import files
 
@@ -67,6 +67,27 @@ def certify(access: RolloutClients, node_id: int, ca: CertifiedKey, trusted: str
     client.tls.install(certificate, trusted)
 
 
+def renew(access: RolloutClients, node_id: int) -> None:
+    """Replace a broker's key and certificate. The broker signs it, unless only this machine can."""
+    tls = access.broker(node_id).tls
+    if tls.status().get("signs"):
+        try:
+            tls.renew(_names(access, node_id))
+        except NotFound as error:
+            if access.journal.is_recovered:
+                error.hint = "upgrade the broker, or run this on the machine that secured the cluster"
+                raise
+        else:
+            return
+    if access.journal.is_recovered or _has_other_ca(access, node_id):
+        raise OperationFailed(
+            f"neither broker {node_id} nor this machine has the key of the cluster's CA",
+            hint="run this on the machine that secured the cluster, or replace the CA: rpk security disable, then enable",
+        )
+    ca = load_authority(access.journal)
+    certify(access, node_id, ca, ca.certificate)
+
+
 def _names(access: RolloutClients, node_id: int) -> list[str]:
     """Return the host names for a broker's certificate: its own, and those in the profile that belong to no
     other broker.
@@ -89,7 +110,12 @@ def set_listener_modes(
 def _has_other_ca(access: RolloutClients, node_id: int) -> bool:
     """Return whether the broker has a certificate from a different CA."""
     status = access.broker(node_id).tls.status()
-    own = fingerprint(load_authority(access.journal).certificate)
+    journal = access.journal
+    own = (
+        journal.data["authority"]["sha256"]
+        if journal.is_recovered
+        else fingerprint(load_authority(journal).certificate)
+    )
     return status["certificate"] is not None and own not in {each["sha256"] for each in status["authorities"]}
 
 
@@ -106,7 +132,7 @@ class CreateAuthority(Step):
         return "delete the certificate authority"
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
-        if not os.path.exists(access.journal.path(CA_FILE)):
+        if not os.path.exists(access.journal.ca_file):
             save_authority(access.journal, authority.new_authority(f"rpk CA {access.journal.cluster}"))
 
     def undo(self, access: RolloutClients, before: PreviousState) -> None:
@@ -223,13 +249,17 @@ class InstallSigningKey(Step):
         return f"install the CA key on broker {self.node_id}, for certificate renewal and joining brokers"
 
     def undo_description(self, access: RolloutClients) -> str:
-        return f"remove the CA key from broker {self.node_id}"
+        return "" if access.journal.is_recovered else f"remove the CA key from broker {self.node_id}"
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
-        access.broker(self.node_id).tls.set_signer(load_authority(access.journal)._asdict())
+        tls = access.broker(self.node_id).tls
+        if not (access.journal.is_recovered and tls.status().get("signs")):
+            tls.set_signer(load_authority(access.journal)._asdict())
 
     def undo(self, access: RolloutClients, before: PreviousState) -> None:
-        access.broker(self.node_id).tls.remove_signer()
+        # Without a copy here, `enable` could not restore the key. It is deleted later, with the certificate.
+        if not access.journal.is_recovered:
+            access.broker(self.node_id).tls.remove_signer()
 
 
 class RequireTls(Step):

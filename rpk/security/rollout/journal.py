@@ -14,6 +14,7 @@ import fcntl
 import json
 import os
 import shutil
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -24,6 +25,7 @@ from rpk.system import files
 FORMAT_VERSION = 1
 """Increase this when an older rpk would misread the file. Unknown keys are preserved."""
 FILE = "journal.json"
+CA_FILE, CA_KEY_FILE = "ca.pem", "ca-key.pem"
 
 
 class Journal:
@@ -34,6 +36,8 @@ class Journal:
         self.directory = directory
         self.cluster = cluster
         self.data: dict[str, Any] = {"version": FORMAT_VERSION, "steps": []} if data is None else data
+        self.replaces_stale = False
+        """Whether the directory has an outdated journal, which the first `save` archives."""
 
     @property
     def steps(self) -> list[dict[str, Any]]:
@@ -72,7 +76,31 @@ class Journal:
         self.data["steps"] = [step for step in self.steps if step["name"] not in names]
         self.save()
 
+    def _archive(self) -> None:
+        """Copy the directory to `replaced/`, and remove its CA unless the profile trusts that file."""
+        name = f"{self.cluster}-{time.time_ns()}"
+        try:
+            shutil.copytree(self.directory, os.path.join(os.path.dirname(self.directory), "replaced", name))
+        except OSError as error:
+            raise OperationFailed(f"cannot archive {self.directory}", cause=str(error)) from error
+        if not self.is_recovered:
+            files.remove(self.path(CA_FILE))
+            files.remove(self.path(CA_KEY_FILE))
+        self.replaces_stale = False
+
+    @property
+    def is_recovered(self) -> bool:
+        """Whether the journal was rebuilt from the cluster's state. Only the brokers have the CA key then."""
+        return "authority" in self.data
+
+    @property
+    def ca_file(self) -> str:
+        """The path of the CA certificate."""
+        return str(self.data["authority"]["file"]) if self.is_recovered else self.path(CA_FILE)
+
     def save(self) -> None:
+        if self.replaces_stale:
+            self._archive()
         files.write_text(os.path.join(self.directory, FILE), json.dumps(self.data, indent=2) + "\n")
 
     def delete(self) -> None:

@@ -13,7 +13,7 @@ from rpk.client.kafka.acls import EVERY_ACL, Acl
 from rpk.config import rpk_yaml
 from rpk.config.resolve import unknown_profile
 from rpk.out.errors import OperationFailed, RpkError
-from rpk.security.rollout.access import CA_FILE, LOGIN, RolloutClients, is_not_found
+from rpk.security.rollout.access import LOGIN, RolloutClients, is_not_found
 from rpk.security.rollout.step import PreviousState, Step, current_properties, set_properties
 from rpk.security.state import acls_enforced, superusers
 
@@ -156,7 +156,7 @@ class SaveProfile(Step):
         kafka["sasl"] = _sasl(access)
         admin["addresses"] = list(settings.admin_addresses)
         if access.has_own_tls:
-            kafka["tls"] = admin["tls"] = registry["tls"] = {"ca_file": access.journal.path(CA_FILE)}
+            kafka["tls"] = admin["tls"] = registry["tls"] = {"ca_file": access.journal.ca_file}
         return {**profile, "kafka_api": kafka, "admin_api": admin, "schema_registry": registry}
 
 
