@@ -1,6 +1,6 @@
 """Resolves each setting from its sources, in this order of precedence:
 
-flag and -X > RPK_* variables > project file > profile > rpk section of the node file > default
+flag and -X > RPK_* variables > project file > profile > rpk section of the node file > the local broker > default
 """
 
 from __future__ import annotations
@@ -55,7 +55,13 @@ def resolve(
                 )
         layers.append(files.globals_layer())
         if node_path is not None and (not profile or options.config):
-            layers.append(rpk_yaml.node_layer(node_path, warn, required=options.config is not None))
+            others = {name: text for _, layer in layers for name, text in layer.items()}
+            source, node = rpk_yaml.node_layer(node_path, warn, required=options.config is not None)
+            layers.append((source, node))
+            if node:
+                from rpk.config import host_access
+
+                layers.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
     return Settings(merge(layers), profile=profile, path=path)
 
 

@@ -10,7 +10,7 @@ from engine.security.authority import new_authority
 from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE, decode_authority, encode_authority
 from rpk.config.passwords import new_password
 from rpk.config.run import Run
-from rpk.deploy import inventory, preflight, readiness, release, rolling, servers
+from rpk.deploy import host_logins, inventory, preflight, readiness, release, rolling, servers
 from rpk.deploy.addresses import has_lost_address
 from rpk.deploy.cluster_setup import ClusterSetup
 from rpk.deploy.host_setup import HostSetup, wait_active
@@ -233,3 +233,4 @@ class Deployment:
         if not self.restoring:
             readiness.require_healthy(self.cluster.run, [each.address for each in hosts])
         readiness.reach_shards(self.cluster.run)
+        host_logins.provide(self.cluster.run, hosts)

@@ -8,6 +8,7 @@ import shlex
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from rpk.deploy import host_logins
 from rpk.deploy.addresses import listener_changes
 from rpk.deploy.servers import (
     CONFIG,
@@ -190,7 +191,7 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
             for name in ("tls", "cluster_secret*")
         )
         self._host.run(
-            f": >{REMOVED} && {self._rpk} redpanda service remove --yes && rm -rf {keys} {JOIN_SECRET}",
+            f": >{REMOVED} && {self._rpk} redpanda service remove --yes && rm -rf {keys} {JOIN_SECRET} {host_logins.PATH}",
             timeout_s=STEP_S,
         )
 

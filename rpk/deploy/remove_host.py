@@ -18,7 +18,7 @@ from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run, current
 from rpk.config.settings import split_address
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import inventory, rolling, saved_addresses, servers
+from rpk.deploy import host_logins, inventory, rolling, saved_addresses, servers
 from rpk.deploy.host_setup import HostSetup
 from rpk.deploy.servers import CONFIG, Server, run_on_all
 from rpk.deploy.stages import Stages, Step, plan_table
@@ -202,6 +202,7 @@ class _Removal:
                 )
 
     def _forget(self) -> None:
+        host_logins.revoke(self._run, self._gone)
         seeds, profile = sorted(self._remaining), self._run.settings.profile
         run_on_all(
             self.others, lambda each: HostSetup(each, each.installed_program).update_seeds(seeds, self._gone)

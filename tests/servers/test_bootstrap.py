@@ -100,7 +100,7 @@ def test_the_cluster_is_ready_for_production(lan, admin):
         assert_tuned(lan, server)
         shards = lan.ssh(server, "for pid in $(pgrep -f 'node.*--shard[= ]'); do taskset -cp $pid; done")
         assert len({line.split()[-1] for line in shards.splitlines() if line.split()[-1].isdigit()}) == 2
-        assert lan.ssh(server, "ls /etc/redpanda").split() == ["join_secret", "redpanda.yaml"]
+        assert lan.ssh(server, "ls /etc/redpanda").split() == ["host_login", "join_secret", "redpanda.yaml"]
     admin.rpk("topic", "create", "defaults")
     (topic,) = json.loads(admin.rpk("topic", "list", "--format", "json").stdout)
     assert topic["replicas"] == 3

@@ -119,7 +119,7 @@ def _install(run: Run, path: str, *, dry_run: bool) -> None:
     if dry_run:
         run.out.document({"ok": True, "path": service.PATH, "unit": unit}, Text(*unit.splitlines()))
         return
-    service.install(unit, argv, [path, *config])
+    service.install(unit, argv, [path, *config], has_config=bool(config))
     run.out.done(
         f"Installed and started {service.NAME}; journalctl -u rpk-agent shows its log.",
         path=service.PATH,

@@ -5,6 +5,10 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from rpk.config import host_access, rpk_yaml
+from rpk.config.keys import KEYS
+from rpk.config.resolve import merge
+from rpk.config.settings import Settings
 from rpk.out.errors import AuthError, OperationFailed
 from rpk.system import accounts, files, systemd
 from rpk.tune.persist import unit_line
@@ -12,7 +16,10 @@ from rpk.tune.persist import unit_line
 NAME = "rpk-agent.service"
 PATH = f"/etc/systemd/system/{NAME}"
 USER, HOME = "rpk-agent", "/var/lib/rpk-agent"
+CONFIG = "/etc/redpanda/redpanda.yaml"
 VARIABLES = "/etc/redpanda/agent.env"
+HOST_VARIABLES, HOST_CA = "/etc/redpanda/agent-host.env", "/etc/redpanda/agent-ca.pem"
+"""Copies of root's access to the cluster of the broker on this host."""
 _HEAD = "# Made by rpk cluster agent --install."
 
 
@@ -31,6 +38,7 @@ After=network-online.target redpanda.service
 User={USER}
 Group={USER}
 StateDirectory={os.path.basename(HOME)}
+EnvironmentFile=-{HOST_VARIABLES}
 # RPK_BROKERS, RPK_USER, RPK_PASS and the secrets that the cluster file names.
 EnvironmentFile=-{VARIABLES}
 Environment=PYTHONUNBUFFERED=1
@@ -49,7 +57,36 @@ WantedBy=multi-user.target
 """
 
 
-def install(unit: str, program: Sequence[str], readable: Sequence[str]) -> None:
+def host_variables(settings: Settings) -> dict[str, str]:
+    """Return the variables that give the service the login of this host, if `settings` use it."""
+    if "user" not in settings.values or settings.values["user"].source != host_access.SOURCE:
+        return {}
+    return {
+        key.variable: HOST_CA if key.name.endswith("tls.ca") else value.text
+        for key in KEYS
+        if (value := settings.values.get(key.name))
+        and (value.source == host_access.SOURCE or key.name in host_access.ADDRESSES)
+    }
+
+
+def _share_host_access() -> None:
+    """Copy root's access to the local cluster, unless the service's own variables configure a connection."""
+    names = [line.partition("=")[0].strip() for line in (files.read_text(VARIABLES) or "").splitlines()]
+    files.remove(HOST_VARIABLES)
+    if any(name in names for key in KEYS for name in (key.variable, *key.legacy)) or not os.path.exists(
+        CONFIG
+    ):
+        return
+    _, node = rpk_yaml.node_layer(CONFIG, lambda _: None)
+    layers = [(CONFIG, node), (host_access.SOURCE, host_access.host_values(CONFIG, node, {}))]
+    settings = Settings(merge(layers), profile="", path=CONFIG)
+    if variables := host_variables(settings):
+        files.write_text(HOST_CA, files.read_required(settings.text("tls.ca")), mode=0o644)
+        accounts.grant_read(HOST_CA, USER)
+        files.write_text(HOST_VARIABLES, "".join(f"{name}={value}\n" for name, value in variables.items()))
+
+
+def install(unit: str, program: Sequence[str], readable: Sequence[str], *, has_config: bool) -> None:
     """Create the user, let it read these files, and enable and restart the service. Raises RpkError."""
     if not systemd.is_running():
         raise OperationFailed(
@@ -65,6 +102,10 @@ def install(unit: str, program: Sequence[str], readable: Sequence[str]) -> None:
     for path in readable:
         accounts.grant_read(path, USER)
     accounts.verify_can_run(program, USER)
+    if has_config:
+        files.remove(HOST_VARIABLES)
+    else:
+        _share_host_access()
     files.write_text(PATH, unit, mode=0o644)
     systemd.systemctl("daemon-reload")
     systemd.systemctl("enable", "--quiet", NAME)

@@ -1,12 +1,17 @@
 """Tests that killing `rpk security enable`, `disable` or `rotate` at any journal write causes no lockout."""
 
 import json
+import shutil
 import ssl
 import urllib.request
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from engine.security import authority
+from rpk.config.resolve import resolve
+from rpk.declarative.agent.service import HOST_CA, host_variables
 from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.certificates import InstallSigningKey
 from rpk.security.rollout.journal import Journal
@@ -240,3 +245,72 @@ def test_corrupt_journal_of_another_cluster_is_ignored(broker, invoke, home, tex
     other.mkdir(parents=True)
     (other / "journal.json").write_text(text)
     assert invoke("security", "enable", "--dry-run").status == 0
+
+
+def as_json(invoke, *words):
+    result = invoke(*words, "--format", "json")
+    assert result.status == 0, result.stderr
+    return json.loads(result.stdout)
+
+
+def certificate_of(invoke, *flags):
+    return as_json(invoke, "security", "status", *flags)["brokers"][0]["certificate"]["sha256"]
+
+
+@pytest.mark.parametrize("journal", ["missing", "stale password", "stale CA"])
+def test_another_superuser_rotates_and_disables(broker, invoke, home, tmp_path, journal):
+    as_json(invoke, "security", "enable")
+    shared = tmp_path / "carol.yaml"
+    as_json(invoke, "security", "user", "create", "carol", "--superuser", "--profile-file", str(shared))
+    assert invoke("profile", "create", "carol", "--from-profile", str(shared)).status == 0
+    (path,) = home.rglob("journal.json")
+    if journal == "missing":
+        shutil.rmtree(path.parent)
+    elif journal == "stale password":
+        as_json(invoke, "security", "user", "update", "admin", "--new-password", "another-password")
+    else:
+        for name, content in zip(("ca.pem", "ca-key.pem"), authority.new_authority("former"), strict=True):
+            path.with_name(name).write_text(content)
+
+    before = certificate_of(invoke)
+    as_json(invoke, "security", "rotate", "certificates")
+    assert certificate_of(invoke) != before
+    as_json(invoke, "cluster", "config", "set", "enable_sasl", "false")
+    as_json(invoke, "security", "enable")
+    assert as_json(invoke, "security", "status")["kafka_login"] == "required"
+    as_json(invoke, "security", "disable")
+
+    assert invoke("profile", "use", "old").status == 0
+    status = as_json(invoke, "security", "status")
+    assert (status["admin_login"], status["acls_in_force"]) == ("optional", False)
+    assert status["brokers"][0]["certificate"] is None
+    assert len(list(home.glob(".config/rpk/security/replaced/*/ca-key.pem"))) == (journal != "missing")
+    for user in ("admin", "carol"):
+        as_json(invoke, "security", "user", "delete", user)
+    as_json(invoke, "cluster", "config", "set", "superusers", "[]")
+
+
+def test_host_uses_its_own_ca_and_login(broker, invoke, home, tmp_path):
+    as_json(invoke, "security", "enable")
+    saved = json.loads(next(home.rglob("journal.json")).read_text())
+    node = tmp_path / "redpanda.yaml"
+    section = {
+        "data_directory": str(broker.data_directory),
+        "kafka_api": [{"address": broker.address, "port": int(broker.bootstrap.rpartition(":")[2])}],
+        "admin": [{"address": broker.address, "port": broker.admin_port}],
+    }
+    node.write_text(json.dumps({"redpanda": section}))
+    (tmp_path / "host_login").write_text(f"admin:{saved['password']}:{saved['mechanism']}\n")
+    options = SimpleNamespace(config=str(node), overrides=[], legacy=[], ignore_profile=False, profile=None)
+
+    def resolved(**variables):
+        return resolve(options, {"HOME": str(tmp_path), **variables})
+
+    variables = host_variables(resolved())
+    assert (variables["RPK_USER"], variables["RPK_BROKERS"]) == ("admin", broker.bootstrap)
+    assert variables["RPK_TLS_CA"] == variables["RPK_ADMIN_TLS_CA"] == HOST_CA
+    assert Path(resolved().admin_tls.ca_file).read_text() == next(home.rglob("ca.pem")).read_text()
+    assert resolved(RPK_BROKERS="elsewhere:9092").sasl is None
+    assert resolved(RPK_TLS_ENABLED="false").sasl is None
+    as_json(invoke, "security", "disable")
+    assert (resolved().sasl, resolved().admin_tls) == (None, None)
