@@ -35,21 +35,26 @@ def how_to_install(extra: str) -> str:
         # uv rebuilds a tool's environment from its requirement, so that must keep the earlier extras.
         extras = ",".join(sorted({extra, *_uv_tool_extras(prefix / "uv-receipt.toml")}))
         if source := _source(extras):
-            return shlex.join(["uv", "tool", "install", *source])
+            return _build_variables() + shlex.join(["uv", "tool", "install", *source])
     arguments = _source(extra) or _requirements(extra) or [f"PATH_OF_THE_CHECKOUT[{extra}]"]
     return f"{_installer(prefix)} {shlex.join(arguments)}"
 
 
+def _build_variables() -> str:
+    """Return the command prefix that keeps a reinstallation from starting a compilation that the user skipped."""
+    return "" if any((ROOT / "engine" / "wire").glob("*.so")) else "RPK_NO_COMPILE=1 "
+
+
 def _installer(prefix: Path) -> str:
-    python = shlex.quote(sys.executable)
+    python, variables = shlex.quote(sys.executable), _build_variables()
     if (prefix / "pipx_metadata.json").exists():
-        return f"pipx runpip {shlex.quote(prefix.name)} install"
+        return f"{variables}pipx runpip {shlex.quote(prefix.name)} install"
     if find_spec("pip") is None:
         if shutil.which("uv"):
-            return f"uv pip install --python {python}"
-        return f"{python} -m ensurepip && {python} -m pip install"
+            return f"{variables}uv pip install --python {python}"
+        return f"{python} -m ensurepip && {variables}{python} -m pip install"
     # Never a bare pip: the command may be pasted into a shell with another PATH, or read from a broker's log.
-    return f"{python} -m pip install"
+    return f"{variables}{python} -m pip install"
 
 
 def _distribution() -> Distribution | None:

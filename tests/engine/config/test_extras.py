@@ -32,10 +32,12 @@ def programs(monkeypatch):
 
 @pytest.fixture
 def prefix(monkeypatch, tmp_path, programs):
-    """An environment that has rpk's metadata."""
+    """An environment that has rpk's metadata and a compiled module."""
     root = tmp_path / "rpk"
     (root / "rpk-0.2.7.dist-info").mkdir(parents=True)
     (root / "rpk-0.2.7.dist-info" / "METADATA").write_text(METADATA)
+    (root / "engine" / "wire").mkdir(parents=True)
+    (root / "engine" / "wire" / "varint.so").touch()
     monkeypatch.setattr(sys, "prefix", str(root))
     monkeypatch.setattr(sys, "executable", "/my venv/bin/python")
     monkeypatch.setattr(extras, "ROOT", root)
@@ -84,7 +86,17 @@ def test_without_a_usable_origin_the_packages_are_named(prefix, origin):
 
 def test_a_checkout_stays_editable(prefix, monkeypatch, pytestconfig):
     monkeypatch.setattr(extras, "ROOT", pytestconfig.rootpath)
-    assert shlex.split(extras.how_to_install("query"))[4:] == ["-e", f"{pytestconfig.rootpath}[query]"]
+    assert shlex.split(extras.how_to_install("query"))[-2:] == ["-e", f"{pytestconfig.rootpath}[query]"]
+
+
+def test_an_interpreted_installation_is_not_compiled(prefix, monkeypatch):
+    record_origin(prefix, {"url": "file:///", "dir_info": {}})
+    (prefix / "engine" / "wire" / "varint.so").unlink()
+    assert shlex.split(extras.how_to_install("query")) == ["RPK_NO_COMPILE=1", *PIP, "/[query]"]
+    monkeypatch.setattr(extras, "find_spec", lambda _name: None)
+    assert " -m ensurepip && RPK_NO_COMPILE=1 " in extras.how_to_install("query")
+    (prefix / "uv-receipt.toml").touch()
+    assert extras.how_to_install("query") == "RPK_NO_COMPILE=1 uv tool install '/[query]'"
 
 
 def test_installer_matches_the_environment(prefix, programs, monkeypatch):
