@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.one_file import make_file
+from tools.one_file import make_file, relocate_openssl
 
 PYTHON = """\
 #!/bin/sh
@@ -180,3 +180,13 @@ def test_old_versions_are_deleted_unless_in_use(program, home):
         runs.wait()
     assert {"used", "new"} < set(left(home))
     assert "unused" not in left(home)
+
+
+def test_openssl_paths_leave_the_build_directory_and_keep_their_offsets(tmp_path):
+    library, prefix = tmp_path / "libcrypto.so.3", Path("/home/me/build")
+    library.write_bytes(b'\0/home/me/build/ssl\0DIR: "/home/me/build/lib"\0next')
+    relocate_openssl(library, prefix)
+    padding = bytes(7)
+    assert library.read_bytes() == b"\0/etc/rpk/ssl" + padding + b'DIR: "/etc/rpk/lib"' + padding + b"next"
+    with pytest.raises(SystemExit, match="configuration directory is unknown"):
+        relocate_openssl(library, prefix)

@@ -19,10 +19,11 @@ import re
 import shutil
 import subprocess
 import sys
+import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-BUILD, DIST = ROOT / "build" / "dist", ROOT / "dist"
+BUILD, DIST = (ROOT / "build" / "dist").resolve(), ROOT / "dist"
 LOCK = "requirements.lock"
 LOCKED = {"cwd": ROOT, "env": os.environ | {"PIP_CONSTRAINT": LOCK, "PIP_BUILD_CONSTRAINT": LOCK}}
 """Options of `run` that make pip use the locked versions. The path is relative because pip splits it at spaces."""
@@ -38,6 +39,9 @@ UNUSED_MODULES = (
 UNUSED_PACKAGES = (
     "config-*", "distutils", "ensurepip", "idlelib", "lib2to3", "pydoc_data", "test", "tkinter", "turtledemo", "venv",
 )  # fmt: skip
+OPENSSL_PREFIX = "/etc/rpk"
+"""The bundled OpenSSL looks for its configuration, certificates and providers below this, which only root can create."""
+GLIBC = (2, 28)
 DEBIAN = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -49,8 +53,9 @@ def main() -> None:
         )
     DIST.mkdir(exist_ok=True)
     BUILD.mkdir(parents=True, exist_ok=True)
-    report("1 of 4: compiling the broker, which takes a few minutes")
+    report("1 of 4: building the wheel")
     wheel = make_wheel()
+    check_glibc(wheel)
     version = wheel.name.split("-")[1]
     tree = BUILD / "tree"
     report("2 of 4: downloading Python")
@@ -72,7 +77,7 @@ def report(progress: str) -> None:
 
 
 def make_wheel() -> Path:
-    """Build the wheel, with the hot-path modules compiled."""
+    """Build the wheel, with the hot-path modules compiled. setup.py reuses those of the checkout if it can."""
     for old in DIST.glob("rpk-*.whl"):
         old.unlink()
     command = [sys.executable, "-m", "pip", "wheel", "--verbose", "--no-deps", "--wheel-dir", DIST, ROOT]
@@ -87,6 +92,17 @@ def make_wheel() -> Path:
     if pip.returncode:
         sys.exit(f"{''.join(log[-50:])}error: pip wheel failed with {pip.returncode}")
     return next(DIST.glob("rpk-*.whl"))
+
+
+def check_glibc(wheel: Path) -> None:
+    """Warn if this machine's compiler made the modules depend on a newer glibc than the rest of the executable does."""
+    with zipfile.ZipFile(wheel) as archive:
+        modules = b"".join(archive.read(name) for name in archive.namelist() if name.endswith(".so"))
+    needed = max(((2, int(minor)) for minor in re.findall(rb"\0GLIBC_2\.(\d+)", modules)), default=GLIBC)
+    if needed > GLIBC:
+        report(
+            f"warning: the broker needs glibc 2.{needed[1]}; for older hosts, build on an older distribution"
+        )
 
 
 def python_from(micromamba: str) -> Path:
@@ -116,6 +132,7 @@ def make_tree(tree: Path, python: Path, wheel: Path) -> None:
     shutil.copy2((python / "bin" / PYTHON).resolve(), tree / "bin" / "python")
     for name in LIBRARIES:
         shutil.copy2((python / "lib" / name).resolve(), tree / "lib" / name)
+    relocate_openssl(tree / "lib" / "libcrypto.so.3", python)
     copy_licenses(python, tree / "share" / "licenses")
     disable_user_site(library / "site.py")
     packages = library / "site-packages"
@@ -131,6 +148,23 @@ def make_tree(tree: Path, python: Path, wheel: Path) -> None:
         run(strip, "--strip-unneeded", tree / "bin" / "python", *shared)
     # Unchecked bytecode is never compared with source timestamps, so it is never rewritten on the server.
     run(tree / "bin" / "python", "-I", "-m", "compileall", "-q", "-j", "2", "--invalidation-mode", "unchecked-hash", library)  # fmt: skip
+
+
+def relocate_openssl(library: Path, prefix: Path) -> None:
+    """Replace the build directory in libcrypto's default paths with OPENSSL_PREFIX.
+
+    On a server, another user may own that directory, and an openssl.cnf in it could load code into rpk. Setting
+    OPENSSL_CONF would not reach the workers, which start with their own environment.
+    """
+    old, new = os.fsencode(prefix), OPENSSL_PREFIX.encode()
+    data, count = re.subn(
+        re.escape(old) + rb"[^\0]*",
+        lambda text: text[0].replace(old, new).ljust(len(text[0]), b"\0"),
+        library.read_bytes(),
+    )
+    if not count:
+        sys.exit(f"error: {library} does not name {prefix}, so its configuration directory is unknown")
+    library.write_bytes(data)
 
 
 def copy_licenses(python: Path, target: Path) -> None:
@@ -164,7 +198,7 @@ def make_file(tree: Path, program: Path, version: str) -> Path:
         ["tar", "--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "--directory", tree, "."],
         check=True, stdout=subprocess.PIPE,
     ).stdout  # fmt: skip
-    packed = gzip.compress(archive, 9, mtime=0)
+    packed = gzip.compress(archive, 6, mtime=0)  # level 9 takes several times as long, to save 1 %
     stub = (ROOT / "tools" / "one_file.sh").read_text()
     values = {
         "VERSION": f"{version}-{hashlib.sha256(packed).hexdigest()[:10]}",
