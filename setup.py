@@ -6,6 +6,7 @@ failure into a warning, so that the package installs everywhere.
 Every build also records its version and commit (tools/package_version.py), which `rpk --version` prints.
 """
 
+import gc
 import multiprocessing
 import os
 import sys
@@ -81,6 +82,16 @@ HOT_MODULES: list[str] = [
     "engine.storage.segment_index",
     "engine.storage.wal",
 ]
+SHARED_MODULE = "engine._cython"
+"""Cython's support code for functions, generators and memory views, which every module would otherwise repeat."""
+# The parameter spares GCC its garbage collection; it does not change the output.
+COMPILER_FLAGS = ["-O1", "-g0", "-w", "-pipe", "--param=ggc-min-heapsize=400000"]
+# Cython 3.3 uses these in bytearray.append, but defines them only with the code that moved to the shared module.
+# A module that has Cython's definitions overrides them. Under the GIL, both are a plain block.
+MACROS = [("__Pyx_BEGIN_CRITICAL_SECTION(o)", "{"), ("__Pyx_END_CRITICAL_SECTION()", "}")]
+TOOLCHAIN = repr([os.environ.get(name) for name in ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "ARCHFLAGS")])
+CHECKOUT_TOOLCHAIN = ROOT / "build" / "toolchain"
+"""The TOOLCHAIN that compiled the checkout's modules. A wheel must not inherit, say, -march=native from them."""
 
 
 def extensions():
@@ -89,11 +100,12 @@ def extensions():
     return [
         Extension(
             name,
-            [str(Path(*name.split(".")).with_suffix(".py"))],
-            extra_compile_args=["-O1", "-g0", "-w"],
+            [str(Path(*name.split(".")).with_suffix(".c" if name == SHARED_MODULE else ".py"))],
+            extra_compile_args=COMPILER_FLAGS,
+            define_macros=MACROS,
             optional=True,
         )
-        for name in HOT_MODULES
+        for name in (SHARED_MODULE, *HOT_MODULES)
     ]
 
 
@@ -103,19 +115,35 @@ class BuildExtensions(build_ext):
     def run(self):
         if self.editable_mode and self._is_up_to_date():
             return  # installing an extra reinstalls the checkout, which must not recompile it
+        if (
+            self._is_up_to_date()
+            and CHECKOUT_TOOLCHAIN.exists()
+            and CHECKOUT_TOOLCHAIN.read_text() == TOOLCHAIN
+        ):
+            for module in self.extensions:
+                target = self.get_ext_fullpath(module.name)
+                self.mkpath(os.path.dirname(target))
+                self.copy_file(str(ROOT / self.get_ext_filename(module.name)), target)
+            return
         if self.extensions:
             from Cython.Build import cythonize
 
+            gc.set_threshold(200_000)  # Cython's syntax trees are large and long-lived
             translated = cythonize(
                 self.extensions,
                 build_dir="build/cython",
                 language_level=3,
+                shared_utility_qualified_name=SHARED_MODULE,
                 # Workers that are not forked would run this script again.
                 nthreads=os.cpu_count() if multiprocessing.get_start_method() == "fork" else 0,
                 # Keep Python semantics. Bounds stay checked, because input is untrusted and codecs detect a
                 # truncated frame by IndexError. Division floors. Annotations are ignored; C types are
-                # declared in the .pxd files.
-                compiler_directives={"annotation_typing": False, "embedsignature": True},
+                # declared in the .pxd files. Instances of extension types are never pickled or copied.
+                compiler_directives={
+                    "annotation_typing": False,
+                    "embedsignature": True,
+                    "auto_pickle": False,
+                },
             )
             # cythonize returns copies, which lack `optional` and setuptools' own attributes.
             sources = {module.name: module.sources for module in translated}
@@ -125,6 +153,19 @@ class BuildExtensions(build_ext):
             self.parallel or os.cpu_count()
         )  # not in setup(): an editable install resets the options
         super().run()
+        if self.editable_mode and self.extensions:
+            CHECKOUT_TOOLCHAIN.parent.mkdir(exist_ok=True)
+            CHECKOUT_TOOLCHAIN.write_text(TOOLCHAIN)
+
+    def build_extensions(self):
+        """Build the shared module first. Without it no other could be imported, so none is built."""
+        shared, *others = everything = self.extensions
+        self.extensions = [shared]
+        super().build_extensions()
+        if os.path.exists(self.get_ext_fullpath(shared.name)):
+            self.extensions = others
+            super().build_extensions()
+        self.extensions = everything
 
     def _is_up_to_date(self):
         """Whether the checkout has every extension, built after the last change to any of their sources."""
@@ -132,7 +173,7 @@ class BuildExtensions(build_ext):
         sources = [
             Path(__file__),
             *ROOT.glob("engine/**/*.pxd"),
-            *(ROOT / each.sources[0] for each in self.extensions),
+            *(ROOT / each.sources[0] for each in self.extensions if each.name != SHARED_MODULE),
         ]
         changed = max(path.stat().st_mtime for path in sources)
         return all(path.exists() and path.stat().st_mtime > changed for path in built)

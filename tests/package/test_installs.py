@@ -57,7 +57,7 @@ def test_wheel_built_from_sdist_is_compiled_and_runs(environment, source):
     compiled = {name.partition(".")[0] for name in names if name.endswith(".so")}
     hot = re.findall(r'^    "(engine\.[\w.]+)",$', (source / "setup.py").read_text(), re.M)
     assert hot
-    assert compiled == {name.replace(".", "/") for name in hot}
+    assert compiled == {name.replace(".", "/") for name in (*hot, "engine._cython")}
     assert {name.rpartition("/")[2] for name in names if "/licenses/" in name} == {"LICENSE", "NOTICE"}
 
     build = identify(source)
