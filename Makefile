@@ -5,7 +5,8 @@ STAMP  := $(VENV)/.installed
 FAST   := $(VENV)/.compiled
 DEV    := $(VENV)/.developed
 CACHED := $(VENV)/.collected
-PIP    := $(BIN)/python -m pip --disable-pip-version-check
+# pip install of the locked versions, through uv if possible.
+ADD    := $(BIN)/python tools/install.py
 LOCK   := requirements.lock
 # The variables also reach the environment in which pip builds the package; older releases of pip read the first.
 LOCKED := env PIP_CONSTRAINT=$(LOCK) PIP_BUILD_CONSTRAINT=$(LOCK)
@@ -39,23 +40,23 @@ up:
 	@$(PYTHON) tools/up.py
 
 $(STAMP): pyproject.toml setup.py $(LOCK)
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
-	@RPK_NO_COMPILE=1 PYTHONWARNINGS=ignore $(LOCKED) $(PIP) install --quiet --config-settings editable_mode=compat --editable .
-	@$(BIN)/python -m compileall -q engine rpk
+	@test -x $(BIN)/python || $(PYTHON) -m venv --without-pip $(VENV)
+	@RPK_NO_COMPILE=1 PYTHONWARNINGS=ignore $(ADD) --no-compile pip --config-settings editable_mode=compat --editable .
 	@touch $@
 
 # The hot-path modules are compiled if a C compiler is available (setup.py), and again when one of them changes.
-# This is a separate step so that a broker can already run interpreted.
+# This is a separate step so that a broker can already run interpreted. Bytecode waits for it too: the first record
+# needs few modules, but sandboxed workers cannot write theirs. Some libraries ship files that do not compile.
 HOT    := $(shell find engine -name '*.pxd')
 
 $(FAST): $(STAMP) $(HOT) $(HOT:.pxd=.py)
 	$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,@echo "Installing, and compiling the broker if a C compiler is available (takes a few minutes).")
-	@PYTHONWARNINGS=ignore $(LOCKED) $(PIP) install --quiet --no-deps --config-settings editable_mode=compat --editable .
+	@PYTHONWARNINGS=ignore $(ADD) --no-deps --config-settings editable_mode=compat --editable .
+	@$(BIN)/python -m compileall -qq -j 0 engine rpk $(VENV)/lib || true
 	@touch $@
 
 $(DEV): $(STAMP)
-	@$(LOCKED) $(PIP) install --quiet "pip>=25.1"
-	@$(LOCKED) $(PIP) install --quiet --group dev
+	@$(ADD) --compile --group dev
 	@touch $@
 
 interpreted: $(STAMP)
@@ -63,7 +64,7 @@ interpreted: $(STAMP)
 install: $(FAST)
 	@:
 
-# In sequence, because the first step upgrades the pip that the second one runs.
+# In sequence, because both steps change the environment.
 develop: $(DEV)
 	@$(MAKE) --no-print-directory install
 
@@ -103,7 +104,7 @@ SAMPLE := tests/test_main_uses.py tests/rpk/tune/test_commands.py tests/rpk/tune
 	tests/engine/coordinator/groups/test_consumer_groups.py
 
 check: $(STAMP)
-	@$(LOCKED) $(PIP) install --quiet pytest pytest-timeout hypothesis aiokafka
+	@$(ADD) pytest pytest-timeout hypothesis aiokafka
 	CI= $(BIN)/python -m pytest --hypothesis-profile check -q $(SAMPLE)
 
 test: $(DEV)
@@ -113,8 +114,8 @@ test: $(DEV)
 wheel:
 	$(LOCKED) $(PYTHON) -m pip wheel --no-deps --wheel-dir dist .
 
-dist:
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
+# The wheel reuses the modules that `install` compiled.
+dist: install
 	@$(BIN)/python -m tools.one_file $(EXTRAS)
 
 release: dist

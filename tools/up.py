@@ -50,7 +50,7 @@ def make(target):
             raise
     if run.returncode:
         sys.stderr.write(output[-4000:])
-        fail("the installation failed", f"the lines above are pip's; make {target} runs it again")
+        fail("the installation failed", f"the lines above are the installer's; make {target} runs it again")
 
 
 def wait_with_timer(run):
@@ -142,7 +142,7 @@ def main():
     check_python()
     stages = [("install", install), ("start a broker", start), ("produce and consume a record", round_trip)]
     begin = time.monotonic()
-    say("Installing into .venv; this usually takes less than a minute.")
+    say("Installing into .venv; this usually takes about 15 seconds.")
     run(stages)
     total = time.monotonic() - begin
     late = "" if total <= TARGET_S else f" (slower than the {TARGET_S} s we aim for)"
