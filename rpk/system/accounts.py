@@ -79,7 +79,7 @@ def grant_read(path: str, user: str) -> None:
     if not _has_access(user, "-r", path):
         raise OperationFailed(
             f"the user {user} cannot read {path}",
-            hint=f"move it to {SETTINGS} and specify it with --config",
+            hint=f"move it to {SETTINGS} and run the command with that path",
         )
 
 
