@@ -56,7 +56,7 @@ def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str
         "p99": at(0.99),
         "p999": at(0.999),
         "max_latency": at(1.0),
-        "rps": int(count / seconds),
+        "rps": max(int(count / seconds), min(count, 1)),  # readers take 0 as not measured
         "bps": int(count * request_size / seconds),
     }
 
@@ -75,7 +75,7 @@ def run(
         buffer.write(os.urandom(test.request_size))
         times = array("L")
         try:
-            while time.monotonic() < end and not errors:
+            while (not times or time.monotonic() < end) and not errors:
                 before = time.perf_counter_ns()
                 operation(buffer, next(numbers) % blocks * test.request_size)
                 times.append((time.perf_counter_ns() - before) // 1000)

@@ -229,7 +229,7 @@ class SelfTest:
         end = start + test.duration_ms / 1000 / peer_count
 
         async def send() -> None:
-            while time.monotonic() < end:
+            while not times or time.monotonic() < end:
                 before = time.perf_counter_ns()
                 await Method.COUNT_BYTES.call(self._network, node, payload, timeout_ms=RESPONSE_TIMEOUT_MS)
                 times.append((time.perf_counter_ns() - before) // 1000)
