@@ -220,7 +220,9 @@ def test_documented_commands_query_the_table(tmp_path, broker, bucket):
             command = [
                 "bash",
                 "-ec",
-                re.sub(r"(?m)^.*bin/pip .*", "", text.replace("topic create", "topic create --if-not-exists")),
+                re.sub(
+                    r"(?m)^.*bin/pip .*", "", text.replace("topic create", "topic create --if-not-exists")
+                ),
             ]
         done = subprocess.run(
             command, env=environment, cwd=tmp_path, capture_output=True, text=True, timeout=60
