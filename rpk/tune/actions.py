@@ -31,6 +31,11 @@ class Comparison(StrEnum):
     MASK = "mask"
 
 
+def is_irq_affinity(target: str) -> bool:
+    """Return whether an action's target is the affinity file of an interrupt."""
+    return target.startswith("/proc/irq/")
+
+
 def canonical(comparison: Comparison, text: str) -> str:
     """Normalize a file's text so that equal values compare equal."""
     text = text.strip()

@@ -18,7 +18,7 @@ from rpk.system.host import HostReader
 from rpk.system.program import program
 from rpk.tune import parameters as defaults
 from rpk.tune import summary, view
-from rpk.tune.actions import SetChannels, WriteFile
+from rpk.tune.actions import SetChannels, WriteFile, is_irq_affinity
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.executors.boot import stale_bans
 from rpk.tune.executors.results import TunerResult
@@ -384,7 +384,7 @@ def _unplanned_irq_moves(plan: Plan, results: list[TunerResult]) -> Plan:
     planned = {each.step.action.target for result in results for each in result.steps}
 
     def is_unplanned_move(step: Step) -> bool:
-        return step.action.target.startswith("/proc/irq/") and step.action.target not in planned
+        return is_irq_affinity(step.action.target) and step.action.target not in planned
 
     tuners = (replace(tuner, steps=tuple(filter(is_unplanned_move, tuner.steps))) for tuner in plan.tuners)
     return replace(plan, tuners=tuple(tuners))

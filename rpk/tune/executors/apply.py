@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 from typing import TYPE_CHECKING
 
-from rpk.tune.actions import WriteFile, WriteValue, canonical
+from rpk.tune.actions import WriteFile, WriteValue, canonical, is_irq_affinity
 from rpk.tune.executors.boot import move_to_this_boot
 from rpk.tune.executors.perform import ReloadFailed, perform, reload
 from rpk.tune.executors.results import State, StepResult, TunerResult
@@ -85,7 +85,7 @@ def classify_error(action: Action, error: OSError) -> tuple[State, str, bool]:
     detail = error.strerror or str(error)
     if error.errno == errno.EROFS:
         return State.REFUSED, "mounted read-only; run the command on the host", False
-    affinity = isinstance(action, WriteValue) and action.path.startswith("/proc/irq/")
+    affinity = isinstance(action, WriteValue) and is_irq_affinity(action.path)
     if affinity and error.errno in (errno.EIO, errno.EPERM, errno.ENOSPC):
         return State.REFUSED, f"managed by the kernel ({detail})", True
     if error.errno in (errno.EACCES, errno.EPERM):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from rpk.tune.actions import WriteFile
+from rpk.tune.actions import WriteFile, is_irq_affinity
 from rpk.tune.plan import Step, TunerPlan
 
 
@@ -97,7 +97,7 @@ class TunerResult:
         for refusal in self.plan.refused:
             targets.setdefault(refusal.reason, []).append(refusal.target)
         for reason, (first, *others) in targets.items():
-            noun = "IRQs" if first.startswith("/proc/irq/") else "values"
+            noun = "IRQs" if is_irq_affinity(first) else "values"
             reasons.append(f"{len(others) + 1} {noun}: {reason}" if others else f"{first}: {reason}")
         if self.plan.reboot and self.needs_reboot:
             reasons.append(self.plan.reboot)

@@ -15,6 +15,7 @@ from rpk.tune.actions import (
     WriteFile,
     WriteValue,
     canonical,
+    is_irq_affinity,
 )
 from rpk.tune.plan import Plan
 
@@ -72,7 +73,7 @@ def _lines(action: Action, *, undo: bool = False) -> str:
     comment = f"# {_plain(action.why)}\n" if action.why and not undo else ""
     match action:
         case WriteValue():
-            verb = "affinity" if action.path.startswith("/proc/irq/") else "put"
+            verb = "affinity" if is_irq_affinity(action.path) else "put"
             text = f"{verb} {quote(action.path)} {quote(action.new)}\n"
         case WriteFile():
             if action.new is None:
