@@ -118,7 +118,7 @@ def _guarded(name: str, cells: Callable[[], Iterator[Cell]]) -> Iterator[Cell]:
 
 
 def _tails(seconds: float, output: Path) -> Iterator[Cell]:
-    """Run the tails cell so that `publish` finds it, and its plot beside the saved run."""
+    """Run the tails cell, tag its result for `publish`, and write its plot to the directory of `output`."""
     for cell in tails.steady_load(seconds, output.with_name("tails.svg")):
         yield replace(cell, facts={**cell.facts, "tails": seconds})
 

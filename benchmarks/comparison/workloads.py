@@ -157,5 +157,5 @@ WORKLOADS = {
 }
 
 PUBLISHED = ("keyed_tls", "keyed", "tls", "paced", "catch_up", "commit")
-"""The cells that a published run must have, in the order of the tables: the main uses, and those that Kafka wins."""
+"""The cells that a published run must have, in the order of the tables: the main uses, and some that Kafka wins."""
 PUBLISHED_BROKERS = 3

@@ -210,7 +210,7 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
 
 
 def wait_active(hosts: Sequence[HostSetup], warn: Callable[[str], object]) -> None:
-    """Wait until all brokers are ready, and `warn` once of what the slow ones wait for.
+    """Wait until all brokers are ready, and `warn` once with the cause of each slow start.
 
     Raises OperationFailed as soon as one fails: the others of a new cluster would wait for it until the timeout.
     """

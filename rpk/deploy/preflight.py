@@ -1,7 +1,7 @@
 """Checks resources, clocks, names, free ports and firewalls before a deployment changes anything.
 
 The hosts have no rpk yet. systemd-socket-activate(1) holds their ports open during the check, which distinguishes a
-firewall that rejects connections from a port that nobody listens on.
+firewall that rejects connections from a port with no listener.
 """
 
 from __future__ import annotations

@@ -74,7 +74,7 @@ def test_a_host_with_several_shards_must_reach_itself(monkeypatch):
         ({"foreign_unit": "/lib/systemd/system/redpanda.service"}, "which rpk did not create"),
     ],
 )
-def test_what_would_stop_the_deployment_is_found_first(state, problem):
+def test_preflight_rejects_an_unusable_host(state, problem):
     hosts = [host(server, "a.test"), server(2, **state)]
     with pytest.raises(OperationFailed, match=problem):
         preflight.check(make_plan(hosts, RELEASE, Options()), RELEASE, Options())

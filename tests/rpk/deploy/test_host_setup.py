@@ -1,4 +1,4 @@
-"""What the steps on a host report, with shell scripts in place of rpk and systemctl."""
+"""Warnings and errors of the host setup steps, with shell scripts in place of rpk and systemctl."""
 
 import json
 import os
@@ -48,7 +48,7 @@ def test_a_failed_host_is_reported_while_the_others_wait_for_it(host, monkeypatc
     assert failure.value.cause == "bad key"
 
 
-def test_a_slow_host_says_what_it_waits_for(host, home, monkeypatch):
+def test_a_slow_start_is_reported_with_its_cause(host, home, monkeypatch):
     monkeypatch.setattr(host_setup, "SLOW_START_S", 0)
     slow = host(
         f"touch {home}/asked; echo 'cause: waiting for b' >&2; exit 10",
