@@ -168,7 +168,7 @@ def test_producer_error_reports_full_follower_disks(tmp_path, small_disk):
 
         wait_until(gets_disk_full_error)
         assert "the disks of brokers 1 and 2 are full: 1 of 3 replicas can accept records" in logged[-1]
-        assert "brokers with full disks: 1, 2" in leader.log()
+        wait_until(lambda: "brokers with full disks: 1, 2" in leader.log())
         assert cluster.admin("/v1/cluster/health_overview")["high_disk_usage_nodes"] == [1, 2]
         (small_disk / "filler").unlink()
         wait_until(lambda: produce(leader.bootstrap, "kept", b"after") == (ErrorCode.NONE, None))

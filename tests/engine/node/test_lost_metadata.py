@@ -95,7 +95,7 @@ def test_recovered_metadata_replaces_all_copies_after_majority_loss(cluster, on_
     for broker in cluster.brokers:
         broker.spawn()
     wait_until(lambda: "recover --majority-lost" in survivor.log())
-    assert "is gone on broker 0, 1" in survivor.log()
+    wait_until(lambda: "is gone on broker 0, 1" in survivor.log())
     survivor.kill()
     assert "broker 0 runs at" in recover(survivor, "replace").stderr
     for broker in cluster.brokers:

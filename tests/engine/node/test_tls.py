@@ -207,7 +207,12 @@ def test_clients_are_authenticated_by_their_certificates(broker, tmp_path):
     assert client("CN=app,OU=apps").list_topics(timeout=30).topics == {}
     with pytest.raises(KafkaException):
         client("CN=boss,OU=others").list_topics(timeout=3)
-    assert "no rule of kafka_mtls_principal_mapping_rules maps 'CN=boss,OU=others' to a user" in broker.text()
+    wait_until(
+        lambda: (
+            "no rule of kafka_mtls_principal_mapping_rules maps 'CN=boss,OU=others' to a user"
+            in broker.text()
+        )
+    )
 
 
 @pytest.mark.soak

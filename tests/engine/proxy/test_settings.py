@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.http_proxy import EventStream, Proxy
+from tests.support.waiting import wait_until
 
 RPK = str(Path(sys.executable).with_name("rpk"))
 
@@ -65,7 +66,7 @@ def test_anonymous_clients_act_as_the_configured_scram_user(tmp_path):
 
         while proxy.ask("GET", f"{own}/subscription")[0] == 200:
             time.sleep(1.5)
-        assert "removed the consumer one of the group g" in broker.log()
+        wait_until(lambda: "removed the consumer one of the group g" in broker.log())
         assert proxy.ask("POST", "/consumers/g", {"name": "one"})[0] == 200
 
         # Shutdown ends streams and consumers immediately and cleanly.

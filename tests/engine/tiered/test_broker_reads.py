@@ -190,7 +190,7 @@ def test_previous_owner_stops_uploading_until_the_topic_is_returned(broker, admi
     ]
     with urllib.request.urlopen(f"{other.admin_url}/v1/cluster/uuid", timeout=60) as response:
         uuid = json.load(response)["cluster_uuid"]
-    assert f"o: the cluster {uuid} has taken the topic over" in broker.log()
+    wait_until(lambda: f"o: the cluster {uuid} has taken the topic over" in broker.log())
     assert f"{uuid} has taken the topic over" in run_rpk(broker, "cluster", "health")
     wait_until(lambda: bucket.end("o") == 1300, "the new owner uploads")
     expected = [(number, value(number)) for number in range(1500)]

@@ -156,7 +156,7 @@ def test_broker_with_an_untrusted_certificate_is_reported(cluster):
 
     fault = "node 2: rpc: its certificate is not valid: self-signed certificate in certificate chain"
     wait_until(lambda: fault in problems(0) and fault in problems(1))
-    assert "its certificate is not valid: self-signed certificate" in cluster.brokers[0].log()
+    wait_until(lambda: "its certificate is not valid: self-signed certificate" in cluster.brokers[0].log())
     cluster.wait_healthy(brokers=3)  # plaintext connections still work
 
     for at in (0, 1):

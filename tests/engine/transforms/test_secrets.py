@@ -12,6 +12,7 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask
 from tests.support.brokers.transforms import Transforms
+from tests.support.waiting import wait_until
 
 MARKER = "m4rk3r"
 VARIABLE, RECORD = f"{MARKER}-variable", f"{MARKER}-record"
@@ -100,7 +101,7 @@ def test_the_log_topic_and_dead_letters_have_no_variable(transforms):
 
 def test_broker_log_and_debug_bundle_contain_no_variable_or_record(transforms, tmp_path):
     (broker,) = transforms.brokers
-    assert "transform raises stopped at" in broker.log()
+    wait_until(lambda: "transform raises stopped at" in broker.log())
     assert MARKER not in broker.log()
     path = tmp_path / "bundle.zip"
     rpk(broker, ADMIN, "debug", "bundle", "-o", str(path), "--metrics-samples", "1", home=tmp_path)

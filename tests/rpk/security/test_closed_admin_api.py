@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.waiting import wait_until
 
 SWITCH = ("cluster", "config", "set", "admin_api_require_auth")
 
@@ -44,7 +45,7 @@ def test_admin_api_authentication_can_be_enabled_and_disabled(invoke, broker, mo
     assert refused.status == 4
     assert "requires authentication" in refused.stderr
     assert invoke("cluster", "health").status == 0
-    assert "'admin' does not exist or the password is wrong" in broker.log()
+    wait_until(lambda: "'admin' does not exist or the password is wrong" in broker.log())
 
     monkeypatch.setenv("RPK_USER", "admin")
     monkeypatch.setenv("RPK_PASS", "sesame")

@@ -116,7 +116,9 @@ def test_joined_broker_requires_tls_and_sasl_like_the_others(secured):
     second.start()  # restarts although its join token has been used
     refusal = secured.refused("thief", secured.directory / "token")
     assert "the join token has been used: broker 1 joined with it; run rpk security join-token" in refusal
-    assert "a new broker on 127.0.0.1 may not join: the join token has been used" in secured.first.log()
+    wait_until(
+        lambda: "a new broker on 127.0.0.1 may not join: the join token has been used" in secured.first.log()
+    )
 
     assert [row["name"] for row in json_of("security", "rotate", "certificates")] == ["0", "1"]
     assert "nothing was changed" in json_of("security", "enable")["message"]

@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture
@@ -22,7 +23,7 @@ def broker(home, monkeypatch, tmp_path):
 
 
 def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, tmp_path):
-    assert "no user exists" in broker.log()
+    wait_until(lambda: "no user exists" in broker.log())
     assert invoke("topic", "list").status == 4
     created = invoke("security", "user", "create", "alice")
     *_, password = created.stdout.splitlines()
