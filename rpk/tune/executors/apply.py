@@ -86,7 +86,9 @@ def classify_error(action: Action, error: OSError) -> tuple[State, str, bool]:
     if error.errno == errno.EROFS:
         return State.REFUSED, "mounted read-only; run the command on the host", False
     affinity = isinstance(action, WriteValue) and is_irq_affinity(action.path)
-    if affinity and error.errno in (errno.EIO, errno.EPERM, errno.ENOSPC):
+    if affinity and error.errno == errno.ENOSPC:
+        return State.REFUSED, "the target CPUs have no free interrupt vector", True
+    if affinity and error.errno in (errno.EIO, errno.EPERM):
         return State.REFUSED, f"managed by the kernel ({detail})", True
     if error.errno in (errno.EACCES, errno.EPERM):
         return State.REFUSED, f"not permitted ({detail})", False

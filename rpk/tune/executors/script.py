@@ -29,8 +29,8 @@ failed=0
 
 fail() {{ echo "failed: $*" >&2; failed=$((failed + 1)); }}
 put() {{ printf '%s\\n' "$2" > "$root$1" || fail "$1 = $2"; }}
-affinity() {{ if [ -w "$root$1" ]; then printf '%s\\n' "$2" 2>/dev/null > "$root$1" \\
-  || echo "skipped: $1 is managed by the kernel" >&2; else fail "$1 = $2"; fi; }}
+affinity() {{ if [ -w "$root$1" ]; then printf '%s\\n' "$2" > "$root$1" \\
+  || echo "skipped: the kernel refused $1 = $2, as it does for managed interrupts" >&2; else fail "$1 = $2"; fi; }}
 file() {{ printf '%s' "$3" > "$root$1.rpk-tune" && chmod "$2" "$root$1.rpk-tune" \\
   && mv -f "$root$1.rpk-tune" "$root$1" || fail "$1"; }}
 remove() {{ rm -f "$root$1" || fail "remove $1"; }}

@@ -79,4 +79,6 @@ def test_the_script_skips_an_irq_that_refuses_the_write(invoke, machine, tmp_pat
         text=True,
         check=False,
     )
-    assert (done.returncode, done.stderr) == (0, f"skipped: {path} is managed by the kernel\n")
+    assert done.returncode == 0
+    assert "No space left on device" in done.stderr
+    assert f"skipped: the kernel refused {path} = " in done.stderr
