@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import shlex
 import socket
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
@@ -112,9 +112,14 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
         return [*target.ports.rpc, *target.ports.admin[:redeems_token]]
 
     def probe(source: Server) -> Failures:
-        return _connect_from(
-            source, [(each.server.address, port) for each in targets for port in needed(source, each)]
-        )
+        private = [(each.server.address, port) for each in targets for port in needed(source, each)]
+        return _connect_from(source, [*private, *public])
+
+    public = {
+        (each.server.client_address, each.ports.kafka[0]): each
+        for each in targets
+        if each.server.client_address != each.server.address
+    }
 
     listeners = (each.server.remote.holding(_listen_script(each)) for each in targets if each.held)
     with enter_all(listeners), ThreadPoolExecutor(HOSTS_AT_ONCE) as pool:
@@ -140,6 +145,7 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
                 _Blocked(None, server, target.describe(blocked))
             )
     warnings += _firewalls(optional)
+    warnings += _unreachable_public_addresses(public, results)
     problems = [*looped, *_firewalls(between), *_firewalls(outside)]
     _raise(
         problems,
@@ -234,6 +240,25 @@ def _unreachable_from_itself(server: Server, ports: str) -> _Problem:
         if any(map(server.lacks, server.resolved))
         else f"on {server.name}, {firewall_rules.advice(server.firewall, [_ip_address(server)], ports)}",
     )
+
+
+def _unreachable_public_addresses(
+    public: Mapping[Endpoint, _Target], results: Sequence[tuple[Server, Failures]]
+) -> Iterator[_Problem]:
+    """Yield a problem if rpk on the hosts cannot use the advertised Kafka addresses. The brokers do not need them."""
+    blocked = [
+        (source.name, join_host_port(address, port))
+        for source, failures in results
+        for (address, port), target in public.items()
+        if target.blocked(address, [port], failures)
+    ]
+    if blocked:
+        sources, endpoints = (", ".join(dict.fromkeys(each)) for each in zip(*blocked, strict=True))
+        yield _Problem(
+            f"{sources} cannot reach {endpoints}, so rpk doctor, the agent and other Kafka clients do not work there",
+            "allow the Kafka ports from the hosts' public addresses, or give --public-addresses names that "
+            "resolve to the private addresses on the hosts",
+        )
 
 
 def _clocks(hosts: Sequence[Server], limit_s: float) -> Iterator[_Problem]:

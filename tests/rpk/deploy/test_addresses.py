@@ -53,6 +53,17 @@ def test_a_name_with_the_public_address_is_only_for_clients():
         assert resolved(host(server, "a.test", resolved=[own])) == ("a.test", "a.test")
 
 
+def test_a_public_address_that_the_hosts_cannot_reach_is_a_warning(monkeypatch):
+    def drop_public(_, endpoints):
+        return {each: False for each in endpoints if each[0] == PUBLIC}
+
+    monkeypatch.setattr(preflight, "_connect", lambda _: {})
+    monkeypatch.setattr(preflight, "_connect_from", drop_public)
+    plan = make_plan([host(server, PUBLIC)], RELEASE, Options())
+    (warning,) = preflight.check(plan, RELEASE, Options())
+    assert warning.startswith(f"host1 cannot reach {PUBLIC}:9092, so rpk doctor, the agent")
+
+
 def test_a_host_with_several_shards_must_reach_itself(monkeypatch):
     monkeypatch.setattr(preflight, "_connect", lambda _: {})
     monkeypatch.setattr(preflight, "_connect_from", lambda _, endpoints: dict.fromkeys(endpoints, False))
