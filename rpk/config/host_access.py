@@ -9,6 +9,9 @@ from rpk.config.yaml_file import read_mapping
 
 LOGIN_FILE = "host_login"
 """`USER:PASSWORD:MECHANISM`, next to redpanda.yaml. Bootstrap writes it, readable only by root."""
+AGENT_UNIT = "rpk-agent.service"
+AGENT_VARIABLES, AGENT_CA = "/etc/redpanda/agent-host.env", "/etc/redpanda/agent-ca.pem"
+"""The agent's copies of the login and the CA."""
 SOURCE = "the broker on this host"
 _TLS_PREFIXES = ("tls.", "admin.tls.", "registry.tls.")
 ADDRESSES = ("brokers", "admin.hosts", "registry.hosts")

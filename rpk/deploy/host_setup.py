@@ -8,6 +8,7 @@ import shlex
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
 from rpk.deploy import host_logins
 from rpk.deploy.addresses import listener_changes
 from rpk.deploy.servers import (
@@ -184,14 +185,20 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
         return certificate.strip() in self._host.run(script, timeout_s=STEP_S)
 
     def remove_service(self) -> None:
-        """Stop and remove the service, and delete the keys with which the host could act as a broker."""
+        """Stop and remove the service, and delete the keys with which the host could act as a broker.
+
+        An agent that uses the host's login is disabled too, because that login is revoked.
+        """
         keys = " ".join(
             f"{self._data}/{shard}{name}"
             for shard in ("", "shards/*/")
             for name in ("tls", "cluster_secret*")
         )
         self._host.run(
-            f": >{REMOVED} && {self._rpk} redpanda service remove --yes && rm -rf {keys} {JOIN_SECRET} {host_logins.PATH}",
+            f": >{REMOVED} && {self._rpk} redpanda service remove --yes &&\n"
+            f"{{ [ ! -e {AGENT_VARIABLES} ] || ! systemctl cat {AGENT_UNIT} >/dev/null 2>&1 || "
+            f"systemctl disable --now --quiet {AGENT_UNIT}; }} &&\n"
+            f"rm -rf {keys} {JOIN_SECRET} {host_logins.PATH} {AGENT_VARIABLES} {AGENT_CA}",
             timeout_s=STEP_S,
         )
 

@@ -167,11 +167,16 @@ def remove_a_live_host(lan, admin):
     server = lan.servers[0]
     assert "decommission broker" in admin.rpk("cluster", "remove-host", "server1", "--dry-run").stdout
     wait_healthy(admin, 8)
+    (server.root / "etc/agent.yaml").write_text(
+        "source: {url: 'https://127.0.0.1:1/cluster.yaml'}\nallow: {kinds: [topics]}\n"
+    )
+    lan.ssh(server, "rpk cluster agent -f /etc/agent.yaml --install && pgrep -u rpk-agent")
     killed_after(admin, "decommission", "cluster", "remove-host", "server1", "--yes")
     admin.rpk("cluster", "remove-host", "server1", "--yes")
     wait_healthy(admin, 6)
     left = f"pgrep -u redpanda; grep -rl 'PRIVATE KEY' {DATA_DIRECTORY} /etc/redpanda; find {DATA_DIRECTORY} /etc/redpanda -name '*secret*'"
     assert lan.ssh(server, left) == ""
+    assert lan.ssh(server, "pgrep -u rpk-agent; find /etc/redpanda -name 'agent-*'") == ""
     assert lan.ssh(
         server, "cat /proc/sys/vm/swappiness /proc/sys/net/ipv4/ip_local_reserved_ports"
     ).split() == ["60"]

@@ -13,13 +13,12 @@ from rpk.out.errors import AuthError, OperationFailed
 from rpk.system import accounts, files, systemd
 from rpk.tune.persist import unit_line
 
-NAME = "rpk-agent.service"
+NAME = host_access.AGENT_UNIT
 PATH = f"/etc/systemd/system/{NAME}"
 USER, HOME = "rpk-agent", "/var/lib/rpk-agent"
 CONFIG = "/etc/redpanda/redpanda.yaml"
 VARIABLES = "/etc/redpanda/agent.env"
-HOST_VARIABLES, HOST_CA = "/etc/redpanda/agent-host.env", "/etc/redpanda/agent-ca.pem"
-"""Copies of root's access to the cluster of the broker on this host."""
+HOST_VARIABLES, HOST_CA = host_access.AGENT_VARIABLES, host_access.AGENT_CA
 _HEAD = "# Made by rpk cluster agent --install."
 
 
