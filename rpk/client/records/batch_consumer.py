@@ -66,12 +66,16 @@ class BatchConsumer:
         *,
         control_records: bool,
         on_batch: Callable[[TopicPartition, BatchHeader, int], None] | None = None,
+        on_error: Callable[[TopicPartition, RpkError], None] | None = None,
         request_s: float = _REQUEST_S,
         outage_s: float | None = _OUTAGE_MAX_S,
         client: KafkaClient | None = None,
     ) -> None:
         """on_batch: receives each batch's header and size in bytes; `fetch` then decodes and returns no
         records.
+
+        on_error: receives the error of a partition or of its broker, which is then not raised. The partition
+        leaves the assignment, and the others continue.
 
         request_s: the timeout of each request. outage_s: how long transient errors are retried; None leaves
         the limit to the caller. client: an existing client, whose connections are reused.
@@ -82,6 +86,7 @@ class BatchConsumer:
         self._options = options
         self._control_records = control_records
         self._on_batch = on_batch
+        self._on_error = on_error
         self._next_offsets: dict[TopicPartition, int] = {}
         self._by_broker: dict[int, list[TopicPartition]] | None = None
         self._preferred_replicas: dict[TopicPartition, int] = {}
@@ -92,6 +97,8 @@ class BatchConsumer:
         self._failed: dict[TopicPartition, RpkError] = {}
         self._stuck_since_s: dict[TopicPartition, float] = {}
         self.reached: dict[TopicPartition, int] = {}
+        self.throttle_ms = 0
+        """The longest delay that a quota has imposed; the caller may reset it."""
 
     def offsets_at(
         self, partitions: Iterable[TopicPartition], timestamp_ms: int
@@ -167,7 +174,10 @@ class BatchConsumer:
                 1, int(min(timeout_s * 1000, self._options.fetch_max_wait_ms) / max(1, len(grouped)))
             )
             for leader, keys in list(grouped.items()):
-                fetched += self._fetch_from(leader, keys, wait_ms)
+                try:
+                    fetched += self._fetch_from(leader, keys, wait_ms)
+                except RpkError as error:
+                    self._fail(keys, error)
                 keys.append(keys.pop(0))  # rotate for fairness: a broker fills its response in request order
             self._move_to_preferred_replicas(grouped)
         except RpkError as error:
@@ -180,8 +190,15 @@ class BatchConsumer:
 
     def check_readable(self) -> None:
         """Raise RpkError if a partition has stopped at corrupt data."""
-        for failure in self._failed.values():
-            raise failure
+        for key, failure in list(self._failed.items()):
+            self._fail([key], failure)
+
+    def _fail(self, keys: Iterable[TopicPartition], error: RpkError) -> None:
+        if self._on_error is None:
+            raise error
+        for key in keys:
+            self.finish([key])
+            self._on_error(key, error)
 
     def _pause_or_raise(self, error: RpkError, timeout_s: float) -> None:
         """Back off after a transient error, such as a leader change. Raise any other error, or one that
@@ -213,8 +230,8 @@ class BatchConsumer:
         self._preferred_replicas.clear()
         self._client.renew(self._request_s)
         leaders = find_leaders(self._client, self._next_offsets)
-        for error in leaders.errors.values():
-            raise error
+        for key, error in leaders.errors.items():
+            self._fail([key], error)
         self._by_broker = leaders.grouped
 
     def _fetch_from(self, leader: int, keys: list[TopicPartition], wait_ms: int) -> list[Fetched]:
@@ -250,6 +267,7 @@ class BatchConsumer:
     def _parse(self, response: Message) -> list[Fetched]:
         if response.error_code:
             raise broker_error(response.error_code, "cannot fetch")
+        self.throttle_ms = max(self.throttle_ms, response.throttle_time_ms or 0)
         parts = [
             self._parse_partition(topic.topic, item)
             for topic in response.responses
@@ -272,7 +290,8 @@ class BatchConsumer:
     def _parse_partition(self, topic: str, item: Message) -> _PartitionResponse:
         key = (topic, item.partition_index)
         if item.error_code:
-            self._raise_fetch_error(key, item.error_code)
+            if (error := self._fetch_error(key, item.error_code)) is not None:
+                self._fail([key], error)
         elif item.preferred_read_replica >= 0:
             self._preferred_replicas[key] = item.preferred_read_replica
         watermarks = Watermarks(
@@ -281,23 +300,23 @@ class BatchConsumer:
         aborted = [(each.producer_id, each.first_offset) for each in item.aborted_transactions or ()]
         return _PartitionResponse(key, item.error_code, watermarks, aborted, item.records or b"")
 
-    def _raise_fetch_error(self, key: TopicPartition, code: int) -> None:
-        """Raise a partition's fetch error. Storage errors are left to `_check_stuck`, which raises only if
+    def _fetch_error(self, key: TopicPartition, code: int) -> RpkError | None:
+        """Return a partition's fetch error. Storage errors are left to `_check_stuck`, which fails only if
         they persist.
         """
         offset = self._next_offsets.get(key, -1)
         if key not in self._replicas:
             if code == CORRUPT_MESSAGE:
-                raise corruption_error(key, offset, "the broker has no intact copy of these records")
+                return corruption_error(key, offset, "the broker has no intact copy of these records")
             if code == _STORAGE_ERROR:
-                return
+                return None
         failure = broker_error(
             code,
             f"cannot read from {key[0]}/{key[1]} at offset {offset}",
             required_acls=self._client.required_acls(topic=("read", key[0])),
         )
         failure.retryable = is_retriable(code) or key in self._replicas
-        raise failure
+        return failure
 
     def _collect_batches(
         self, response_part: _PartitionResponse, fetched: list[Fetched], *, is_first: bool
@@ -340,11 +359,11 @@ class BatchConsumer:
         return position
 
     def _check_stuck(self, response_part: _PartitionResponse, position: int) -> None:
-        """Raise if the broker has failed to serve an offset for longer than a repair or a tiered storage read takes."""
+        """Fail the partition if its broker has not served an offset for longer than a repair or a tiered storage read takes."""
         key = response_part.key
         if time.monotonic() - self._stuck_since_s.setdefault(key, time.monotonic()) < STUCK_MAX_S:
             return
-        raise TransientError(
+        self._failed[key] = TransientError(
             f"the records of {key[0]}/{key[1]} cannot be read at offset {position}",
             cause=f"for {STUCK_MAX_S:g}s the broker has "
             + (

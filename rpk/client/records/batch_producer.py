@@ -50,6 +50,8 @@ class BatchProducer:
         self._timeout_ms = timeout_ms
         self._producer = _NO_PRODUCER
         self._sequences: dict[TopicPartition, int] = {}
+        self.throttle_ms = 0
+        """The longest delay that a quota has imposed; the caller may reset it."""
 
     def begin(self, client: KafkaClient) -> None:
         """Request a producer id, if one is needed and missing. Raises RpkError."""
@@ -117,6 +119,7 @@ class BatchProducer:
             timeout_ms=self._timeout_ms,
             topic_data=[{"name": name, "partition_data": items} for name, items in topics.items()],
         )
+        self.throttle_ms = max(self.throttle_ms, response.throttle_time_ms or 0)
         appended: dict[TopicPartition, Appended | RpkError] = {}
         for topic in response.responses:
             for each in topic.partition_responses:
