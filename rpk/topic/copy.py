@@ -83,7 +83,7 @@ def command(
         bool, Option("--follow", help="With --keep-offsets, continue until rpk topic cutover.")
     ] = False,
     all_topics: Annotated[
-        bool, Option("--all", help="With --keep-offsets, copy all topics but internal ones.")
+        bool, Option("--all", help="With --keep-offsets, copy all topics but the brokers' own.")
     ] = False,
 ) -> None:
     """Copy a topic.

@@ -34,7 +34,7 @@ _PINNED = frozenset(
 """Configs that are set explicitly in another cluster even if the source uses the default, since defaults
 there may retain less.
 """
-_NOT_INHERITED = frozenset(
+NOT_INHERITED = frozenset(
     (
         "replication.factor",
         "import.source",
@@ -68,7 +68,7 @@ def inherited(source: Configs, replicas: int, *, same_cluster: bool) -> dict[str
         name: config.value
         for name, config in source.items()
         if config.value is not None
-        and name not in _NOT_INHERITED
+        and name not in NOT_INHERITED
         and (not config.is_default or (name in _PINNED and not same_cluster))
     }
     if int(final.get("min.insync.replicas", 0)) > replicas:

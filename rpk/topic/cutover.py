@@ -31,6 +31,7 @@ OUTPUT = {
 FORCED_LOSSES = (
     "records that the source received after the last copy are lost, and their offsets will be reused",
     "a transaction over several partitions may be incomplete, and the copy is not verified",
+    "configs that changed in the source after the copy began keep their old values: check the retention first",
     "group offsets are not copied: set them with rpk group seek before consumers start",
 )
 
@@ -67,7 +68,7 @@ def command(
     """Finish a migration, and make its topics writable.
 
     Ends rpk topic copy --keep-offsets. Start it while the source's clients still run: it compares every record, and then
-    tells you to stop them. When they have stopped, it copies the rest and the group offsets. It never changes the source.
+    tells you to stop them. When they have stopped, it copies the rest, the group offsets and changed topic configs. It never changes the source.
 
     A producer that is idle for longer than --quiet-for appears stopped. A dry run exits 10 if something would block.
     """
@@ -102,6 +103,7 @@ def command(
         warnings = list(cutover.warnings(target))
     for warning in warnings:
         run.out.warning(warning)
+    names = [each for each in names if each not in importer.topics.deleted]
     _report(run, names, sorted(cutover.groups.offsets), verifier.records, blockers, warnings, dry_run=dry_run)
     if blockers:
         raise Unhealthy(

@@ -6,16 +6,17 @@ import time
 from typing import TYPE_CHECKING
 
 from engine.model.topic_properties import IMPORT_SOURCE
-from rpk.client import registry
-from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.configs import DELETE, TOPIC, Change
-from rpk.client.users import Users
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
+from rpk.out.wording import listed
+from rpk.topic.migration import configs
 from rpk.topic.migration.follow import catch_up
 from rpk.topic.migration.groups import commit_offsets, read_groups
 from rpk.topic.migration.importer import raise_first
-from rpk.topic.migration.topics import INTERNAL_PREFIXES, extents, import_sources
+from rpk.topic.migration.omissions import omissions
+from rpk.topic.migration.stalls import in_transaction
+from rpk.topic.migration.topics import extents, import_sources
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from rpk.topic.migration.verifier import Verifier
 
 POLL_S = 0.25
-NAMED_MAX = 10
 
 
 def make_writable(client: KafkaClient, names: Sequence[str]) -> None:
@@ -55,6 +55,7 @@ class Cutover:
         self._interrupt = interrupt
         self._quiet_s = quiet_s
         self._values: dict[tuple[str, object], object] = {}
+        self._different_configs: list[str] = []
         self._changed_s: dict[str, float] = {}
         """When each kind of client activity was last seen, by its description."""
 
@@ -65,6 +66,7 @@ class Cutover:
         self._sample(dry_run=True)
         blockers = list(self._blockers())
         try:
+            self._compare_configs(dry_run=True)
             self._verify()
             if not blockers and not any(self._importer.lags().values()):
                 self._check_deletions()
@@ -76,6 +78,7 @@ class Cutover:
         """Verify the copy, wait for the source's clients to stop, and move the groups and the topics."""
         importer = self._importer
         first_s = self._advance()
+        self._compare_configs(dry_run=False)  # so that a conflict does not cost the clients a pause
         while time.monotonic() - first_s > self._quiet_s:  # what arrived meanwhile would lengthen the pause
             took_s, first_s = time.monotonic() - first_s, self._advance()
             if time.monotonic() - first_s >= took_s:
@@ -97,13 +100,23 @@ class Cutover:
             time.sleep(POLL_S)
             self._advance()
         self._check_deletions()
+        self._compare_configs(dry_run=False)
         importer.renew()
         commit_offsets(importer.destination, self.groups, self._present, importer.originals)
         make_writable(importer.destination, list(importer.topics.active))
+        final = extents(
+            importer.source, [key for key in importer.positions if key[0] in importer.topics.active]
+        )
+        if unknown := {key[0] for key, each in final.items() if isinstance(each, RpkError)}:
+            raise OperationFailed(
+                f"the topics were cut over, but the source's {_named(unknown)} could not be checked for later records",
+                hint="compare the end offsets of both clusters with rpk topic describe -p, before clients write",
+                name="SOURCE_CHANGED",
+            )
         if late := {
             key[0]
-            for key, each in extents(importer.source, importer.positions).items()
-            if each.end > importer.positions[key]
+            for key, each in final.items()
+            if not isinstance(each, RpkError) and each.end > importer.positions[key]
         }:
             raise OperationFailed(
                 f"the topics were cut over, but {_named(late)} then received records in the source",
@@ -115,9 +128,29 @@ class Cutover:
         """Copy and verify the source's current records, and return the time of the sample."""
         self._sample(dry_run=False)
         catch_up(self._run, self._importer, self._interrupt)
-        raise_first(self._importer.topics.stopped.values())
+        self._check_stopped()
         self._verify()
+        self._check_stopped()
         return self._sampled_s
+
+    def _check_stopped(self) -> None:
+        """Raise the error of a topic that cannot move. Its applications may need it together with the others."""
+        topics = self._importer.topics
+        raise_first(
+            error for name, error in topics.stopped.items() if name not in topics.deleted or not topics.active
+        )
+
+    def _compare_configs(self, *, dry_run: bool) -> None:
+        importer = self._importer
+        importer.renew()
+        found = configs.reconcile(
+            importer.source, importer.destination, list(importer.topics.active), dry_run=dry_run
+        )
+        for each in configs.sentences((each for each in found if each.is_corrected), dry_run=dry_run):
+            self._run.out.notice(each)
+        configs.check_losses(found)
+        remaining = (each for each in found if not each.is_corrected)
+        self._different_configs = list(configs.sentences(remaining, dry_run=dry_run))
 
     def _verify(self) -> None:
         with Progress(self._run.out, "verifying") as progress:
@@ -131,8 +164,9 @@ class Cutover:
     def _sample(self, *, dry_run: bool) -> None:
         self._interrupt.end()
         importer = self._importer
-        importer.refresh(dry_run=dry_run)
-        raise_first(importer.topics.stopped.values())
+        importer.refresh_all(self._interrupt, dry_run=dry_run)
+        self._check_stopped()
+        importer.renew()
         self.groups = read_groups(importer.source, importer.topics.active)
         self._present = read_groups(importer.destination, importer.topics.active)
         values: dict[tuple[str, object], object] = {
@@ -155,9 +189,7 @@ class Cutover:
             for each, seen_s in sorted(self._changed_s.items())
             if self._sampled_s - seen_s <= self._quiet_s
         )
-        if blocked := {
-            name for (name, _), each in self._importer.originals.items() if each.stable < each.end
-        }:
+        if blocked := {name for name, _ in in_transaction(self._importer.originals)}:
             yield f"a transaction is open in {_named(blocked)}"
         if self.groups.reading:
             yield f"group {_named(self.groups.reading)} has members in the source"
@@ -166,7 +198,7 @@ class Cutover:
 
     def _check_deletions(self) -> None:
         for (name, index), keys in self._verifier.undeleted.items():
-            if keys:
+            if keys and name in self._importer.topics.active:
                 raise OperationFailed(
                     f"the copy of {name}/{index} has {len(keys)} key(s) that the source has deleted",
                     cause="the copy paused for longer than delete.retention.ms, and missed their tombstones",
@@ -176,52 +208,18 @@ class Cutover:
 
     def warnings(self, target: Run) -> Iterator[str]:
         """Yield what clients may miss in the destination."""
+        yield from self._different_configs
+        if deleted := self._importer.topics.deleted:
+            yield (
+                f"topic {', '.join(sorted(deleted))} was deleted in the source, and is not cut over: delete its copy, "
+                "or keep it with rpk topic cutover NAME --force"
+            )
         if self.groups.shared:
             yield f"the positions of share group {_named(self.groups.shared)} are not copied"
         if unchecked := {name for name, _ in self._verifier.unchecked}:
             yield f"{_named(unchecked)} has too many keys to check all of them for missed tombstones"
-        for compare in (self._other_topics, self._subjects, self._access):
-            self._importer.renew()
-            try:
-                yield from compare(target)
-            except RpkError as error:
-                if error.name != "SECURITY_DISABLED":
-                    yield f"not compared: {error.as_json()['message']}"
-
-    def _other_topics(self, _target: Run) -> Iterator[str]:
-        importer = self._importer
-        old, new = (
-            {each.name for each in client.metadata().topics}
-            for client in (importer.source, importer.destination)
-        )
-        others = {
-            name for name in old - importer.topics.active.keys() if not name.startswith(INTERNAL_PREFIXES)
-        }
-        if left := (others - new).union(import_sources(importer.destination, sorted(others & new))):
-            yield f"topic {_named(left)} is not part of this cutover: its clients must stay at the source"
-
-    def _subjects(self, target: Run) -> Iterator[str]:
-        if not self._run.settings.is_default("registry.hosts"):
-            with registry.connect(self._run) as old, registry.connect(target) as new:
-                if missing := set(old.subjects()).difference(new.subjects()):
-                    yield f"the destination lacks subject {_named(missing)}; use rpk cluster export and apply"
-
-    def _access(self, target: Run) -> Iterator[str]:
-        acls = set(self._importer.source.acls.describe([EVERY_ACL]))
-        if missing := acls.difference(self._importer.destination.acls.describe([EVERY_ACL])):
-            yield f"the destination lacks {len(missing)} Kafka ACL(s); move them with rpk cluster export and apply"
-        names = {
-            name
-            for each in acls
-            for kind, _, name in [(each.principal or "").partition(":")]
-            if kind == "User"
-        }
-        if names and (absent := names - {"*", "ANONYMOUS", *Users(target, kafka_only=True).names()}):
-            yield f"{_named(absent)} has ACLs, but no password in the destination: rpk security user create NAME"
+        yield from omissions(self._run, target, self._importer)
 
 
 def _named(names: Iterable[str]) -> str:
-    ordered = sorted(names)
-    return ", ".join(ordered[:NAMED_MAX]) + (
-        f" and {len(ordered) - NAMED_MAX} more" if ordered[NAMED_MAX:] else ""
-    )
+    return listed(sorted(names))

@@ -11,6 +11,7 @@ from rpk.out.progress import Progress
 from rpk.out.tables import Column
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.migration.importer import Importer
+from rpk.topic.migration.stalls import in_transaction, open_transaction
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,17 +31,22 @@ def copy_with_offsets(
     run: Run, target: Run, names: Sequence[str] | None, *, follow: bool, dry_run: bool
 ) -> None:
     """Copy the records that are committed now, or with `follow`, until every topic is cut over. Raises RpkError."""
-    with closing(Importer(run, target, names)) as importer, Interrupt() as interrupt:
-        importer.refresh(dry_run=dry_run)
-        if not dry_run:
-            catch_up(run, importer, interrupt, is_endless=follow)
+    importer = Importer(run, target, names, is_endless=follow and not dry_run)
+    with closing(importer), Interrupt() as interrupt:
+        if dry_run:
+            importer.refresh_all(interrupt, dry_run=True)
+        else:
+            importer.refresh()
+            catch_up(run, importer, interrupt)
         report_at_s = 0.0
         while follow and not dry_run and importer.topics.active:
-            importer.step(is_endless=True)
+            importer.step()
             interrupt.end()
             if time.monotonic() >= report_at_s and (lags := importer.lags()):
                 report_at_s = time.monotonic() + REPORT_S
                 run.out.notice(f"following {len(lags)} topic(s); the lag is {sum(lags.values())} offsets")
+        if blocked := in_transaction(importer.originals):
+            run.out.warning(open_transaction(blocked))
         state = "would copy" if dry_run else "importing"
         results = [ItemResult(name, state=state, lag=lag) for name, lag in importer.lags().items()]
         for name, error in importer.topics.stopped.items():
@@ -48,11 +54,12 @@ def copy_with_offsets(
     run.out.results("topic", sorted(results, key=lambda each: each.name), _COLUMNS)
 
 
-def catch_up(run: Run, importer: Importer, interrupt: Interrupt, *, is_endless: bool = False) -> None:
-    """Copy the records that were committed at the last refresh."""
+def catch_up(run: Run, importer: Importer, interrupt: Interrupt) -> None:
+    """Copy the records that were committed at the last refresh, or when their partition is next available."""
     goals, total = importer.originals, sum(importer.lags().values())
     with Progress(run.out, "copying", total=total) as progress:
         while not importer.has_reached(goals):
-            importer.step(is_endless=is_endless)
+            importer.step()
+            goals = importer.originals | goals
             interrupt.end()
             progress.update(max(0, total - sum(importer.lags().values())), "offsets")

@@ -5,12 +5,14 @@ All state is in the destination: a topic's `import.source` config, and its end o
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client.kafka.configs import TOPIC
+from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.kafka.model import EARLIEST, LATEST
-from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
+from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.topic.copy_destination import Destination, topic_configs
 from rpk.topic.copy_reader import Extent
 
@@ -21,7 +23,17 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import Topic, TopicPartition
     from rpk.config.run import Run
 
-INTERNAL_PREFIXES = ("__", "_schemas", "_redpanda.", "_confluent")
+SCHEMAS_TOPIC = "_schemas"
+_BROKER_TOPICS = re.compile(
+    r"__consumer_offsets|__transaction_state|__share_group_state|__remote_log_metadata|_schemas"
+    r"|_redpanda\..*|_redpanda_e2e_probe|__amazon_msk_canary|__confluent\.support\.metrics|_confluent_balancer_.*"
+    r"|_confluent-(command|license|metrics|telemetry-metrics|metadata-auth|link-metadata|tier-state|quotas)"
+)
+
+
+def belongs_to_brokers(topic: Topic) -> bool:
+    """Return whether a topic holds the state of its cluster. That of ksqlDB, Connect or Debezium is application data."""
+    return topic.internal or _BROKER_TOPICS.fullmatch(topic.name) is not None
 
 
 def import_sources(client: KafkaClient, names: Sequence[str]) -> dict[str, str]:
@@ -36,22 +48,20 @@ def import_sources(client: KafkaClient, names: Sequence[str]) -> dict[str, str]:
     return sources
 
 
-def extents(client: KafkaClient, keys: Collection[TopicPartition]) -> dict[TopicPartition, Extent]:
-    """Return the offsets of partitions of any number of topics. Raises RpkError."""
+def extents(client: KafkaClient, keys: Collection[TopicPartition]) -> dict[TopicPartition, Extent | RpkError]:
+    """Return the offsets or the error of each partition. Raises RpkError if the cluster is unavailable."""
+    errors: dict[TopicPartition, RpkError] = {}
 
     def offsets(time: int, *, committed: bool = False) -> dict[TopicPartition, int]:
-        listed = {}
-        for key, each in client.offsets.list(dict.fromkeys(keys, time), read_committed=committed).items():
-            if isinstance(each, RpkError):
-                raise each
-            listed[key] = each.offset
-        return listed
+        times = {key: time for key in keys if key not in errors}
+        listed = client.offsets.list(times, read_committed=committed, partial=True) if times else {}
+        errors.update((key, each) for key, each in listed.items() if isinstance(each, RpkError))
+        return {key: each.offset for key, each in listed.items() if not isinstance(each, RpkError)}
 
-    if not keys:
-        return {}
     starts, ends, stables = offsets(EARLIEST), offsets(LATEST), offsets(LATEST, committed=True)
     return {
-        key: Extent(starts[key], max(starts[key], min(stables[key], ends[key])), ends[key]) for key in keys
+        key: errors.get(key) or Extent(starts[key], max(starts[key], min(stables[key], ends[key])), ends[key])
+        for key in keys
     }
 
 
@@ -76,7 +86,7 @@ class TopicSet:
         names: Sequence[str] | None,
         timeout_s: float,
     ) -> None:
-        """`names` is None for all topics but internal ones, including those created later."""
+        """`names` is None for all topics but the brokers' own, including those created later."""
         self._target = target
         self._source = source
         self._destination = destination
@@ -86,6 +96,8 @@ class TopicSet:
         """The partition count of each topic that is being copied."""
         self.stopped: dict[str, RpkError | None] = {}
         """Why each other topic stopped; None after its cutover."""
+        self.deleted: set[str] = set()
+        """The stopped topics that the source no longer has."""
         self.missing: set[TopicPartition] = set()
         """The partitions that a dry run would create."""
 
@@ -101,12 +113,9 @@ class TopicSet:
 
     def sync(self, *, dry_run: bool) -> None:
         """Create the missing topics and partitions. Raises RpkError if a cluster is unavailable."""
+        self.missing = set()
         metadata = self._source.metadata(None if self._names is None else ())
-        listed = [
-            each.name
-            for each in metadata.topics
-            if not each.internal and not each.name.startswith(INTERNAL_PREFIXES)
-        ]
+        listed = [each.name for each in metadata.topics if not belongs_to_brokers(each)]
         if not (names := sorted({*(self._names or listed), *self.active} - self.stopped.keys())):
             return
         originals = self._source.find_topics(names)
@@ -119,13 +128,18 @@ class TopicSet:
                 problem = f"{name} is imported from cluster {origin}, but the selected source is {metadata.cluster_id}"
                 self.stop(name, UsageError(problem, hint="name the source with --profile"))
             elif isinstance(original, RpkError):
-                self.stop(name, source_changed(name, original.message) if name in sources else original)
-            else:
+                if name in sources and original.code == UNKNOWN_TOPIC_OR_PARTITION:
+                    self.deleted.add(name)
+                    self.stop(name, source_changed(name, "the topic was deleted in the source"))
+                else:
+                    self.stop(name, original)
+            elif name in copies or name not in self.active:  # a vanished copy fails in its partitions
                 try:
                     identity = f"{metadata.cluster_id}:{original.topic_id}"
                     self._sync_topic(original, identity, copies.get(name), sources.get(name), dry_run=dry_run)
                 except RpkError as error:
-                    if error.retryable:
+                    # A topic that another copy has just created is found by the next call.
+                    if error.retryable or error.code == TOPIC_ALREADY_EXISTS:
                         raise
                     self.stop(name, error)
 
@@ -134,8 +148,6 @@ class TopicSet:
     ) -> None:
         name, count = original.name, len(original.partitions)
         present = 0 if copy is None else len(copy.partitions)
-        if copy is None and name in self.active:
-            raise TransientError(f"the destination no longer lists {name}", hint="start the copy again")
         if copy is None:
             self._source.renew(self._timeout_s)
             destination = Destination(self._target, self._destination, name, self._timeout_s, dry_run=dry_run)

@@ -55,21 +55,24 @@ class Verifier:
     def verify(self, on_progress: Callable[[int], None]) -> None:
         """Compare what has been copied since the last call. Raises RpkError at the first difference."""
         importer = self._importer
-        for key, end in importer.positions.items():
+        for key, end in list(importer.positions.items()):
             start = max(self._verified.get(key, 0), importer.originals[key].start)
-            while start < end:
+            while start < end and key[0] in importer.topics.active:
                 try:
                     self._compare(key, range(start, end), on_progress)
                     start = end
                 except RpkError as error:
                     importer.renew()
-                    if (
-                        error.name != "OFFSET_OUT_OF_RANGE"
-                        or (trimmed := extents(importer.source, [key])[key].start) <= start
-                    ):
+                    now = extents(importer.source, [key])[key]
+                    if isinstance(now, RpkError):
+                        importer.topics.sync(dry_run=True)
+                        if key[0] not in importer.topics.deleted:
+                            raise
+                    elif error.name == "OFFSET_OUT_OF_RANGE" and now.start > start:
+                        start = now.start  # retention overtook the comparison
+                        self.undeleted.pop(key, None)
+                    else:
                         raise
-                    start = trimmed  # retention overtook the comparison
-                    self.undeleted.pop(key, None)
             self._verified[key] = end
 
     def _compare(self, key: TopicPartition, offsets: range, on_progress: Callable[[int], None]) -> None:

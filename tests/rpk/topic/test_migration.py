@@ -7,6 +7,7 @@ from contextlib import closing
 
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 from kafka import KafkaConsumer
 from kafka import TopicPartition as KafkaPartition
 
@@ -16,7 +17,14 @@ from engine.wire.errors import DecodeError
 from engine.wire.imported_runs import decode_run, encode_run
 from engine.wire.records import build_batch
 from engine.wire.restored_batches import restored_batches
+from rpk.client.kafka.configs import Configs
+from rpk.client.records import batch_consumer
+from rpk.client.records.batch_consumer import BatchConsumer
+from rpk.client.records.batches import batches
+from rpk.out.errors import OperationFailed
+from rpk.topic.migration import importer, stalls
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.data.topic_contents import commit, committed_offsets, fill
 from tests.support.waiting import wait_until
@@ -131,7 +139,7 @@ def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
     move.rpk("topic create TOPIC a-forgotten")
     move.rpk("security acl create --allow-principal app --operation read --topic TOPIC")
     move.produce(move.old, b"committed")
-    producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic})
+    producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic, "log_level": 0})
     producer.init_transactions(30)
     producer.begin_transaction()
     producer.produce(move.topic, b"open")
@@ -229,3 +237,131 @@ def test_a_damaged_run_is_rejected_or_keeps_its_records():
         except DecodeError:
             rejected += 1
     assert rejected > 400
+
+
+def config_of(move, name, at):
+    lines = move.rpk("topic describe TOPIC -c", at=at).splitlines()
+    return next(line.split()[1] for line in lines if line.startswith(f"{name} "))
+
+
+def test_the_cutover_corrects_or_names_each_config_that_differs(move):
+    move.rpk("topic create TOPIC -c retention.ms=60000 -c segment.bytes=2000000 -c delete.retention.ms=5")
+    move.copy()
+    move.rpk(
+        "topic alter-config TOPIC --set retention.ms=-1 --set compression.type=zstd "
+        "--delete segment.bytes --delete delete.retention.ms"
+    )
+    assert f"would change retention.ms of topic {move.topic} from 60000 to the source's -1" in move.cutover(
+        "--dry-run"
+    )
+    assert config_of(move, "retention.ms", "new") == "60000"
+    report = move.cutover()
+    for name in ("retention.ms", "compression.type", "delete.retention.ms"):
+        assert f"changed {name}" in report
+        assert config_of(move, name, "new") == config_of(move, name, "old")
+    assert (
+        f"segment.bytes of topic {move.topic} is 134217728 in the source, but 2000000 in the destination"
+        in report
+    )
+
+
+def test_a_shorter_retention_that_cannot_be_corrected_stops_the_cutover(move, monkeypatch):
+    move.rpk("topic create TOPIC -c retention.ms=60000")
+    move.copy()
+    move.rpk("topic alter-config TOPIC --set retention.ms=-1")
+    alter = Configs.alter
+
+    def refuse_retention(self, kind, changes, **options):
+        if any(each.name == "retention.ms" for each in changes[move.topic]):
+            return {move.topic: OperationFailed("refused by a policy")}
+        return alter(self, kind, changes, **options)
+
+    monkeypatch.setattr(Configs, "alter", refuse_retention)
+    assert "would delete records that the source keeps" in move.cutover("--dry-run", status=10)
+    assert "refused by a policy" in move.cutover(status=1)
+    assert move.produce(move.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
+
+
+def test_only_topics_of_the_brokers_stay_behind_and_each_is_named(move):
+    state = ["_confluent-ksql-default__command_topic", "__debezium-heartbeat.shop", "_schemas_audit"]
+    forgotten = [f"forgotten-{number}" for number in range(12)]
+    move.rpk(f"topic create TOPIC TOPIC-twin _confluent-metrics {' '.join(state + forgotten)}")
+    move.rpk("topic create TOPIC-twin", at="new")
+    move.invoke("topic", "produce", f"{move.topic}-twin", "--profile", "old", stdin="only in the source\n")
+    command = "topic copy --all --keep-offsets --dry-run --profile old --to-profile new"
+    plan = move.invoke(*command.split()).stdout
+    assert all(name in plan for name in state)
+    assert "_confluent-metrics" not in plan
+    move.copy()
+    report = move.cutover()
+    assert all(name in report for name in (*state, *forgotten, f"{move.topic}-twin", "_confluent-metrics"))
+
+
+def test_a_topic_that_the_source_deleted_does_not_stop_the_cutover_of_others(move):
+    move.rpk("topic create TOPIC TOPIC-2")
+    move.rpk("topic copy TOPIC,TOPIC-2 --keep-offsets --to-profile new")
+    move.rpk("topic delete TOPIC-2")
+    report = move.cutover("TOPIC-2")
+    assert f"{move.topic}-2 was deleted in the source, and is not cut over" in report
+    assert "Cut over 1 topic(s)" in report
+    assert move.produce(move.new, b"v") == [0]
+
+
+def test_a_trim_before_every_fetch_does_not_stall_other_topics(move, monkeypatch):
+    move.rpk("topic create TOPIC TOPIC-2")
+    move.produce(move.old, b"kept")
+    purged, fetch = Migration(move.invoke, move.old, move.new), BatchConsumer.fetch_batches
+    purged.topic, admin = f"{move.topic}-2", AdminClient({"bootstrap.servers": move.old, "log_level": 0})
+    purged.produce(move.old, b"purged")
+
+    def purge_and_fetch(self, timeout_s):
+        purged.produce(move.old, b"purged")
+        for each in admin.delete_records([TopicPartition(purged.topic, 0, -1)]).values():
+            each.result(30)
+        return fetch(self, timeout_s)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(BatchConsumer, "fetch_batches", purge_and_fetch)
+        move.rpk("topic copy TOPIC,TOPIC-2 --keep-offsets --to-profile new")
+    assert move.records("new") == move.records("old")
+
+
+def test_an_unreadable_batch_stops_only_its_topic(move, monkeypatch):
+    move.rpk("topic create TOPIC TOPIC-2")
+    move.produce(move.old, b"intact")
+    move.invoke("topic", "produce", f"{move.topic}-2", "-z", "none", "--profile", "old", stdin="damaged\n")
+    monkeypatch.setattr(
+        batch_consumer, "batches", lambda data: batches(bytes(data).replace(b"damaged", b"DAMAGED"))
+    )
+    monkeypatch.setattr(importer, "REFRESH_S", 0.05)
+    report = move.rpk("topic copy TOPIC,TOPIC-2 --keep-offsets --to-profile new", status=1)
+    assert f"{move.topic}-2/0" in report
+    assert move.records("new") == move.records("old")
+
+
+def test_a_quota_and_an_open_transaction_are_named(move):
+    move.rpk("topic create TOPIC")
+    move.produce(move.old, random.Random(0).randbytes(300_000))
+    producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic, "log_level": 0})
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce(move.topic, b"open")
+    producer.flush(30)
+    move.rpk(f"cluster quotas alter --name client-id={move.topic} --add producer_byte_rate=10000", at="new")
+    move.rpk(f"profile set-globals globals.kafka_protocol_request_client_id={move.topic}")
+    report = move.copy()
+    assert "a quota of the destination throttles the copy" in report
+    assert f"the copy of {move.topic}/0 waits for an open transaction" in report
+
+
+def test_an_unreachable_broker_is_named_while_other_partitions_are_copied(move, tmp_path, monkeypatch):
+    monkeypatch.setattr(stalls, "REPORT_AFTER_S", 0)
+    with ClusterProcesses(tmp_path / "three") as cluster:
+        move.rpk(f"profile set brokers={cluster.brokers[0].bootstrap}")
+        move.rpk("topic create TOPIC -p 3 -r 1")
+        for index in range(3):
+            move.produce(cluster.bootstrap, b"v", partition=index)
+        cluster.brokers[2].kill()
+        report = move.rpk("topic copy TOPIC --keep-offsets --to-profile new --timeout 3s", status=3)
+    assert "makes no progress" in report
+    assert len(move.records("new")) == 2

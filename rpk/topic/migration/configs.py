@@ -1,0 +1,154 @@
+"""Compares the effective configs of imported topics with those that their sources have now."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, NamedTuple
+
+from engine.model.topic_properties import TOPIC_PROPERTIES
+from rpk.client.kafka.configs import SET, TOPIC, Change
+from rpk.out.errors import OperationFailed, RpkError
+from rpk.out.wording import listed
+from rpk.topic import copy_configs
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from rpk.client.kafka.client import KafkaClient
+    from rpk.topic.copy_configs import Configs
+
+_LIFETIMES = ("retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms")
+_RECORD_RULES = frozenset(
+    (
+        *_LIFETIMES,
+        "max.compaction.lag.ms",
+        "message.timestamp.before.max.ms",
+        "message.timestamp.after.max.ms",
+    )
+)
+"""These decide which records a topic accepts and keeps, so they follow the source even if it inherits them."""
+
+
+class Difference(NamedTuple):
+    """A config whose effective value differs between a topic and its copy."""
+
+    topic: str
+    name: str
+    source: str
+    destination: str | None
+    """None if the destination does not know the config."""
+    is_corrected: bool
+    refusal: str = ""
+    """Why the destination rejected the source's value."""
+
+    @property
+    def deletes_records(self) -> bool:
+        """Whether the destination's value deletes records that the source's keeps."""
+        if self.destination is None:
+            return False
+        if self.name == "cleanup.policy":
+            return any(each in self.destination and each not in self.source for each in ("delete", "compact"))
+        return self.name in _LIFETIMES and _lifetime(self.destination) < _lifetime(self.source)
+
+
+def _lifetime(text: str) -> float:
+    return math.inf if int(text) < 0 else int(text)
+
+
+def differences(topic: str, source: Configs, destination: Configs, replicas: int) -> Iterator[Difference]:
+    """Yield the differences that matter to a copy with this replication factor. Pure."""
+    wanted = copy_configs.inherited(source, replicas, same_cluster=False)
+    for name, config in source.items():
+        if config.value is None or name in copy_configs.NOT_INHERITED:
+            continue
+        known = TOPIC_PROPERTIES.get(name)
+        if config.is_default and (known is None or known.inert or name not in destination):
+            continue  # a default of the source's implementation
+        present = destination[name].value if name in destination else None
+        if present is None or _canonical(name, present) != _canonical(name, config.value):
+            # min.insync.replicas may exceed the copy's replicas.
+            is_corrected = wanted.get(name) == config.value or name in _RECORD_RULES
+            yield Difference(topic, name, config.value, present, is_corrected)
+
+
+def _canonical(name: str, text: str) -> object:
+    """Return a value that is equal for all spellings that brokers use, such as 0.5 and 0.50."""
+    if name == "cleanup.policy":
+        return frozenset(map(str.strip, text.split(",")))
+    if text.lstrip("-").isdecimal():
+        return -1 if int(text) < 0 and name in _LIFETIMES else int(text)
+    try:
+        return float(text)
+    except ValueError:
+        return text.lower().replace("uncompressed", "none")
+
+
+def reconcile(
+    source: KafkaClient, destination: KafkaClient, names: Sequence[str], *, dry_run: bool
+) -> list[Difference]:
+    """Give the copies their sources' configs where possible, and return all differences. Raises RpkError."""
+    originals, copies = _describe(source, names), _describe(destination, names)
+    old, new = (
+        {each.name: each for each in client.metadata(names).topics} for client in (source, destination)
+    )
+    found: list[Difference] = []
+    for topic in sorted(originals.keys() & copies.keys()):
+        replicas = new[topic].replication_factor
+        found += differences(topic, originals[topic], copies[topic], replicas)
+        if replicas < (required := old[topic].replication_factor):
+            found.append(
+                Difference(topic, "replication.factor", str(required), str(replicas), is_corrected=False)
+            )
+    # One config per request, because a broker rejects all changes of a topic if it rejects one.
+    refusals: dict[tuple[str, str], str] = {}
+    for name in sorted({each.name for each in found if each.is_corrected}):
+        changes = {
+            each.topic: [Change(name, SET, each.source)]
+            for each in found
+            if each.is_corrected and each.name == name
+        }
+        for topic, error in destination.configs.alter(TOPIC, changes, validate_only=dry_run).items():
+            if error is not None and error.retryable:
+                raise error
+            if error is not None:
+                refusals[topic, name] = error.cause or error.message
+    return [
+        each._replace(is_corrected=False, refusal=refusal)
+        if (refusal := refusals.get((each.topic, each.name)))
+        else each
+        for each in found
+    ]
+
+
+def _describe(client: KafkaClient, names: Sequence[str]) -> dict[str, Configs]:
+    described: dict[str, Configs] = {}
+    for topic, configs in (client.configs.describe(TOPIC, names) if names else {}).items():
+        if isinstance(configs, RpkError):
+            raise configs
+        described[topic] = {each.name: each for each in configs}
+    return described
+
+
+def check_losses(found: Iterable[Difference]) -> None:
+    """Raise OperationFailed if a difference that remains would delete records."""
+    if losses := [each for each in found if each.deletes_records and not each.is_corrected]:
+        raise OperationFailed(
+            "the destination would delete records that the source keeps",
+            cause="; ".join(sentences(losses, dry_run=False)),
+            hint="give both topics the same value with rpk topic alter-config, and run the command again",
+            name="DESTINATION_CONFLICT",
+        )
+
+
+def sentences(found: Iterable[Difference], *, dry_run: bool) -> Iterator[str]:
+    """Describe the differences, with one sentence for all topics that share one."""
+    topics: dict[Difference, list[str]] = {}
+    for each in found:
+        topics.setdefault(each._replace(topic=""), []).append(each.topic)
+    for each, names in topics.items():
+        subject, present = f"{each.name} of topic {listed(names)}", each.destination or "unset"
+        if each.is_corrected:
+            yield f"{'would change' if dry_run else 'changed'} {subject} from {present} to the source's {each.source}"
+        else:
+            why = f": {each.refusal}" if each.refusal else ""
+            yield f"{subject} is {each.source} in the source, but {present} in the destination{why}"
