@@ -3,10 +3,18 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.security.acls import Acl, AclFilter
+from engine.security.acls import Acl, AclFilter, normalize_acl_host
 
 if TYPE_CHECKING:
     from engine.wire.request_types import DeleteAclsRequest, DescribeAclsRequest
+
+
+def stored_host(text: str) -> str:
+    """Normalize an IP address to the form used for client addresses. An invalid host is left as it is."""
+    try:
+        return normalize_acl_host(text)
+    except ValueError:
+        return text
 
 
 def acl_filter(message: "DescribeAclsRequest | DeleteAclsRequest.Filters") -> AclFilter:
@@ -15,7 +23,7 @@ def acl_filter(message: "DescribeAclsRequest | DeleteAclsRequest.Filters") -> Ac
         resource_name=message.resource_name_filter,
         pattern=message.pattern_type_filter,
         principal=message.principal_filter,
-        host=message.host_filter,
+        host=message.host_filter and stored_host(message.host_filter),
         operation=message.operation,
         permission=message.permission_type,
     )

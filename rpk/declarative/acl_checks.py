@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from engine.security.acls import normalize_acl_host
 from engine.security.roles import principal_error
 from engine.security.user_names import user_name_error
 from rpk.client.kafka import client as kafka
+from rpk.client.kafka.addresses import is_acl_host
 from rpk.client.kafka.configs import BROKER
 from rpk.config.run import Run
 from rpk.declarative.state import Desired, Observed
@@ -17,14 +17,14 @@ from rpk.security.acl_questions import AUTHORIZER
 
 
 def acl_refusal(run: Run, desired: Desired, observed: Observed) -> Refusal | None:
-    """Return the first user, ACL or role member that the cluster would reject or rewrite. Raises RpkError."""
+    """Return the first user, ACL or role member that the cluster would reject. Raises RpkError."""
     for role, members in desired.roles.items():
         for member in sorted(members.difference(observed.roles.get(role, ()))):
             if not member.startswith("User:"):
                 problem = f"{member} cannot be a member: only users can have roles"
                 return Refusal("roles", role, problem, "use NAME or User:NAME", ("members",))
     refusal = next(_invalid_users(desired, observed), None) or next(_invalid_acls(desired, observed), None)
-    return None if refusal is None or _may_be_apache_kafka(run) else refusal
+    return None if refusal is None or may_be_apache_kafka(run) else refusal
 
 
 def _invalid_users(desired: Desired, observed: Observed) -> Iterator[Refusal]:
@@ -35,26 +35,18 @@ def _invalid_users(desired: Desired, observed: Observed) -> Iterator[Refusal]:
 
 def _invalid_acls(desired: Desired, observed: Observed) -> Iterator[Refusal]:
     accepted = {acl.principal for acl in observed.acls}
-    for acl in (*desired.acls, *sorted(desired.absent.get("acls", ()))):
+    for acl in desired.acls:
         if acl in observed.acls:
             continue
-        is_new = acl in desired.acls
-        if is_new and acl.principal not in accepted and (problem := principal_error(acl.principal or "")):
-            yield Refusal("acls", acl, problem, "correct the principal", ("principal",))
-        try:
-            host = normalize_acl_host(acl.host or "")
-        except ValueError:
-            if is_new:
-                yield Refusal(
-                    "acls", acl, "is not an IP address", 'use an address, a CIDR range, or "*"', ("host",)
-                )
-            continue
-        if host != acl.host:  # the ACL would never match, and pruning would delete it as undeclared
-            problem = f"the cluster writes this address as {host}"
-            yield Refusal("acls", acl, problem, f'use host: "{host}"', ("host",))
+        if acl.principal not in accepted and (problem := principal_error(acl.principal or "")):
+            yield Refusal("acls", acl, problem, "correct the principal, or remove this ACL", ("principal",))
+        if not is_acl_host(acl.host):
+            yield Refusal(
+                "acls", acl, "is not an IP address", 'use an address, a CIDR range, or "*"', ("host",)
+            )
 
 
-def _may_be_apache_kafka(run: Run) -> bool:
+def may_be_apache_kafka(run: Run) -> bool:
     """Whether the cluster may be Apache Kafka, which stores any user name, principal and host as it is written."""
     with kafka.connect(run) as client:
         node = str(min(client.brokers()))

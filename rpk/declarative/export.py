@@ -37,9 +37,10 @@ def command(
     Includes only settings that differ from the defaults. What the file cannot reproduce, such as passwords and internal
     topics, is listed in its first lines and on stderr. Schemas keep their IDs and version numbers.
     """
+    from rpk.client.kafka.addresses import is_acl_host
     from rpk.declarative import omissions, rendering
     from rpk.declarative.observer import Observer, Unsupported
-    from rpk.declarative.state import KINDS, Desired
+    from rpk.declarative.state import KINDS, Desired, name_of
 
     run, kinds = current(), comma_separated(only)
     if unknown := [kind for kind in kinds if kind not in KINDS]:
@@ -65,6 +66,9 @@ def command(
     for name, reason in sorted(omissions.unportable_subjects(state.schemas).items()):
         del state.schemas[name]
         left_out.append(f"subject {name}: {reason}")
+    for acl in sorted(acl for acl in state.acls if not is_acl_host(acl.host)):
+        del state.acls[acl]
+        left_out.append(f"ACL {name_of('acls', acl)}: its host is not an IP address, so it matches no client")
     comments = [f"Left out: {each}" for each in left_out]
     for comment in comments:
         run.out.notice(comment)

@@ -8,6 +8,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from rpk.client.kafka.addresses import KINDS_WITH_ADDRESSES
 from rpk.config.cluster_file import ClusterFile
 from rpk.config.typed_yaml import Document, Steps
 from rpk.declarative.inputs import Inputs
@@ -121,6 +122,13 @@ class MergedSource(Source):
             or self._parts
         )
         return owners[0].error(refusal._replace(problem=self.inputs.redacted(refusal.problem)))
+
+    def normalize_addresses(self) -> None:
+        """Normalize each file's addresses and merge them again, since two spellings may name one object."""
+        for part in self._parts:
+            part.normalize_addresses()
+        for kind in KINDS_WITH_ADDRESSES:
+            self._merge(kind)
 
     def type_properties(self, schema: Mapping[str, Mapping[str, Any]]) -> None:
         """Convert each file's properties and merge them again, since two names may be aliases of one property."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from rpk.client.kafka import client as kafka
 from rpk.config.run import Run
 from rpk.declarative import planner, rendering
-from rpk.declarative.acl_checks import acl_refusal
+from rpk.declarative.acl_checks import acl_refusal, may_be_apache_kafka
 from rpk.declarative.executor import Executor
 from rpk.declarative.lockout import Caller, affects_access, lockouts
 from rpk.declarative.observer import Observer, Unsupported
@@ -91,6 +91,8 @@ class Session:
                 "the file must end with a line of three dots (...) to be used for pruning",
                 hint="add that line; it shows that the file was not cut off, which would delete the rest",
             )
+        if not source.has_normalized_addresses and not may_be_apache_kafka(run):
+            source.normalize_addresses()
         self._observer = self._observe()
         self.observed: Observed = self._observer.observed
         self.plan: Plan = planner.plan(

@@ -10,6 +10,7 @@ from itertools import product
 from typing import Any
 
 from rpk.client.kafka.acls import Acl
+from rpk.client.kafka.addresses import KINDS_WITH_ADDRESSES, normalized
 from rpk.cluster.config import properties
 from rpk.cluster.quotas.texts import DEFAULT_NAME, parse_quota_value
 from rpk.config import cluster_file
@@ -100,6 +101,30 @@ class Source:
             else ("prune", refusal.kind)
         )
         return self.document.error(steps, self.inputs.redacted(refusal.problem), hint=refusal.hint)
+
+    @property
+    def has_normalized_addresses(self) -> bool:
+        """Whether every IP address in the file has this broker's spelling."""
+        return all(
+            normalized(kind, key) == key
+            for kind in KINDS_WITH_ADDRESSES
+            for key in (*self.desired.of(kind), *self.desired.absent[kind])
+        )
+
+    def normalize_addresses(self) -> None:
+        """Spell the IP addresses of ACLs and quotas as this broker stores them, so that they compare equal."""
+        for kind in KINDS_WITH_ADDRESSES:
+            declared, absent = dict(self.desired.of(kind)), set()
+            self.desired.of(kind).clear()
+            for key, value in declared.items():
+                self._add(kind, normalized(kind, key), value, self._locations[kind, key])
+            for written in self.desired.absent[kind]:
+                key, steps = normalized(kind, written), self._locations[kind, written]
+                if key in self.desired.of(kind):
+                    raise self.document.error(steps, f"{name_of(kind, key)} is also declared")
+                absent.add(key)
+                self._locations[kind, key] = steps
+            self.desired.absent[kind] = frozenset(absent)
 
     def type_properties(self, schema: Mapping[str, Mapping[str, Any]]) -> None:
         """Convert the declared properties to the cluster's canonical names and types."""

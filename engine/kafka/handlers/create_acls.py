@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.controller.errors import ControllerError
+from engine.kafka.acl_messages import stored_host
 from engine.kafka.dispatch import ColdApi
-from engine.security.acls import Acl, normalize_acl_host
+from engine.security.acls import Acl
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ async def handle(request: "CreateAclsRequest", context: "RequestContext") -> Map
             resource_name=item.resource_name,
             pattern=item.resource_pattern_type,
             principal=item.principal,
-            host=_host(item.host),
+            host=stored_host(item.host),
             operation=item.operation,
             permission=item.permission_type,
         )
@@ -34,14 +35,6 @@ async def handle(request: "CreateAclsRequest", context: "RequestContext") -> Map
     except ControllerError as error:
         results = [{"error_code": error.code, "error_message": str(error)} for _ in acls]
     return {"throttle_time_ms": 0, "results": results}
-
-
-def _host(text: str) -> str:
-    """Normalize an IP address to the form used for client addresses. Invalid hosts are rejected later."""
-    try:
-        return normalize_acl_host(text)
-    except ValueError:
-        return text
 
 
 API = ColdApi(

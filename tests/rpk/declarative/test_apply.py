@@ -85,7 +85,8 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         ("prune: {quotas: [shop-]}\n...", "3: prune.quotas[0]: does not say whose quotas"),
         ("absent: {properties: [no_such]}", "3: absent.properties[0]: unknown cluster property"),
         ("absent: {topics: [never]}", "3: absent.topics[0]: never is also declared"),
-        ("acls: [{principal: u, topics: [t], host: '2001:DB8:0::1'}]", "3: acls[0].host: the cluster writes this address as 2001:db8::1"),
+        ("acls: [{principal: u, topics: [t], host: a.example.com}]", "3: acls[0].host: is not an IP address"),
+        ("quotas:\n- {ip: '::1', limits: {connection_creation_rate: 1}}\n- {ip: '0::1', limits: {connection_creation_rate: 2}}", "5: quotas[1]: ip=::1 is listed twice"),
         ("acls: [{principal: u, topics: []}]", "3: acls[0]: specifies no topics"),
     ],
 )  # fmt: skip
@@ -168,6 +169,19 @@ absent: {topics: [replaced]}
 """
     assert "only 1 of 3 changes were applied" in cluster(rpk, "apply", text % 9, "--prune", status=1).stderr
     assert steps(rpk, "apply", text % 1, "--prune") == ["create outer", "delete replaced"]
+
+
+def test_addresses_in_apache_kafkas_spelling_apply_converge_and_delete(rpk):
+    acl = "{principal: six, topics: [t], host: '2001:DB8:0:0:0:0:0:1'}"
+    ip = "ip: '2001:db8:0:0:0:0:0:2'"
+    text = f"acls: [{acl}]\nquotas: [{{{ip}, limits: {{connection_creation_rate: 9}}}}]"
+    objects = ["User:six all topic:t from 2001:db8::1", "ip=2001:db8::2"]
+    assert steps(rpk, "apply", text) == [f"create {each}" for each in objects]
+    Path("other.yaml").write_text(text.replace(":0:0:0:0:0:", "::"))
+    assert steps(rpk, "apply", text, "-f", "other.yaml") == []
+    assert "User:six" in rpk("security", "acl", "list", "--allow-host", "2001:db8:0:0:0:0:0:1").stdout
+    deleted = steps(rpk, "apply", f"absent: {{acls: [{acl}], quotas: [{{{ip}}}]}}", "--prune")
+    assert sorted(deleted) == [f"delete {each}" for each in objects]
 
 
 def test_without_a_terminal_apply_needs_yes(rpk):
