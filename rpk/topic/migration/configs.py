@@ -27,6 +27,8 @@ _RECORD_RULES = frozenset(
     )
 )
 """These decide which records a topic accepts and keeps, so they follow the source even if it inherits them."""
+_OWN_DEFAULTS = frozenset(("flush.ms", "segment.bytes", "segment.ms", "errors.deadletterqueue.group.enable"))
+"""This broker's defaults for these differ from Apache Kafka's on purpose, and lose no record and reject no client."""
 
 
 class Difference(NamedTuple):
@@ -64,6 +66,8 @@ def differences(topic: str, source: Configs, destination: Configs, replicas: int
         known = TOPIC_PROPERTIES.get(name)
         if config.is_default and (known is None or known.inert or name not in destination):
             continue  # a default of the source's implementation
+        if name in _OWN_DEFAULTS and config.source == "DEFAULT_CONFIG" and destination[name].is_default:
+            continue
         present = destination[name].value if name in destination else None
         if present is None or _canonical(name, present) != _canonical(name, config.value):
             # min.insync.replicas may exceed the copy's replicas.

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from engine.security.user_names import user_name_error
 from rpk.client import registry
 from rpk.client.kafka.acls import EVERY_ACL
+from rpk.client.kafka.addresses import is_acl_host, normalized
 from rpk.client.users import Users
 from rpk.out.errors import RpkError
 from rpk.out.wording import listed
@@ -70,12 +72,17 @@ def _subjects(run: Run, target: Run) -> Iterator[str]:
 
 
 def _access(target: Run, importer: Importer) -> Iterator[str]:
-    acls = set(importer.source.acls.describe([EVERY_ACL]))
+    acls = {
+        normalized("acls", each)
+        for each in importer.source.acls.describe([EVERY_ACL])
+        if is_acl_host(each.host)
+    }
     if missing := acls.difference(importer.destination.acls.describe([EVERY_ACL])):
         yield f"the destination lacks {len(missing)} Kafka ACL(s); move them with rpk cluster export and apply"
     names = {
         name for each in acls for kind, _, name in [(each.principal or "").partition(":")] if kind == "User"
     }
+    names = {name for name in names if not user_name_error(name)}  # a certificate's subject has no password
     if names and (absent := names - {"*", "ANONYMOUS", *Users(target, kafka_only=True).names()}):
         yield f"{listed(sorted(absent))} has ACLs, but no password in the destination: rpk security user create NAME"
 
@@ -83,5 +90,7 @@ def _access(target: Run, importer: Importer) -> Iterator[str]:
 def _quotas(importer: Importer) -> Iterator[str]:
     if old := importer.source.quotas.describe():
         new = importer.destination.quotas.describe()
-        if different := [entity for entity, limits in old.items() if new.get(entity) != limits]:
+        if different := [
+            entity for entity, limits in old.items() if new.get(normalized("quotas", entity)) != limits
+        ]:
             yield f"the destination lacks {len(different)} client quota(s); move them with rpk cluster export and apply"
