@@ -1,15 +1,18 @@
-"""Moves topics and a Java consumer group out of a secured Apache Kafka under load, while processes are killed."""
+"""Moves topics and applications out of a secured Apache Kafka under load, while topics change and processes are killed."""
 
+import random
 import re
 import subprocess
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, OffsetSpec
 
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
@@ -24,6 +27,7 @@ from tests.support.external.apache_kafka import (
 from tests.support.external.java_process import java, running
 from tests.support.external.kafka_connect import VERSION, connect_class_path
 from tests.support.external.maven import jars
+from tests.support.external.word_count import PARTITIONS, WordCount, compile_program
 from tests.support.ports import free_port
 
 pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(900)]
@@ -127,6 +131,85 @@ def test_every_committed_record_keeps_its_offset(java_installed, tmp_path, monke
         )
         assert max(len(old["state"]), len(new["logs"])) < len(committed)
         assert sorted(consumed + java_group(cluster.bootstrap, len(committed) - len(consumed))) == committed
+
+
+def configs(topic, profile):
+    return dict(line.split()[:2] for line in rpk(f"topic describe {topic} -c --profile {profile}"))
+
+
+def is_purged(bootstrap, topic):
+    """Return whether every partition has lost its first records."""
+    admin = AdminClient({"bootstrap.servers": bootstrap})
+    keys = {TopicPartition(topic, index): OffsetSpec.earliest() for index in range(PARTITIONS)}
+    return all(each.result(60).offset > 0 for each in admin.list_offsets(keys).values())
+
+
+def test_configs_change_a_topic_is_deleted_and_streams_purges_during_the_copy(
+    java_installed, tmp_path, monkeypatch
+):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    class_path, rng, repartition = compile_program(tmp_path), random.Random(1), "count-counts-repartition"
+    follow = [*RPK, "topic", "copy", "--all", "--keep-offsets", "--follow", *BOTH]
+    with (
+        ApacheKafka(tmp_path / "kafka", {"transaction.state.log.num.partitions": 1}, heap="512m") as kafka,
+        ClusterProcesses(tmp_path) as cluster,
+        ExitStack() as stack,
+    ):
+        rpk(f"profile create new -s brokers={cluster.bootstrap}")
+        rpk(f"profile create old -s brokers={kafka.bootstrap}")
+        rpk("topic create kept doomed -c retention.ms=3600000")
+        producer = Producer({"bootstrap.servers": kafka.bootstrap})
+        producer.produce("doomed", "x")
+        producer.produce("kept", "x")
+        assert producer.flush(60) == 0
+        app = WordCount(
+            tmp_path / "app", class_path, kafka.bootstrap, "count", "classic", purge_interval_ms=100
+        )
+        stack.callback(app.stop)
+        copy = stack.enter_context(running(follow, tmp_path / "copy.log"))
+        copy.wait_until(lambda: "following 4" in copy.log(), "the copy follows")
+
+        def under_load(condition):
+            app.send(50, rng)
+            return condition()
+
+        app.start(0)
+        app.send(50, rng)
+        app.wait_for_first_count()
+        copy.wait_until(lambda: repartition in str(rpk("topic list --profile new")), "new topics are copied")
+        copy.wait_until(
+            lambda: under_load(lambda: is_purged(cluster.bootstrap, repartition)), "purges are copied"
+        )
+        rpk("topic alter-config kept --set retention.ms=-1 --set max.message.bytes=2000000")
+        rpk("topic delete doomed --yes")
+        copy.wait_until(
+            lambda: under_load(lambda: "deleted in the source" in copy.log()), "the deletion is reported"
+        )
+
+        cutover = stack.enter_context(running([*RPK, "topic", "cutover", *BOTH], tmp_path / "cutover.log"))
+        cutover.wait_until(
+            lambda: under_load(lambda: "receives records" in cutover.log()), "the cutover waits"
+        )
+        rpk("topic alter-config kept --set delete.retention.ms=5")
+        app.send(500, rng)
+        app.flush()
+        app.shut_down(0)
+        assert cutover.process.wait(180) == 0, cutover.log()
+        assert copy.process.wait(60) == 1, copy.log()
+        assert re.findall(r"^(\S+) +stopped", copy.log(), re.M) == ["doomed"]
+        (warning,) = re.findall(
+            r"^warning: (?!the copy of doomed|the source deleted offsets).*", cutover.log(), re.M
+        )
+        assert "doomed was deleted in the source, and is not cut over" in warning
+        changed = {"retention.ms": "-1", "max.message.bytes": "2000000", "delete.retention.ms": "5"}
+        assert configs("kept", "new").items() >= changed.items()
+        assert set(re.findall(r"^changed (\S+)", cutover.log(), re.M)) == changed.keys()
+
+        # A new instance has no local state, so it restores the counts from the copied changelog.
+        app.move_to(cluster.bootstrap)
+        app.start(1)
+        app.send(200, rng)
+        app.wait_counted()
 
 
 def test_the_documented_kafka_connect_recipe_delivers_a_file(java_installed, tmp_path):

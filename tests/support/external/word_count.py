@@ -50,6 +50,7 @@ class WordCount:
         standbys: int = 0,
         is_static: bool = False,
         session_timeout_ms: int = SESSION_TIMEOUT_MS,
+        purge_interval_ms: int = 30_000,
     ) -> None:
         """Create the topics. `class_path` comes from `compile_program`, `protocol` is the group protocol,
         `standbys` is the number of standby replicas, and `is_static` gives each instance a `group.instance.id`.
@@ -57,23 +58,28 @@ class WordCount:
         directory.mkdir(parents=True, exist_ok=True)
         self.name = name
         self.sent: Counter[str] = Counter()
-        self._directory, self._bootstrap = directory, bootstrap
-        settings = {"group.protocol": protocol}
+        self._directory = directory
+        settings = {"group.protocol": protocol, "repartition.purge.interval.ms": purge_interval_ms}
         if protocol == "classic":
             settings |= {"session.timeout.ms": session_timeout_ms, "num.standby.replicas": standbys}
         self._settings = [f"{key}={value}" for key, value in settings.items()]
         self._instances: dict[int, subprocess.Popen[bytes]] = {}
         self._class_path = class_path
         self._is_static = is_static
-        self._producer = Producer(
-            {"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 0}
-        )
+        self.move_to(bootstrap)
         admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
         topics = [NewTopic(topic, PARTITIONS) for topic in (f"{name}-in", f"{name}-out")]
         for future in admin.create_topics(topics).values():
             future.result(60)
         if protocol == "streams":
             _configure(admin, name, session_timeout_ms, standbys)
+
+    def move_to(self, bootstrap: str) -> None:
+        """Use this cluster for the input, the counts and the instances that start from now on."""
+        self._bootstrap = bootstrap
+        self._producer = Producer(
+            {"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 0}
+        )
 
     def log(self, instance: int) -> Path:
         """Return the path of the instance's log, which spans restarts."""
@@ -128,6 +134,10 @@ class WordCount:
             self._producer.produce(f"{self.name}-in", " ".join(words))
             self._producer.poll(0)
 
+    def flush(self) -> None:
+        """Wait until all input is acknowledged."""
+        assert self._producer.flush(COUNT_TIMEOUT_S) == 0
+
     def wait_for_first_count(self) -> None:
         """Wait for the first committed count."""
         deadline = time.monotonic() + COUNT_TIMEOUT_S
@@ -141,7 +151,7 @@ class WordCount:
 
     def wait_counted(self) -> None:
         """Wait until all input is counted, and assert that each word was counted exactly once per occurrence."""
-        assert self._producer.flush(COUNT_TIMEOUT_S) == 0
+        self.flush()
         deadline = time.monotonic() + COUNT_TIMEOUT_S
         reader = _Reader(self._bootstrap, f"{self.name}-out")
         try:
