@@ -285,12 +285,16 @@ class Partition:
         return checked
 
     def deferred_check(
-        self, records: memoryview | bytearray | None, produce_version: int
+        self, records: memoryview | bytearray | None, produce_version: int, config: TopicConfig | None = None
     ) -> "tuple[append_checks.CheckedBatch, Callable[[Decompressor], None]]":
-        """Return a `CheckedBatch` and a function, safe on any thread, that must validate it before it is appended."""
+        """Return a `CheckedBatch` and a function, safe on any thread, that must validate it before it is appended.
+
+        The limits are those of `config`, by default the topic's.
+        """
         checked = append_checks.CheckedBatch(records)
+        rules = self._rules if config is None else append_checks.BatchRules(config)
         return checked, partial(
-            checked.check, self._rules, produce_version, self._clock.wall_ms(), self._clock.steady_ms
+            checked.check, rules, produce_version, self._clock.wall_ms(), self._clock.steady_ms
         )
 
     def append(

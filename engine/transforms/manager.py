@@ -30,7 +30,7 @@ from engine.transforms.code_store import CodeStore
 from engine.transforms.fork_client import ForkClient
 from engine.transforms.log_topic import TransformLogs
 from engine.transforms.offsets import CommittedOffsets, OffsetKey
-from engine.transforms.on_write import OnWrite
+from engine.transforms.on_write import OnWrite, result_bytes_max
 from engine.transforms.processor import CODECS, Processor, ProcessorContext
 from engine.transforms.runner import Runner
 from engine.transforms.settings import TransformSettings
@@ -300,8 +300,9 @@ class TransformManager:
             for topic in map(self._topic, transform.output_topics)
             if topic is not None
         }
+        batch_bytes = min((config.max_message_bytes for config in configs.values()), default=MEBIBYTE)
         return _OutputConstraints(
-            min((config.max_message_bytes for config in configs.values()), default=MEBIBYTE),
+            result_bytes_max(batch_bytes) if transform.on_write else batch_bytes,
             tuple(name for name, config in configs.items() if config.compacted),
         )
 

@@ -6,11 +6,13 @@ this module fails closed. Whatever the code prints or throws may quote the origi
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.controller.tables.transforms import Transform
+from engine.model.config_value import INT_MAX
 from engine.partition.append_checks import Batch, CheckedBatch
 from engine.partition.batch_worker import BatchWorker, DecompressionBuffer
 from engine.partition.partition import Partition
@@ -30,6 +32,13 @@ TIMEOUT_S = 20.0
 WAITING_BYTES_MAX = 32 << 20
 """The limit on the batches that wait for one transform."""
 OUTPUT_BYTES_MAX = 64 << 20
+GROWTH_BYTES_MAX = 8 << 20
+"""How far a result may exceed max.message.bytes, which a producer with a backlog fills."""
+
+
+def result_bytes_max(max_message_bytes: int) -> int:
+    """Return the size limit of a transformed batch."""
+    return min(max_message_bytes + GROWTH_BYTES_MAX, INT_MAX)
 
 
 class _Rejected(Exception):
@@ -115,7 +124,10 @@ class OnWrite:
             return original
         header, batch = original.outcome()
         stamp(batch, 0, 0, -1)
-        transformed, check = partition.deferred_check(None, produce_version)
+        ceiling = result_bytes_max(partition.config.max_message_bytes)
+        transformed, check = partition.deferred_check(
+            None, produce_version, replace(partition.config, max_message_bytes=ceiling)
+        )
 
         def finish(buffer: DecompressionBuffer) -> None:
             transformed.records = _merge(batch, outputs)
@@ -133,6 +145,15 @@ class OnWrite:
         except OperatingError as error:
             attached.counters.failures += 1
             original.refusal = _unavailable(topic, str(error))
+            return original
+        if transformed.refusal is not None and transformed.refusal.code is ErrorCode.MESSAGE_TOO_LARGE:
+            attached.counters.execution_errors += 1
+            message = (
+                f"the on-write transform {attached.transform.name} grew a batch of {len(batch)} bytes beyond {ceiling} "
+                f"(max.message.bytes plus {GROWTH_BYTES_MAX >> 20} MiB); send smaller batches"
+            )
+            ON_WRITE_REJECTED.report(topic, message)
+            original.refusal = RecordError(ErrorCode.MESSAGE_TOO_LARGE, message, cause=RecordCause.ON_WRITE)
             return original
         attached.counters.read_bytes += len(batch)
         attached.counters.write_bytes += len(transformed.records or b"")

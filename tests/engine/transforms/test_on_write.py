@@ -89,6 +89,40 @@ def test_every_way_to_write_stores_only_the_result(tmp_path):
     assert files_with(tmp_path, SECRET) == []
 
 
+def test_a_result_may_exceed_max_message_bytes_up_to_its_ceiling(tmp_path):
+    grow = "export default (record) => ({ ...record, value: 'x'.repeat(parseInt(record.value)) })"
+    size = 8 << 20
+    with ClusterProcesses(tmp_path) as cluster:
+        create_topic(cluster, "users", 1, {"max.message.bytes": "10000"})
+        transforms = Transforms(*cluster.brokers)
+        assert transforms.deploy("grow", grow, "users", topic="users", on_write=True, offset=None)[0] == 200
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "linger.ms": 60_000})
+        assert send(producer, "users", "1" + " " * 10_000).code() == KafkaError.MSG_SIZE_TOO_LARGE
+        assert send(producer, "users", str(size)) is None
+        assert send(producer, "users", str(size + 10_000)).code() == KafkaError.INVALID_RECORD
+        producer.produce("users", str(size // 2))
+        assert send(producer, "users", str(size // 2 + 10_000)).code() == KafkaError.MSG_SIZE_TOO_LARGE
+        cluster.brokers[producer.list_topics("users", 30).topics["users"].partitions[0].leader].kill()
+        assert [len(each) for each in transforms.values("users", 1)] == [size]
+
+
+def test_the_http_proxy_writes_and_reads_a_result_above_max_message_bytes(tmp_path):
+    grow = "export default (record) => ({ ...record, value: JSON.stringify('x'.repeat(2 << 20)) })"
+    kind = "application/vnd.kafka.json.v2+json"
+    with BrokerProcess(tmp_path, proxy={}) as broker:
+        transforms, url = Transforms(broker), f"{broker.proxy_url}/topics/users"
+        transforms.create("users")
+        transforms.deploy("grow", grow, "users", topic="users", on_write=True, offset=None)
+        body = {"records": [{"value": 1}] * 3}
+        requests.post(url, json=body, headers={"Content-Type": kind}, timeout=30).raise_for_status()
+        read = requests.get(
+            f"{url}/partitions/0/records?offset=2&timeout=1000&max_bytes=1000",
+            headers={"Accept": kind},
+            timeout=30,
+        )
+        assert [len(each["value"]) for each in read.json()] == [2 << 20]
+
+
 def kill_workers(broker):
     for each in psutil.Process(broker.pid).children(recursive=True):
         with suppress(psutil.Error):
