@@ -221,7 +221,8 @@ class Executor:
                 return
             desired: Transform = step.payload
             if desired.code is not None:
-                response = client.transforms.deploy(_deploy_body(step.key, desired) + desired.code)
+                body = _deploy_body(step.key, desired) + desired.code
+                response = client.transforms.deploy(body, before_topic=desired.before_topic)
                 self.notes += [f"{step.key}: {warning}" for warning in (response or {}).get("warnings", ())]
             if not self._validate_only and (desired.paused or step.action == UPDATE):
                 client.transforms.set_paused(step.key, paused=desired.paused)

@@ -22,6 +22,8 @@ def likely_mistakes(steps: Sequence[Step], observed: Observed) -> list[str]:
     for step in steps:
         if step.kind == "acls" and step.action == CREATE:
             warnings += _asterisk(step.key.resource_name or "", step.key.pattern)
+        elif step.kind == "transforms":
+            warnings += _originals(step, observed)
         elif step.kind == "topics" and step.action != DELETE:
             topics.setdefault(step.key, {}).update({each.key: each.new for each in step.changes})
         elif (
@@ -33,6 +35,15 @@ def likely_mistakes(steps: Sequence[Step], observed: Observed) -> list[str]:
     for name, changes in topics.items():
         warnings += (f"topic {name}: {each}" for each in _topic(observed.topics.get(name, Topic()), changes))
     return list(dict.fromkeys(warnings))
+
+
+def _originals(step: Step, observed: Observed) -> Iterator[str]:
+    """Warn of the originals that a topic stores before or after it has an on-write transform."""
+    if step.action == DELETE and (settings := observed.transforms[step.key].settings).get("on_write"):
+        yield f"without the on-write transform {step.key}, topic {settings['input_topic']} stores originals"
+    elif step.action == CREATE and step.payload.settings.get("on_write") and not step.payload.before_topic:
+        topic = step.payload.settings["input_topic"]
+        yield f"the on-write transform {step.key} does not change the records that topic {topic} already has"
 
 
 def _asterisk(name: str, pattern: str) -> Iterator[str]:

@@ -55,6 +55,11 @@ def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_se
             result.refusals.append(item)
         else:
             (result.withheld if item.prunes and not prune else result.steps).append(item)
+    if any(step.early for step in result.steps):
+        result.steps = [
+            step._replace(early=True) if step.kind in ("registry", "schemas") else step
+            for step in result.steps
+        ]
     result.steps.sort(key=lambda step: step.phase)
     result.notes += [
         f"this plan turns off {_PROTECTIONS[step.key]} ({step.key})"
@@ -240,9 +245,11 @@ def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -
         elif changes:
             lost = "the previous code, variables and settings are not saved" if existing and deploys else ""
             payload = declared if deploys else declared._replace(code=None)
-            yield Step(
-                "transforms", UPDATE if existing else CREATE, name, tuple(changes), payload, irreversible=lost
-            )
+            topic, on_write = declared.settings["input_topic"], bool(declared.settings.get("on_write"))
+            if on_write and topic in desired.topics and topic not in observed.topics:
+                payload = payload._replace(before_topic=True)
+            action = UPDATE if existing else CREATE
+            yield Step("transforms", action, name, tuple(changes), payload, irreversible=lost, early=on_write)
     for name in _deleted("transforms", desired, observed):
         yield Step("transforms", DELETE, name, irreversible="its code, variables and offsets are not saved")
 

@@ -137,6 +137,8 @@ class Transform(NamedTuple):
     code: bytes | None = None
     first_deploy: Mapping[str, Any] = _EMPTY
     """Fields that a cluster does not report back, such as the start offset."""
+    before_topic: bool = False
+    """Whether it is an on-write transform whose topic a later step creates."""
 
 
 @dataclass(slots=True)

@@ -25,7 +25,11 @@ _ORDER = (
     # Properties come first, because they enable features and raise limits. Additions follow, deny ACLs before
     # the grants that they restrict. A shorter default retention waits until the topics have their own
     # overrides.
-    "properties update", "users create", "users update", "topics create", "topics update", "expiry update", "deny create",
+    "properties update", "users create", "users update",
+    # An on-write transform precedes its topic and everything that lets a producer reach or create it. Its code may
+    # load schemas.
+    "early unlock update", "early registry update", "early schemas update", "early transforms create", "early transforms update",
+    "topics create", "topics update", "autocreate update", "expiry update", "deny create",
     "roles create", "roles update", "allow create", "quotas create", "quotas update", "groups create",
     "groups update", "unlock update", "registry update", "schemas update", "transforms create", "transforms update",
     # Removals come last: dependents before their dependencies, and access at the very end. A topic keeps its
@@ -62,6 +66,8 @@ class Step(NamedTuple):
     """A description of the effect that the revert file cannot undo; empty if there is none."""
     diff: str = ""
     """The unified diff from a subject's latest schema to the declared one."""
+    early: bool = False
+    """Whether it runs before the topics are created, if its phase has such a variant."""
 
     @property
     def reports_only(self) -> bool:
@@ -83,6 +89,8 @@ class Step(NamedTuple):
         group = self.key.permission if self.kind == "acls" else self.kind
         if self.kind == "properties" and self.key in ACCESS_PROPERTIES:
             group = "access"
+        elif (self.kind, self.key, self.payload) == ("properties", "auto_create_topics_enabled", True):
+            group = "autocreate"
         elif self.kind == "properties" and self.warning:
             group = "expiry"
         elif self.kind == "registry" and self.payload == "READWRITE":
@@ -91,9 +99,9 @@ class Step(NamedTuple):
             group = "lock"
         elif self.reports_only:
             group = "report"
-        elif self.kind == "schemas" and self.action == CREATE:
-            return _ORDER.index("schemas update")  # new and existing subjects may refer to each other
-        return _ORDER.index(f"{group} {self.action}")
+        # New and existing subjects may refer to each other.
+        name = "schemas update" if (group, self.action) == ("schemas", CREATE) else f"{group} {self.action}"
+        return _ORDER.index(f"early {name}" if self.early and f"early {name}" in _ORDER else name)
 
 
 class Refusal(NamedTuple):

@@ -89,7 +89,7 @@ async def list_transforms(request: Request, transforms: TransformService, config
 
 @routes.add("POST", "/v1/transform/deploy", dry_run=True)
 async def deploy(request: Request, transforms: TransformService) -> object:
-    """Deploy a data transform; the body is a JSON object followed by the code."""
+    """Deploy a data transform; the body is a JSON object followed by the code. `before_topic=true` lets an on-write transform precede its topic."""
     limit = transforms.code_bytes_max
     new, source = _split(await read_body(request, limit + HEAD_BYTES_MAX))
     if not source:
@@ -99,7 +99,7 @@ async def deploy(request: Request, transforms: TransformService) -> object:
             400,
             f"Invalid transform source: {len(source)} bytes, data_transforms_binary_max_size allows {limit}",
         )
-    warnings = await transforms.deploy(new, source)
+    warnings = await transforms.deploy(new, source, before_topic=flag(request, "before_topic", default=False))
     return {"warnings": warnings} if warnings else None
 
 

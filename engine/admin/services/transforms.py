@@ -15,6 +15,7 @@ from engine.base import platform
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused, OperatingError
 from engine.controller.decisions.commands import ChangeTransform, DeleteTransform, DeployTransform
+from engine.controller.decisions.transforms import missing_topic
 from engine.controller.errors import CommandRefused, ControllerError
 from engine.controller.tables.transforms import FROM_END, STOP, TIMESTAMP, CodePlace, Transform
 from engine.rpc.errors import RpcError
@@ -107,8 +108,12 @@ class TransformService:
 
     # ---- changes
 
-    async def deploy(self, new: NewTransform, source: bytes) -> Sequence[str]:
-        """Check that the code loads, deploy it, and return any warnings."""
+    async def deploy(self, new: NewTransform, source: bytes, *, before_topic: bool = False) -> Sequence[str]:
+        """Check that the code loads, deploy it, and return any warnings.
+
+        With `before_topic`, the caller will create the topic of an on-write transform afterwards. Otherwise the
+        topic must exist, because a misspelled name would leave the intended one open.
+        """
         if not self._manager.settings().enabled:
             raise ChangeRefused(400, DISABLED, "TRANSFORMS_DISABLED")
         if refusal := platform.linux_only("the sandbox of data transforms"):
@@ -120,6 +125,9 @@ class TransformService:
             raise ChangeRefused(400, f"Invalid create transform configuration: {problem}")
         await self.apply(DeployTransform(transform=transform, validate_only=True))
         before = self._controller.transforms.get(new.name)
+        topic, is_new_on_write = transform.input_topic, transform.on_write and before is None
+        if is_new_on_write and not before_topic:
+            await self._require_topic(topic)
         warnings = [
             *(await self._start(transform, source)).isolation_gaps,
             *_dropped_settings(before, transform),
@@ -145,7 +153,17 @@ class TransformService:
             await self._remove_code(before.code)
         if transform.on_write:
             await self._confirm_in_force(transform)
+        if is_new_on_write and before_topic and topic in self._controller.topics:
+            warnings.append(
+                f"another client created topic {topic} during the deploy, so its first records may be originals: "
+                "check them, and remove them with rpk topic trim-prefix"
+            )
         return warnings
+
+    async def _require_topic(self, topic: str) -> None:
+        await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
+        if topic not in self._controller.topics:
+            raise ChangeRefused(400, f"Invalid create transform configuration: {missing_topic(topic)}")
 
     async def _confirm_in_force(self, transform: Transform) -> None:
         """Wait until every broker with a replica of the topic knows its on-write transform."""
@@ -158,7 +176,9 @@ class TransformService:
             return True
 
         await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
-        partitions = self._controller.topics[transform.input_topic].partitions
+        # A broker learns of a later topic only after the transform, since both are in the controller's log.
+        topic = self._controller.topics.get(transform.input_topic)
+        partitions = () if topic is None else topic.partitions
         nodes = sorted({node for each in partitions for node in each.holders} - {self._controller.node_id})
         confirmations = await fan_out(nodes, is_confirmed)
         if missing := [

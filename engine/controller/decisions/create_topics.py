@@ -20,6 +20,7 @@ from engine.controller.decisions.topic_configs import (
     is_compacted,
     with_object_storage,
 )
+from engine.controller.decisions.transforms import on_write_conflict
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import (
@@ -125,6 +126,12 @@ def _create(
         )
     check_object_storage(state, configs)
     check_iceberg(state, configs)
+    if (transform := state.transforms.on_write(topic.name)) and on_write_conflict(topic.name, configs):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_CONFIG,
+            f"topic {topic.name} has the on-write transform {transform.name}, so it cannot be a cloud topic, an import "
+            "or a read replica: change its configs, or delete the transform",
+        )
     requested = configs.pop(REPLICATION_FACTOR, None)
     allowed = placement.within(configs)
     if topic.assignments:

@@ -3,7 +3,7 @@
 The rules and the prefixes of the error messages match Redpanda's Admin API.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from engine.controller.decisions.commands import ChangeTransform, DeleteTransform, DeployTransform
@@ -22,10 +22,10 @@ from engine.controller.tables.transforms import (
     TransformRemoved,
     TransformSet,
 )
-from engine.controller.tables.versions import ON_WRITE
+from engine.controller.tables.versions import ON_WRITE, ON_WRITE_BEFORE_TOPIC
 from engine.model.host_port import host_and_port
 from engine.model.topic_config import STORAGE_MODE
-from engine.model.topic_name import SYSTEM_TOPICS
+from engine.model.topic_name import SYSTEM_TOPICS, topic_name_error
 from engine.model.topic_properties import IMPORT_SOURCE
 
 NAME_BYTES_MAX = 128
@@ -155,18 +155,29 @@ def _definition_error(new: Transform) -> str | None:
     return _hosts_error(new)
 
 
+def on_write_conflict(name: str, configs: Mapping[str, str]) -> str | None:
+    """Return why a topic with these configs cannot have an on-write transform, or None."""
+    if IMPORT_SOURCE in configs:
+        return f"{name} is being imported: finish with rpk topic cutover first"
+    if configs.get(STORAGE_MODE) == "cloud":
+        return f"a topic with {STORAGE_MODE}=cloud cannot have an on-write transform; use a tiered topic"
+    if READ_REPLICA in configs:
+        return f"topic {name} is a read replica: deploy the transform in the cluster that owns the topic"
+    return None
+
+
 def _on_write_error(state: ClusterState, new: Transform) -> str | None:
-    topic = state.topics.by_name.get(new.input_topic)
-    if not new.on_write or topic is None:
+    if not new.on_write:
         return None
+    name, topic = new.input_topic, state.topics.by_name.get(new.input_topic)
     if not state.features.has(ON_WRITE):
         return "a broker of an earlier release would store the originals: upgrade all brokers first"
-    if (other := state.transforms.on_write(topic.name)) is not None and other.name != new.name:
-        return f"{topic.name} already has the on-write transform {other.name}: replace it with --name {other.name}"
-    if IMPORT_SOURCE in topic.configs:
-        return f"{topic.name} is being imported: finish with rpk topic cutover first"
-    if topic.configs.get(STORAGE_MODE) == "cloud":
-        return f"a topic with {STORAGE_MODE}=cloud cannot have an on-write transform; use a tiered topic"
+    if topic is None and not state.features.has(ON_WRITE_BEFORE_TOPIC):
+        return f"topic {name[:300]!r} does not exist, and its transform can precede it only once all brokers are upgraded"
+    if (other := state.transforms.on_write(name)) is not None and other.name != new.name:
+        return f"{name} already has the on-write transform {other.name}: replace it with --name {other.name}"
+    if problem := topic_name_error(name) if topic is None else on_write_conflict(name, topic.configs):
+        return problem
     if new.on_error != STOP or new.allowed_hosts or new.compression != "none":
         return (
             "an on-write transform rejects a failed batch, calls no host and keeps the producer's compression: "
@@ -194,12 +205,18 @@ def _compression_error(name: str) -> str:
     return f"there is no compression {name[:100]!r}, only {', '.join(COMPRESSIONS)}"
 
 
+def missing_topic(name: str) -> str:
+    """Return the error for a topic that does not exist. rpk transform deploy parses it for its hint."""
+    return f"topic {name[:300]!r} does not exist"
+
+
 def _topics_error(state: ClusterState, new: Transform, limits: Limits) -> str | None:
     for name in (new.input_topic, *new.written_topics):
         topic = state.topics.by_name.get(name)
+        if topic is None and new.on_write:
+            continue  # it is in force from the topic's creation
         if topic is None:
-            # rpk transform deploy parses this message for its hint.
-            return f"topic {name[:300]!r} does not exist"
+            return missing_topic(name)
         if topic.internal:
             return f"{name} is an internal topic"
         if all(partition.disabled for partition in topic.partitions):

@@ -33,6 +33,7 @@ Until then an upgrade can be rolled back.
 | 23 | trims as entries of the Raft log | trim_marks |
 | 23 | liveness and gossip through one hub per host | host_hubs |
 | 24 | static members of streams groups | static_streams_members |
+| 24 | an on-write transform whose topic does not exist yet | on_write_before_topic |
 | 24 | changes to single items of list properties, merged by the controller | list_edits |
 | 24 | the cluster property default_min_insync_replicas | min_insync_default |
 | 24 | ACL hosts in CIDR notation | cidr_acls |
@@ -96,6 +97,7 @@ MIN_INSYNC_DEFAULT = "min_insync_default"
 CIDR_ACLS = "cidr_acls"
 RELAYED_CALLS = "relayed_calls"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
+ON_WRITE_BEFORE_TOPIC = "on_write_before_topic"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -130,6 +132,7 @@ FEATURES = {
     CIDR_ACLS: 24,
     RELAYED_CALLS: 24,
     STATIC_STREAMS_MEMBERS: 24,
+    ON_WRITE_BEFORE_TOPIC: 24,
 }
 """Feature → the version that introduced it."""
 

@@ -25,9 +25,13 @@ class Transforms(Area):
             )
         return transforms
 
-    def deploy(self, body: bytes) -> Json:
-        """Deploy a transform; `body` is its JSON metadata followed by its code."""
-        return self._client.post(path("transform/deploy"), body)
+    def deploy(self, body: bytes, *, before_topic: bool = False) -> Json:
+        """Deploy a transform; `body` is its JSON metadata followed by its code.
+
+        `before_topic` allows an on-write transform whose topic does not exist yet.
+        """
+        query = {"before_topic": "true"} if before_topic else {}
+        return self._client.post(path("transform/deploy"), body, **query)
 
     def set_paused(self, name: str, *, paused: bool) -> None:
         self._client.put(path("transform", name, "meta"), {"is_paused": paused})

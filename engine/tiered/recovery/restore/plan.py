@@ -46,6 +46,8 @@ from engine.tiered.recovery.restore.source import Source
 from engine.tiered.recovery.restore.specs import Position, TopicSpec, positions_spec, records_spec
 from engine.transforms.code_store import CHUNK_BYTES_MAX
 
+NO_CODE = "its code was not uploaded to the bucket: deploy it again"
+
 LostTopics = Mapping[str, LostTopic]
 
 
@@ -79,10 +81,12 @@ def make_plan(source: Source, target: ClusterState, operator: str | None) -> lis
 
 
 def dry_run_items(items: Iterable[RestoreItem]) -> list[RestoreItem]:
-    """Return the plan as a dry run shows it: a topic that will be created with missing records is marked as failed."""
+    """Return the plan as a dry run shows it: a topic without all its records, or a transform without its code, has failed."""
     shown = []
     for item in items:
         failure = item.kind == TOPIC and item.state == PENDING and TopicSpec.decode(item.spec).failure
+        if item.kind == TRANSFORM and item.state == PENDING:
+            failure = item.detail
         shown.append(item.ended(FAILED, failure) if failure else item)
     return shown
 
@@ -239,15 +243,21 @@ def _transform_items(
         ]
         if deleted:  # a topic cannot be deleted while a transform uses it
             yield item.ended(SKIPPED, f"deleted along with its topic {deleted[0]}")
-        elif existing is not None and existing.transform_id != transform.transform_id:
+        elif existing is not None and (
+            existing.transform_id != transform.transform_id
+            or (transform.on_write and existing.code != transform.code)
+        ):
             if is_repeated:
                 yield item.ended(KEPT, "deployed again in this cluster")
             else:
                 yield item.ended(CONFLICT, "exists in this cluster: restore into a new cluster")
-        elif transform.code.offset + -(-transform.code.size // CHUNK_BYTES_MAX) > code_end:
-            yield item.ended(FAILED, "its code was not uploaded to the bucket: deploy it again")
-        else:
+        elif transform.code.offset + -(-transform.code.size // CHUNK_BYTES_MAX) <= code_end:
             yield item
+        elif transform.on_write:
+            # It is deployed anyway, to keep originals out of its topic. The detail becomes its failure.
+            yield replace(item, detail=f"{NO_CODE}; until then {transform.input_topic} rejects writes")
+        else:
+            yield item.ended(FAILED, NO_CODE)
 
 
 def _has_survived(name: str, backup_state: ClusterState, topics: LostTopics) -> bool:

@@ -84,6 +84,25 @@ async def _commit(coordinator: GroupCoordinator, group: str, positions: Sequence
     return response.error or next(filter(None, response.partitions.values()), ErrorCode.NONE)
 
 
+async def deploy_on_write(controller: Controller, items: Sequence[RestoreItem]) -> list[RestoreItem]:
+    """Deploy the on-write transforms among `items`. Call this before restoring the topics, so that none is ever open.
+
+    Return only failures: a transform that is refused, and with it its topic. `restore_transforms` reports the rest.
+    """
+    failed = []
+    for item in items:
+        transform = state_of(item).transforms.by_name[item.name]
+        if not transform.on_write or controller.state.transforms.on_write(transform.input_topic):
+            continue
+        try:
+            await controller.change_transform(DeployTransform(transform=transform))
+        except CommandRefused as refusal:
+            failed.append(item.ended(FAILED, str(refusal)))
+            if topic := controller.state.restore.items.get((TOPIC, transform.input_topic)):
+                failed.append(topic.ended(FAILED, f"its on-write transform {item.name} was not restored"))
+    return failed
+
+
 async def restore_transforms(
     controller: Controller, client: Client, items: Sequence[RestoreItem]
 ) -> list[RestoreItem]:
@@ -97,8 +116,12 @@ async def restore_transforms(
             controller.transforms.get(item.name),
             restored_topic(controller, transform.input_topic),
         )
-        if deployed is not None and deployed.transform_id == transform.transform_id:
-            results.append(item.ended(RESTORED))  # already deployed, and it may have advanced since
+        if deployed == transform and item.detail:
+            results.append(item.ended(FAILED))  # an on-write transform without its code
+        elif deployed == transform and restored_topic(controller, TRANSFORM_CODE) is None:
+            results.append(item.ended(FAILED, f"the topic {TRANSFORM_CODE} was not restored"))
+        elif deployed is not None and deployed.transform_id == transform.transform_id:
+            results.append(item.ended(RESTORED, ""))  # already deployed, and it may have advanced since
         elif deployed is not None:
             results.append(
                 item.ended(FAILED, "another transform of this name was deployed during the restore")

@@ -22,7 +22,12 @@ from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.objectstore.store import ObjectStore
 from engine.tiered.recovery.restore import settings
 from engine.tiered.recovery.restore.bucket_topics import map_concurrently
-from engine.tiered.recovery.restore.readers import is_ready, restore_group, restore_transforms
+from engine.tiered.recovery.restore.readers import (
+    deploy_on_write,
+    is_ready,
+    restore_group,
+    restore_transforms,
+)
 from engine.tiered.recovery.restore.specs import TopicSpec
 from engine.tiered.recovery.restore.topics import TopicSteps, restored_topic
 
@@ -104,6 +109,9 @@ class Runner:
         for kind, step in SETTINGS:
             while items := self._pending_items(kind)[:BATCH_ITEMS]:
                 await self._record(plan, await self._run_with_retries(plan, partial(step, controller), items))
+        if items := self._pending_items(kinds.TRANSFORM):
+            # An error other than a refusal restarts the steps, because no topic may precede its transform.
+            await self._record(plan, await deploy_on_write(controller, items))
         new = [item for item in self._pending_items(TOPIC) if restored_topic(controller, item.name) is None]
         for items in _batches(new):
             await self._record(plan, await self._run_with_retries(plan, self._topics.create, items))

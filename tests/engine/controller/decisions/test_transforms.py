@@ -55,6 +55,19 @@ def deploy(state, **changes):
     return refusal(state, DeployTransform(transform=replace(MASK, **changes)))
 
 
+def test_an_on_write_transform_may_precede_a_topic_that_can_run_it(state):
+    def create(*configs):
+        new = NewTopic(name="users", topic_id=UUID(int=50), configs=configs)
+        return execute(state, CreateTopics(topics=(new,))).topics[0]
+
+    for name in ("no topic", "__consumer_offsets"):
+        assert deploy(state, input_topic=name, output_topics=(name,))
+    assert deploy(state, output_topics=("users",)) is None
+    assert "already has" in deploy(state, name="second", output_topics=("users",))
+    assert "has the on-write transform mask" in create(("import.source", "other")).message
+    assert create().ok
+
+
 def test_transform_is_deployed_changed_and_deleted(topics):
     assert decide(topics, DeployTransform(transform=MASK, validate_only=True), Limits()).records == []
     assert deploy(topics) is None

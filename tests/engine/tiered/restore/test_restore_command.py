@@ -5,7 +5,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,
@@ -172,6 +172,40 @@ def test_a_missing_segment_fails_its_topic_until_the_records_are_trimmed(broker,
     clients.trim("orders", 0, 10)
     assert restore(broker)[0] == 0
     wait_until(lambda: not is_unreadable(), "health no longer names the trimmed records")
+
+
+@pytest.mark.parametrize("has_code", [True, False])
+def test_a_waiting_producer_stores_no_original_in_a_restored_topic(tmp_path, has_code):
+    def deploy(broker):
+        mask = "export default (record) => ({ ...record, value: '***' })"
+        fields = {"topic": "users", "on_write": True, "offset": None}
+        assert Transforms(broker).deploy("mask", mask, "users", **fields)[0] == 200
+
+    bucket = FolderBucket(tmp_path / "bucket")
+    with BrokerProcess(tmp_path / "lost", cluster=quick(bucket)) as broker:
+        Clients(broker).create("users", config={})
+        deploy(broker)
+        wait_until(lambda: bucket.end("__transform_code"))
+        if not has_code:
+            Transforms(broker).configure("__transform_code", redpanda_remote_write="false")
+            deploy(broker)
+        Clients(broker).wait_for_backup(bucket)
+        broker.kill()
+    with BrokerProcess(tmp_path / "new", cluster=quick(bucket)) as broker, ThreadPoolExecutor(1) as pool:
+        waits = {"topic.metadata.propagation.max.ms": 120_000, "topic.metadata.refresh.interval.ms": 10}
+        producer, sent = Producer({"bootstrap.servers": broker.bootstrap, "linger.ms": 0, **waits}), 0
+        restoring = pool.submit(restore, broker)
+        while not restoring.done():
+            producer.produce("users", "original")
+            producer.poll(0.01)
+            sent += 1
+        status, stdout, _ = restoring.result()
+        assert (status, "users rejects writes" in stdout) == (int(not has_code), not has_code)
+        if not has_code:
+            deploy(broker)
+            assert restore(broker)[0] == 0
+        assert producer.flush(60) == 0
+        assert Transforms(broker).values("users", sent) == ["***"] * sent
 
 
 def test_operator_stays_authenticated_and_the_command_waits_through_a_restart(broker, monkeypatch):
