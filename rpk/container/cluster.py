@@ -88,6 +88,8 @@ class Cluster:
     """The admin user's password; empty if the cluster requires neither authentication nor TLS."""
     mechanism: str = "SCRAM-SHA-256"
     """The admin user's SASL mechanism."""
+    defers_auto_creation: bool = False
+    """Whether topics are not yet created automatically, because seeding must first deploy on-write transforms."""
     # The next three defaults describe a cluster created by a release that did not store these fields.
     instance_id: str = ""
     """A random ID that distinguishes the cluster from an earlier one in the same directory."""

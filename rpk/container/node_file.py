@@ -14,9 +14,10 @@ from rpk.container.cluster import Cluster, Node
 from rpk.out.errors import UsageError
 from rpk.system import files
 
+AUTO_CREATION = "auto_create_topics_enabled"
 # Defaults for local development. Durability is the same as in production.
 LOCAL_PROPERTIES: dict[str, object] = {
-    "auto_create_topics_enabled": True,
+    AUTO_CREATION: True,
     "group_initial_rebalance_delay": 0,
     "group_min_session_timeout_ms": 1000,  # lets tests detect a dead consumer quickly
     "group_topic_partitions": 3,
@@ -60,6 +61,8 @@ def write(
     properties, node_texts = split(cluster.settings)
     if cluster.password:
         properties = {**secure.PROPERTIES, **properties}
+    if cluster.defers_auto_creation:
+        properties[AUTO_CREATION] = False
     if len(cluster.nodes) > 2:  # it must be odd: two replicas have no majority without one of them
         properties = {"default_topic_replications": 3, **properties}
     document = _applied(document, node_texts)

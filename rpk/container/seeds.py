@@ -7,18 +7,21 @@ keeps existing passwords and replication factors, and only warns if a partition 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.acls import Acl
 from rpk.client.kafka.topics import NewTopic
 from rpk.config.passwords import new_password
 from rpk.config.topic_text import parse_topic
+from rpk.container import node_file
 from rpk.out.errors import RpkError, UsageError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
 
     from rpk.config.run import Run
+    from rpk.container.cluster import Cluster
     from rpk.declarative.source import Source
     from rpk.declarative.steps import Step
 
@@ -109,6 +112,30 @@ def check_replicas(source: Source | None, brokers: int) -> None:
             )
 
 
+def defer_auto_creation(cluster: Cluster, source: Source | None) -> Cluster:
+    """Return the new cluster, set up so that no producer creates a topic ahead of its on-write transform."""
+    transforms = source.desired.transforms.values() if source else ()
+    is_enabled = node_file.split(cluster.settings)[0].get(node_file.AUTO_CREATION) is not False
+    return replace(
+        cluster, defers_auto_creation=is_enabled and any(each.settings["on_write"] for each in transforms)
+    )
+
+
+def resume_auto_creation(run: Run, cluster: Cluster, source: Source | None) -> Cluster:
+    """Undo `defer_auto_creation` once `source` has been applied, and return the saved cluster."""
+    if source is None or not cluster.defers_auto_creation:
+        return cluster
+    from rpk.client import admin
+    from rpk.cluster.config.properties import write_properties
+
+    if node_file.AUTO_CREATION not in source.desired.properties:
+        with admin.connect(run) as client:
+            write_properties(client, {node_file.AUTO_CREATION: True}, [])
+    cluster = replace(cluster, defers_auto_creation=False)
+    cluster.save()
+    return cluster
+
+
 def apply_seeds(run: Run, source: Source, applied: list[SeedChange]) -> None:
     """Apply the desired state to the run's cluster, and append each change to the given list. Raises the
     first error.
@@ -135,7 +162,10 @@ def apply_seeds(run: Run, source: Source, applied: list[SeedChange]) -> None:
         )
 
     errors: list[RpkError] = []
+    known = len(session.plan.notes)
     failure = session.apply(on_result).failure(len(session.plan.steps))
+    for warning in (*session.plan.mistakes, *session.plan.notes[known:]):
+        run.out.warning(warning)
     if failure is not None:
         raise errors[0] if errors else failure
 

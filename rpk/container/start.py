@@ -195,6 +195,7 @@ def command(
                 planned = _plan_nodes(run, nodes or 1, ports, reserved, strict=strict_ports)
                 subnet = neighbors.free_subnet(others) if subnet == SUBNET else subnet
                 cluster = _new_cluster(home, kind, planned, texts, subnet, secure=secure)
+                cluster = seeds.defer_auto_creation(cluster, desired)
             else:
                 require_matching_cluster(cluster, runtime, nodes, secure=secure)
                 if strict_ports or any_port or any(port_flags.values()):
@@ -217,6 +218,7 @@ def command(
             if not no_profile and not access.has_profile(run, cluster):
                 cluster, profile, switched = select_profile(cluster, run.environment)
             seed_changes = seed_cluster(run, in_use, desired)
+            cluster = seeds.resume_auto_creation(run, cluster, desired)
         except KeyboardInterrupt:
             if started:
                 broker_runtime.stop(cluster)

@@ -28,6 +28,26 @@ acls:
 
 
 @pytest.mark.timeout(180)
+def test_no_topic_is_created_automatically_until_the_on_write_transforms_are_deployed(tmp_path):
+    cluster, path, code = LocalCluster(tmp_path), tmp_path / "cluster.yaml", tmp_path / "mask.js"
+    path.write_text(
+        "topics: [users]\n"
+        "transforms: [{name: mask, file: mask.js, input_topic: users, output_topics: [users], on_write: true}]\n"
+    )
+    setting = ("cluster", "config", "get", "auto_create_topics_enabled")
+    try:
+        code.write_text("export default (")
+        failed = cluster.rpk("container", "start", "-f", str(path), "--any-port", expected=None)
+        assert "Invalid transform source" in failed.stderr
+        assert (cluster.json("topic", "list"), cluster.rpk(*setting).stdout) == ([], "false\n")
+        code.write_text("export default (record) => record")
+        cluster.rpk("container", "start", "-f", str(path))
+        assert cluster.rpk(*setting).stdout == "true\n"
+    finally:
+        cluster.rpk("container", "purge")
+
+
+@pytest.mark.timeout(180)
 def test_start_seeds_resources_idempotently(tmp_path):
     cluster = LocalCluster(tmp_path)
     path = tmp_path / "cluster.yaml"
