@@ -16,7 +16,7 @@ from engine.model.topic_config import (
     effective_value,
     format_topic_config,
 )
-from engine.model.topic_properties import WITHOUT_EFFECT
+from engine.model.topic_properties import ON_WRITE_TRANSFORM, WITHOUT_EFFECT
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
@@ -81,6 +81,16 @@ def topic_entries(
             documentation=entry.documentation,
             read_only=entry.effect == "create_only",
             synonyms=tuple(synonyms),
+        )
+
+
+def on_write_entries(topic: str, controller: "Controller") -> Iterator[ConfigEntry]:
+    """Yield the entry that identifies a topic's on-write transform, if it has one."""
+    if (transform := controller.state.transforms.on_write(topic)) is not None:
+        yield _static_entry(
+            ON_WRITE_TRANSFORM,
+            f"{transform.admission}:{transform.name}",
+            "The deployment and name of the topic's on-write transform.",
         )
 
 

@@ -31,6 +31,8 @@ BATCH_BYTES_DEFAULT = MEBIBYTE + 12
 """Apache Kafka's max.message.bytes: 1 MiB, plus a batch's offset and length fields."""
 RECORD_BYTES_MAX = INT_MAX - 8
 """The default and the maximum of max.decompressed.message.bytes in Apache Kafka."""
+ON_WRITE_TRANSFORM = "on.write.transform"
+"""Not a config: a DescribeConfigs request that names it gets `DEPLOYMENT:NAME` of the topic's on-write transform."""
 IMPORT_SOURCE = "import.source"
 WITHOUT_EFFECT = " Accepted, without effect: "
 """Precedes the reason in the documentation of an inert config. `rpk topic describe` looks for it."""

@@ -9,6 +9,7 @@ from engine.kafka.config_entries import ConfigEntry
 from engine.kafka.context import RequestContext, Services
 from engine.kafka.dispatch import ColdApi
 from engine.model.topic_name import topic_name_error
+from engine.model.topic_properties import ON_WRITE_TRANSFORM
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -37,6 +38,9 @@ async def handle(request: "DescribeConfigsRequest", context: RequestContext) -> 
         except ConfigsUnavailable as refused:
             code, message = refused.code, str(refused)
         requested_keys = frozenset(resource.configuration_keys or ())
+        # Only on request, because tools create topics from the full list.
+        if ON_WRITE_TRANSFORM in requested_keys and resource.resource_type == config_entries.TOPIC:
+            entries += config_entries.on_write_entries(resource.resource_name, context.services.controller)
         results.append(
             {
                 "error_code": code,
@@ -106,6 +110,7 @@ API = ColdApi(
     kips=(133, 226, 569),
     deviations=(
         "a topic config's source is DYNAMIC_TOPIC_CONFIG or DEFAULT_CONFIG, even if a cluster property sets the default",
+        "a request for the topic config on.write.transform gets the topic's on-write transform, which is otherwise not listed",
         "client metrics have no configs",
         "a broker lists only configs that map to a cluster property or to redpanda.yaml",
     ),
