@@ -44,6 +44,8 @@ OUTPUT = {
     "records": "integer, committed records read from the source",
     "copied": "integer, records that the destination did not have yet",
     "verified": "boolean: the destination was read back, and counts and checksums are equal",
+    "compared": "list of the record fields that the checksums cover; with a transform, only key and timestamp",
+    "transform": "string or null: the destination's on-write transform",
     "schema_ids": "list of schema IDs that match in both registries; null if they were not checked",
     "partitions": "list of {partition, records, copied, checksum, destination_records, destination_checksum, verified, blocked_offsets (blocked by an open transaction), newer_offsets (written during the copy)}",
 }
@@ -97,6 +99,9 @@ def command(
     source, so running the command again resumes an interrupted copy. A destination that would change timestamps or
     drop records is rejected.
 
+    To mask existing records, create the destination and deploy its on-write transform first. The transform changes
+    values and headers, so the checksums then cover only keys and timestamps.
+
     The source is in the current cluster (--profile, -X, RPK_*). So is the destination, unless you set --to-profile,
     to which -X and RPK_* do not apply. Schema IDs in records must refer to the same schemas in both clusters.
 
@@ -131,6 +136,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
     from rpk.topic.copy_destination import Destination, topic_configs
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.copy_session import CopySession
+    from rpk.topic.copy_transform import on_write_transform
     from rpk.topic.interrupt import Interrupt
 
     run = current()
@@ -152,17 +158,32 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
             )
         destination = Destination(target, target_client, dest, timeout_s, dry_run=dry_run)
         destination.prepare(topic, configs, same_cluster=same_cluster)
+        if destination.is_new and (transform := on_write_transform(client, source)) is not None:
+            raise OperationFailed(
+                f"topic {dest} would be created without the on-write transform {transform.name} of {source}",
+                cause=f"records that {source} stored before the transform was deployed would be copied unmasked",
+                hint=f"{destination.command('create')} -p {len(topic.partitions)}, then deploy the transform on it "
+                "if the records need masking, and run the command again",
+                name="DESTINATION_CONFLICT",
+            )
         schemas = None if same_cluster or skip_schema_check else SchemaCheck(run, target)
         with Interrupt() as interrupt, infrequent_gc():
-            before = _snapshot(run, client, topic, interrupt)
+            before = _snapshot(run, client, topic, destination, interrupt)
             session = CopySession(
-                run, source, before, destination, schemas=schemas, interrupt=interrupt, timeout_s=timeout_s
+                run,
+                client,
+                source,
+                before,
+                destination,
+                schemas=schemas,
+                interrupt=interrupt,
+                timeout_s=timeout_s,
             )
             try:
                 session.compare()
                 session.copy("checking" if dry_run else "copying")
                 checksums = None if dry_run else session.read_back()
-                rows = _rows(session, checksums, before, _extents_now(run, client, topic))
+                rows = _rows(session, checksums, before, _extents_now(run, client, topic, destination))
                 error = _failure(rows, source, destination)
                 if error is None:
                     destination.release()
@@ -196,9 +217,11 @@ def _is_same_cluster(client: KafkaClient, other: KafkaClient, topic: Topic) -> b
     return other_metadata.cluster_id == client.metadata(()).cluster_id
 
 
-def _snapshot(run: Run, client: KafkaClient, topic: Topic, interrupt: Interrupt) -> dict[int, Extent]:
+def _snapshot(
+    run: Run, client: KafkaClient, topic: Topic, destination: Destination, interrupt: Interrupt
+) -> dict[int, Extent]:
     """Return the offset ranges to copy, after waiting for currently open transactions, which block later records."""
-    first = latest = _extents_now(run, client, topic)
+    first = latest = _extents_now(run, client, topic, destination)
     give_up_s = time.monotonic() + run.timeout_s(OPEN_TRANSACTION_S)
     while any(each.stable < each.end for each in latest.values()) and time.monotonic() < give_up_s:
         with run.waiting(f"open transactions in {topic.name}"):
@@ -206,12 +229,12 @@ def _snapshot(run: Run, client: KafkaClient, topic: Topic, interrupt: Interrupt)
         interrupt.end()
         latest = {
             partition: now._replace(stable=min(now.stable, first[partition].end), end=first[partition].end)
-            for partition, now in _extents_now(run, client, topic).items()
+            for partition, now in _extents_now(run, client, topic, destination).items()
         }
     return latest
 
 
-def _extents_now(run: Run, client: KafkaClient, topic: Topic) -> dict[int, Extent]:
+def _extents_now(run: Run, client: KafkaClient, topic: Topic, destination: Destination) -> dict[int, Extent]:
     from rpk.topic.copy_reader import extents
 
     client.renew(run.timeout_s(REQUEST_S))
@@ -219,7 +242,7 @@ def _extents_now(run: Run, client: KafkaClient, topic: Topic) -> dict[int, Exten
     if now.topic_id != topic.topic_id or len(now.partitions) != len(topic.partitions):
         raise OperationFailed(
             f"topic {topic.name} was recreated or its partition count changed during the copy",
-            hint="copy it again, to a new topic",
+            hint=destination.start_over,
             name="SOURCE_CHANGED",
         )
     return extents(client, topic)
@@ -264,7 +287,8 @@ def _failure(rows: Sequence[Row], source: str, destination: Destination) -> RpkE
             return OperationFailed(
                 f"{destination.name}/{row['partition']} differs from {source}/{row['partition']}",
                 cause="the checksums differ" if row["destination_records"] == row["records"] else counts,
-                hint="retention, compaction or another producer changed the destination; copy to a new topic",
+                hint="retention, compaction, another producer, or an on-write transform that was deployed during the "
+                f"copy or runs on an older broker changed the destination; {destination.start_over}",
                 name="VERIFICATION_FAILED",
             )
     for row in rows:
@@ -291,6 +315,7 @@ def _report(
     records, copied, newer = (
         sum(row[name] for row in rows) for name in ("records", "copied", "newer_offsets")
     )
+    transform = destination.transform
     data = {
         "ok": ok,
         "dry_run": dry_run,
@@ -300,6 +325,8 @@ def _report(
         "records": records,
         "copied": copied,
         "verified": all(row["verified"] for row in rows),
+        "compared": ["key", "timestamp", *(() if transform else ("value", "headers"))],
+        "transform": transform.name if transform else None,
         "schema_ids": schema_ids,
         "partitions": rows,
     }
@@ -307,11 +334,16 @@ def _report(
     description = f"{copied} records from {source} to {'the new topic ' if destination.is_new else ''}{destination.name}"
     if copied < records:
         description += f", which already had {records - copied}"
-    sentence = (
-        f"Dry run: would copy {description}."
-        if dry_run
-        else f"Copied {description}; counts and checksums match."
-    )
+    if transform is None:
+        outcome = "." if dry_run else "; counts and checksums match."
+    elif dry_run:
+        outcome = f". Its on-write transform {transform.name} was not run."
+    else:
+        outcome = (
+            "; counts, keys and timestamps match. Values and headers were not compared, "
+            f"because the on-write transform {transform.name} may change them."
+        )
+    sentence = f"{'Dry run: would copy' if dry_run else 'Copied'} {description}{outcome}"
     run.out.document(data, table, *([Text(sentence)] if ok else []))
     if newer and not dry_run:
         run.out.warning(

@@ -16,10 +16,15 @@ from rpk.client.records.batch_producer import Batch, BatchProducer
 from rpk.client.records.raw_records import RawRecord, build_batch, split
 from rpk.config.run import Run
 from rpk.out.errors import OperationFailed, RpkError, TransientError
+from rpk.out.wording import listed
 from rpk.topic import copy_configs
 from rpk.topic.copy_reader import Extent, extents
+from rpk.topic.copy_stalls import Stalls
+from rpk.topic.copy_transform import OnWrite, on_write_transform
 
 BATCH_BYTES = 1_000_000
+TRANSFORMED_BATCH_BYTES = 64_000
+"""The broker limits the time that a transform takes for one batch, and the size of its result."""
 _REFUSED_CONFIG = ("INVALID_CONFIG", "POLICY_VIOLATION", "INVALID_REQUEST")
 
 
@@ -41,11 +46,13 @@ class Destination:
         """The topic's metadata; None until it exists."""
         self.is_new = False
         self.is_held = False
+        self.transform: OnWrite | None = None
         self.extents: dict[int, Extent] = {}
         """Each partition's offsets before the copy."""
         self.written: dict[int, int] = {}
         """Records acknowledged, by partition."""
-        self._client = client
+        self.client = client
+        self._stalls = Stalls(run.out)
         self._timeout_s = timeout_s
         self._dry_run = dry_run
         self._producer = BatchProducer(acks=-1, timeout_ms=int(timeout_s * 500))
@@ -59,10 +66,20 @@ class Destination:
         profile = self.run.settings.profile
         return f"rpk topic {verb} {self.name}" + (f" --profile {shlex.quote(profile)}" if profile else "")
 
+    @property
+    def start_over(self) -> str:
+        """The hint for a copy that cannot continue. A destination that the copy creates has no transform."""
+        if self.transform is None:
+            return "copy to a new topic (to mask records, deploy an on-write transform on it first)"
+        return (
+            f"create a new topic with the source's partition count, deploy the code of {self.transform.name} on it "
+            "(rpk transform deploy FILE --name NAME --on-write TOPIC), and only then copy to it"
+        )
+
     def prepare(self, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool) -> None:
         """Plan a new topic, or check the existing one. Raises RpkError if it cannot hold an exact copy."""
-        self._client.renew(self._timeout_s)
-        described = self._client.find_topics([self.name])[self.name]
+        self.client.renew(self._timeout_s)
+        described = self.client.find_topics([self.name])[self.name]
         if isinstance(described, RpkError):
             if described.code != UNKNOWN_TOPIC_OR_PARTITION:
                 raise described
@@ -73,16 +90,16 @@ class Destination:
 
     def create_for_import(self, source: Topic, configs: Mapping[str, Config], identity: str) -> None:
         """Create the topic in import mode, with the source's configs. Raises RpkError."""
-        self._client.renew(self._timeout_s)
+        self.client.renew(self._timeout_s)
         self._plan(source, configs, same_cluster=False)
         self._planned = self._planned._replace(configs={**self._final, IMPORT_SOURCE: identity})
-        if (error := self._client.topics.create([self._planned], validate_only=True)[0].error) is not None:
+        if (error := self.client.topics.create([self._planned], validate_only=True)[0].error) is not None:
             error.hint = "only this release's brokers can keep offsets, and not in cloud topics; otherwise copy without --keep-offsets"
             raise error
         self.create()
 
     def _plan(self, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool) -> None:
-        client = self._client
+        client = self.client
         new_topic = NewTopic(
             self.name, len(source.partitions), min(source.replication_factor, len(client.brokers()))
         )
@@ -128,20 +145,21 @@ class Destination:
     def _check(
         self, topic: Topic, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool
     ) -> None:
+        self.transform = on_write_transform(self.client, self.name)
         actual_count, required_count = len(topic.partitions), len(source.partitions)
         if actual_count != required_count:
             grow = (
-                f"{self.command('set-partitions')} -n {required_count}, or copy"
+                f"{self.command('set-partitions')} -n {required_count}, or "
                 if actual_count < required_count
-                else "copy"
+                else ""
             )
             raise OperationFailed(
                 f"topic {self.name} has {actual_count} partitions, but {source.name} has {required_count}",
                 cause="records keep their partition, so with a different count their keys would hash to other partitions",
-                hint=f"{grow} to a new topic",
+                hint=f"{grow}{self.start_over}",
                 name="DESTINATION_CONFLICT",
             )
-        current_configs = topic_configs(self._client, self.name)
+        current_configs = topic_configs(self.client, self.name)
         self.topic, self.is_held = topic, copy_configs.is_held(current_configs)
         if self.is_held:
             requested = copy_configs.inherited(configs, topic.replication_factor, same_cluster=same_cluster)
@@ -170,47 +188,73 @@ class Destination:
         changes = [Change(name, SET, text) for name, text in requested.items()]
         if not changes:
             return None
-        return self._client.configs.alter(TOPIC, {self.name: changes}, validate_only=True)[self.name]
+        return self.client.configs.alter(TOPIC, {self.name: changes}, validate_only=True)[self.name]
 
     def current_extents(self) -> dict[int, Extent]:
         """Return the current offsets of each partition. The topic must exist."""
-        self._client.renew(self._timeout_s)
-        return extents(self._client, self.topic or self._client.named_topics([self.name])[0])
+        self.client.renew(self._timeout_s)
+        return extents(self.client, self.topic or self.client.named_topics([self.name])[0])
 
     def create(self) -> None:
         """Create the topic, if it is missing. Raises RpkError."""
         if self.topic is not None or self._dry_run:
             return
-        self._client.renew(self._timeout_s)
-        (created,) = self._client.topics.create([self._planned])
+        self.client.renew(self._timeout_s)
+        (created,) = self.client.topics.create([self._planned])
         if created.error is not None:
             raise created.error
         self.is_held = True
 
         def visible() -> Topic:
-            described = self._client.find_topics([self.name])[self.name]
+            described = self.client.find_topics([self.name])[self.name]
             if isinstance(described, RpkError) or len(described.partitions) != self._planned.partitions:
                 raise TransientError(f"topic {self.name} was created, but the brokers do not list it yet")
             return described
 
-        self.topic = self._client.retry(visible, "waiting for the new topic")
+        self.topic = self.client.retry(visible, "waiting for the new topic")
 
     def write(self, pending: Mapping[int, Sequence[RawRecord]], codecs: Mapping[int, int]) -> None:
         """Append the records of each partition, and wait for their acknowledgements. Raises RpkError."""
         self._check_retention(pending)
         self.create()
         if not self._dry_run:
-            self._client.renew(self._timeout_s)
-            self._producer.begin(self._client)
-        size = min(BATCH_BYTES, self._batch_bytes_max)
+            self.client.renew(self._timeout_s)
+            self._producer.begin(self.client)
+        size = min(TRANSFORMED_BATCH_BYTES if self.transform else BATCH_BYTES, self._batch_bytes_max)
         runs = {partition: split(records, size) for partition, records in pending.items()}
-        while batches := {
-            (self.name, partition): self._batch(partition, records, codecs[partition])
-            for partition, each in runs.items()
-            if (records := next(each, None)) is not None
+        self._check_transform()
+        while due := {
+            partition: records for partition, each in runs.items() if (records := next(each, None))
         }:
+            batches = {
+                (self.name, partition): self._batch(partition, records, codecs[partition])
+                for partition, records in due.items()
+            }
             if not self._dry_run:
-                self._send(batches)
+                failures = self._send(batches, due)
+                self._check_transform()
+                if failures:
+                    raise failures[0]
+
+    def _check_transform(self) -> None:
+        """Raise OperationFailed if the topic no longer has the transform that it had at the start."""
+        if (transform := self.transform) is None:
+            return
+        self.client.renew(self._timeout_s)
+        if on_write_transform(self.client, self.name) == transform:
+            return
+        # The broker that answers may learn of a change after the leaders, so no batch of this run is certain.
+        doubtful = [
+            f"partition {partition} from offset {self.extents[partition].end}"
+            for partition, count in self.written.items()
+            if count
+        ]
+        raise OperationFailed(
+            f"the on-write transform {transform.name} of topic {self.name} was deleted or replaced during the copy",
+            cause=f"if it was deleted, originals may be stored in {listed(doubtful)}" if doubtful else None,
+            hint=f"if it was replaced, run the command again; otherwise {self.start_over}",
+            name="DESTINATION_CONFLICT",
+        )
 
     def _check_retention(self, pending: Mapping[int, Sequence[RawRecord]]) -> None:
         if self._retention_ms is None:
@@ -240,12 +284,20 @@ class Destination:
             )
         return Batch(data, len(records))
 
-    def _send(self, batches: Mapping[tuple[str, int], Batch]) -> None:
-        self._client.renew(self._timeout_s)
+    def _send(
+        self, batches: Mapping[tuple[str, int], Batch], due: Mapping[int, Sequence[RawRecord]]
+    ) -> list[RpkError]:
+        """Produce the batches, which hold the records `due`, and return the errors."""
+        self.client.renew(self._timeout_s)
         failures = []
-        for key, appended in self._producer.send(self._client, batches).items():
+        for key, appended in self._producer.send(self.client, batches).items():
             partition = key[1]
             if isinstance(appended, RpkError):
+                if self.transform is not None and appended.name == "INVALID_RECORD":
+                    appended.hint = (
+                        f"the batch starts at offset {due[partition][0][0]} of the source; correct the transform "
+                        f"{self.transform.name} (rpk transform test), deploy it again, and run the same command to resume"
+                    )
                 failures.append(appended)
                 continue
             expected = self.extents[partition].end + self.written[partition]
@@ -256,14 +308,15 @@ class Destination:
                         partition, f"a batch was written at offset {appended.offset}, expected {expected}"
                     )
                 )
-        if failures:
-            raise failures[0]
+        self._stalls.throttled(self.client, "destination", "producer_byte_rate", self._producer.throttle_ms)
+        self._producer.throttle_ms = 0
+        return failures
 
     def _other_writer(self, partition: int, cause: str) -> RpkError:
         return OperationFailed(
             f"another producer is writing to {self.name}/{partition}",
             cause=cause,
-            hint="stop that producer, and copy to an empty topic",
+            hint=f"stop that producer, and {self.start_over}",
             name="DESTINATION_CONFLICT",
         )
 
@@ -273,8 +326,8 @@ class Destination:
         """
         if not self.is_held or self._dry_run:
             return
-        self._client.renew(self._timeout_s)
-        current_configs = topic_configs(self._client, self.name)
+        self.client.renew(self._timeout_s)
+        current_configs = topic_configs(self.client, self.name)
         changes = [
             Change(name, SET, text) for name, text in self._final.items() if copy_configs.is_deferred(name)
         ]
@@ -286,7 +339,7 @@ class Destination:
             and not current_configs[name].is_default
             and current_configs[name].value == held
         ]
-        error = self._client.configs.alter(TOPIC, {self.name: changes})[self.name]
+        error = self.client.configs.alter(TOPIC, {self.name: changes})[self.name]
         if error is not None:
             error.message = f"the records were copied and verified, but the source's configs could not be applied to {self.name}"
             raise error

@@ -9,6 +9,8 @@ from contextlib import closing
 from itertools import islice
 from typing import NamedTuple
 
+from kafka.record.util import decode_varint
+
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
 from rpk.client.net.broken_connection import WireError
@@ -22,6 +24,7 @@ _OPTIONS = ConsumerOptions(read_committed=True, fetch_max_bytes=8 << 20, fetch_m
 _FETCH_S = 0.2
 _CHUNK_RECORDS = 10_000
 _FRAME = struct.Struct(">qI")
+_KEY_FRAME = struct.Struct(">qi")
 
 
 class Checksum:
@@ -40,6 +43,27 @@ class Checksum:
     def text(self) -> str:
         """The digest in hexadecimal."""
         return self._hash.hexdigest()
+
+
+class KeyChecksum(Checksum):
+    """A checksum of what an on-write transform keeps: timestamps and keys. `whole` covers the entire records."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.whole = Checksum()
+        self._first_timestamp: int | None = None
+        self.has_one_timestamp = True
+
+    def add(self, records: Sequence[RawRecord]) -> None:
+        for _, timestamp, data in records:
+            size, at = decode_varint(data, 0)
+            self._hash.update(_KEY_FRAME.pack(timestamp, size) + data[at : at + max(size, 0)])
+            if self._first_timestamp is None:
+                self._first_timestamp = timestamp
+            elif timestamp != self._first_timestamp:
+                self.has_one_timestamp = False
+        self.records += len(records)
+        self.whole.add(records)
 
 
 class Extent(NamedTuple):
@@ -83,12 +107,12 @@ def extents(client: KafkaClient, topic: Topic) -> dict[int, Extent]:
 
 
 def read(
-    run: Run, topic: str, ranges: dict[int, range], timeout_s: float, on_progress: Callable[[int], None]
+    run: Run, topic: str, ranges: dict[int, range], timeout_s: float, on_progress: Callable[[int, int], None]
 ) -> Iterator[Chunk]:
     """Yield the committed records in each partition's offset range. Raises RpkError.
 
     A partition is removed from `ranges` once it is read; the caller may remove one sooner. `on_progress` is called
-    with the number of offsets processed, even while no records arrive.
+    with the number of offsets processed and a quota's delay in milliseconds, even while no records arrive.
     """
     passed = {partition: offsets.start for partition, offsets in ranges.items()}
     done = 0
@@ -104,7 +128,8 @@ def read(
                     ranges.pop(partition, None)
                     del passed[partition]
                     consumer.finish([(topic, partition)])
-            on_progress(done)
+            on_progress(done, consumer.throttle_ms)
+            consumer.throttle_ms = 0
             if not passed:
                 return
             for batch in consumer.fetch_batches(_FETCH_S):

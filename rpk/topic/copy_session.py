@@ -1,7 +1,7 @@
 """The steps of `rpk topic copy`: compare the destination's records, copy the rest, and read everything back.
 
 No state is stored between runs. A destination that holds a prefix of the source is resumed, and any other is
-rejected.
+rejected. If it has an on-write transform, only keys and timestamps are compared.
 """
 
 from __future__ import annotations
@@ -12,11 +12,14 @@ from typing import TYPE_CHECKING
 
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.progress import Progress
-from rpk.topic.copy_reader import Checksum, read
+from rpk.out.wording import listed
+from rpk.topic.copy_reader import Checksum, KeyChecksum, read
+from rpk.topic.copy_stalls import Stalls
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Mapping
 
+    from rpk.client.kafka.client import KafkaClient
     from rpk.client.records.raw_records import RawRecord
     from rpk.config.run import Run
     from rpk.topic.copy_destination import Destination
@@ -37,6 +40,7 @@ class CopySession:
     def __init__(
         self,
         run: Run,
+        client: KafkaClient,
         source: str,
         extents: Mapping[int, Extent],
         destination: Destination,
@@ -46,13 +50,16 @@ class CopySession:
         timeout_s: float,
     ) -> None:
         self._run = run
+        self._client = client
+        self._stalls = Stalls(run.out)
+        self._checksum = KeyChecksum if destination.transform else Checksum
         self._source = source
         self._destination = destination
         self._schemas = schemas
         self._interrupt = interrupt
         self._timeout_s = timeout_s
         self._left = {partition: range(each.start, each.stable) for partition, each in extents.items()}
-        self.expected = {partition: Checksum() for partition in extents}
+        self.expected = {partition: self._checksum() for partition in extents}
         self.present = dict.fromkeys(extents, 0)
 
     def compare(self) -> None:
@@ -74,10 +81,36 @@ class CopySession:
                 raise OperationFailed(
                     f"topic {self._destination.name} already contains different records",
                     cause=f"its {checksum.records} records in partition {partition} are not a prefix of {self._source}; retention or compaction of either topic since an earlier copy can also cause this",
-                    hint=f"copy to a new topic, or delete this one first: {self._destination.command('delete')}",
+                    hint=self._destination.start_over,
                     name="DESTINATION_CONFLICT",
                 )
             self.present[partition] = checksum.records
+        self._check_transformed(checksums)
+
+    def _check_transformed(self, checksums: Mapping[int, Checksum]) -> None:
+        """Check what equal keys and timestamps leave open: where to resume, and whether the records are originals."""
+        destination, unchanged = self._destination, []
+        for partition, stored in checksums.items():
+            expected = self.expected[partition]
+            if not (stored.records and isinstance(stored, KeyChecksum) and isinstance(expected, KeyChecksum)):
+                continue
+            if stored.whole.text == expected.whole.text:
+                unchanged.append(f"{destination.name}/{partition}")
+            elif stored.has_one_timestamp and (
+                destination.extents[partition].start or self._left[partition].start != stored.records
+            ):
+                raise OperationFailed(
+                    f"cannot tell which records of {self._source}/{partition} topic {destination.name} already has",
+                    cause=f"its on-write transform changes values, all its {stored.records} records in that partition "
+                    "have one timestamp, and earlier records of either topic have been deleted",
+                    hint=destination.start_over,
+                    name="DESTINATION_CONFLICT",
+                )
+        if unchanged:
+            self._run.out.warning(
+                f"the records already in {listed(unchanged)} equal those of the source: the on-write transform left "
+                f"them unchanged, or was deployed later. To mask them in that case, {destination.start_over}"
+            )
 
     def copy(self, description: str) -> None:
         """Write the remaining records. Raises RpkError."""
@@ -107,23 +140,28 @@ class CopySession:
         self.expected[partition].add(records)
 
     def _checksums(self, extents: Mapping[int, Extent], description: str) -> dict[int, Checksum]:
-        checksums = {partition: Checksum() for partition in extents}
+        checksums = {partition: self._checksum() for partition in extents}
         ranges = {partition: range(each.start, each.stable) for partition, each in extents.items()}
-        for chunk in self._read(self._destination.run, self._destination.name, ranges, description):
+        destination = self._destination
+        for chunk in self._read(destination.run, destination.client, destination.name, ranges, description):
             checksums[chunk.partition].add(chunk.records)
         return checksums
 
     def _read_source(self, ranges: dict[int, range], description: str) -> Generator[Chunk]:
-        return self._read(self._run, self._source, ranges, description)
+        return self._read(self._run, self._client, self._source, ranges, description)
 
-    def _read(self, run: Run, topic: str, ranges: dict[int, range], description: str) -> Generator[Chunk]:
+    def _read(
+        self, run: Run, client: KafkaClient, topic: str, ranges: dict[int, range], description: str
+    ) -> Generator[Chunk]:
         total = sum(map(len, ranges.values()))
         if not total:
             return
+        side = "source" if client is self._client else "destination"
         with Progress(run.out, description, total=total) as progress:
 
-            def on_progress(done: int) -> None:
+            def on_progress(done: int, throttle_ms: int) -> None:
                 self._interrupt.end()
+                self._stalls.throttled(client, side, "consumer_byte_rate", throttle_ms)
                 progress.update(done, "offsets")
 
             try:
@@ -136,7 +174,7 @@ class CopySession:
                 raise OperationFailed(
                     f"records of {topic} were deleted before they were read",
                     cause=f"{error.message}: {error.cause}",
-                    hint=f"raise its retention or stop trimming it, then start over: {self._destination.command('delete')}",
+                    hint=f"raise its retention or stop trimming it, then {self._destination.start_over}",
                     name=error.name,
                     code=error.code,
                 ) from error

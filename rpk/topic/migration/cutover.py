@@ -10,12 +10,12 @@ from rpk.client.kafka.configs import DELETE, TOPIC, Change
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
 from rpk.out.wording import listed
+from rpk.topic.copy_stalls import in_transaction
 from rpk.topic.migration import configs
 from rpk.topic.migration.follow import catch_up
 from rpk.topic.migration.groups import commit_offsets, read_groups
 from rpk.topic.migration.importer import raise_first
 from rpk.topic.migration.omissions import omissions
-from rpk.topic.migration.stalls import in_transaction
 from rpk.topic.migration.topics import extents, import_sources
 
 if TYPE_CHECKING:

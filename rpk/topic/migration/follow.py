@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from rpk.out.output import ItemResult
 from rpk.out.progress import Progress
 from rpk.out.tables import Column
+from rpk.topic.copy_stalls import in_transaction, open_transaction
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.migration.importer import Importer
-from rpk.topic.migration.stalls import in_transaction, open_transaction
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -14,7 +14,7 @@ from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.client.records.raw_records import HEADER, HEADER_BYTES, LENGTH_END
 from rpk.out.errors import RpkError
 from rpk.topic.copy_reader import Extent
-from rpk.topic.migration.stalls import Stalls
+from rpk.topic.copy_stalls import Stalls
 from rpk.topic.migration.topics import TopicSet, extents, source_changed
 
 if TYPE_CHECKING:

@@ -385,6 +385,102 @@ def test_a_header_name_that_is_not_text_is_copied_and_otherwise_refused(rpk, her
     assert "is not UTF-8" in rpk(f"topic produce {name} -f json", 1, stdin=shown).stderr
 
 
+MASK = 'export default (record) => ({ ...record, value: "-" + record.value, headers: [["masked", "yes"]] })'
+
+
+def mask(rpk, topic, code=MASK):
+    """Deploy an on-write transform that is named after its topic and negates values."""
+    Path("mask.js").write_text(code)
+    rpk(f"transform deploy mask.js --name mask-{topic} --on-write {topic}")
+    return topic
+
+
+@pytest.fixture
+def admin(here, monkeypatch):
+    monkeypatch.setenv("RPK_ADMIN_HOSTS", here.admin_url)
+
+
+def stamped(rpk, topic, timestamps):
+    """Produce the values 1, 2, ... without keys, with these timestamps."""
+    lines = (json.dumps({"value": str(at), "timestamp": each}) for at, each in enumerate(timestamps, 1))
+    rpk.produce(topic, "\n".join(lines), "-f json")
+
+
+def test_a_masking_copy_resumes_and_catches_up(rpk, here, admin, after_first_write, monkeypatch):
+    source, name = rpk.topic(records=300), mask(rpk, rpk.topic())
+    monkeypatch.setenv("RPK_ADMIN_HOSTS", here.bootstrap)  # not an Admin API: the copy needs none
+    assert "was not run" in rpk(f"topic copy {source} {name} --dry-run").stdout
+    after_first_write(lambda: signal.raise_signal(signal.SIGINT))
+    rpk(f"topic copy {source} {name}", status=130)
+    assert 0 < len(values(here, name)) < 300
+    resumed = rpk(f"topic copy {source} {name}")
+    assert "counts, keys and timestamps match. Values and headers were not compared" in resumed.stdout
+    assert "equal those of the source" not in resumed.stderr
+    rpk.produce(source, "300\n", "-k key")
+    report = rpk.json(f"topic copy {source} {name}")
+    assert (report["verified"], report["copied"]) == (True, 1)
+    assert (report["transform"], report["compared"]) == (f"mask-{name}", ["key", "timestamp"])
+    assert values(here, name) == [-at for at in range(301)]
+    assert "on.write.transform" not in describe(here, name)
+
+
+def test_a_masking_copy_resumes_after_a_rejected_batch(rpk, here, admin, after_first_write):
+    dropping = MASK.replace("=> (", '=> record.value == "150" ? null : (')
+    source, name = rpk.topic(records=200), mask(rpk, rpk.topic(), dropping)
+    after_first_write(lambda: None)
+    error = rpk(f"topic copy {source} {name}", status=1).stderr
+    assert f"starts at offset {len(values(here, name))} of the source" in error
+    mask(rpk, name)
+    rpk(f"topic copy {source} {name}")
+    assert values(here, name) == [-at for at in range(200)]
+
+
+@pytest.mark.parametrize(
+    ("timestamps", "expected_error"), [((5, 5), "cannot tell which records"), ((5, 6), "different records")]
+)
+@pytest.mark.parametrize("trimmed", [0, 1])
+def test_a_masking_copy_does_not_resume_after_a_trim(rpk, here, admin, timestamps, expected_error, trimmed):
+    source, name = topics = rpk.topic("-c retention.ms=-1"), mask(rpk, rpk.topic("-c retention.ms=-1"))
+    stamped(rpk, source, timestamps)
+    rpk(f"topic copy {source} {name}")
+    stamped(rpk, source, timestamps[-1:])
+    rpk(f"topic trim-prefix {topics[trimmed]} -o 1 --yes")
+    before = values(here, name)
+    error = rpk(f"topic copy {source} {name}", status=1).stderr
+    assert expected_error in error
+    assert ("--on-write" in error, "topic delete" in error) == (True, False)
+    assert values(here, name) == before
+
+
+def test_originals_from_before_the_transform_are_reported(rpk, admin):
+    source, name = rpk.topic(records=2), new_name()
+    rpk(f"topic copy {source} {name}")
+    assert f"{name}/0 equal those of the source" in rpk(f"topic copy {source} {mask(rpk, name)}").stderr
+
+
+def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_first_write):
+    source, name = rpk.topic(records=200), mask(rpk, rpk.topic())
+    after_first_write(lambda: run_in_subprocess(here, "transform", "delete", f"mask-{name}", "--no-confirm"))
+    assert "was deleted or replaced" in rpk(f"topic copy {source} {name}", status=1).stderr
+    assert max(values(here, name)) == 0
+
+
+def test_a_destination_is_not_created_without_the_transform_of_the_source(rpk, admin):
+    source, name = mask(rpk, rpk.topic(records=2)), new_name()
+    assert "would be copied unmasked" in rpk(f"topic copy {source} {name}", status=1).stderr
+    rpk(f"topic describe {name}", status=5)
+
+
+@pytest.mark.parametrize(("quota", "side"), [("producer", "destination"), ("consumer", "source")])
+def test_a_quota_is_named(rpk, quota, side):
+    source = rpk.topic()
+    rpk.produce(source, "x" * 150_000 + "\n")
+    rpk(f"cluster quotas alter --name client-id={source} --add {quota}_byte_rate=10000")
+    rpk(f"profile set-globals globals.kafka_protocol_request_client_id={source}")
+    dry_run = "--dry-run" if side == "source" else ""
+    assert f"a quota of the {side} throttles" in rpk(f"topic copy {source} {new_name()} {dry_run}").stderr
+
+
 def test_the_copy_of_an_unfinished_copy_warns(rpk):
     name = rpk.topic(f"-c retention.ms={HOLD['retention.ms']}", records=1)
     assert "is itself an unfinished copy" in rpk(f"topic copy {name} {new_name()}").stderr

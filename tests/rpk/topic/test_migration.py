@@ -22,7 +22,8 @@ from rpk.client.records import batch_consumer
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.batches import batches
 from rpk.out.errors import OperationFailed
-from rpk.topic.migration import importer, stalls
+from rpk.topic import copy_stalls
+from rpk.topic.migration import importer
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.clients.raw_kafka import RawKafka
@@ -355,7 +356,7 @@ def test_a_quota_and_an_open_transaction_are_named(move):
 
 
 def test_an_unreachable_broker_is_named_while_other_partitions_are_copied(move, tmp_path, monkeypatch):
-    monkeypatch.setattr(stalls, "REPORT_AFTER_S", 0)
+    monkeypatch.setattr(copy_stalls, "REPORT_AFTER_S", 0)
     with ClusterProcesses(tmp_path / "three") as cluster:
         move.rpk(f"profile set brokers={cluster.brokers[0].bootstrap}")
         move.rpk("topic create TOPIC -p 3 -r 1")

@@ -1,4 +1,4 @@
-"""Explains why an import makes no progress: a failing partition or cluster, an open transaction, or a quota."""
+"""Explains why a copy makes no progress: a failing partition or cluster, an open transaction, or a quota."""
 
 from __future__ import annotations
 

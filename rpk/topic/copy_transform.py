@@ -1,0 +1,34 @@
+"""Finds the on-write transform of a topic, with the Kafka API and the permission to describe its configs.
+
+Such a transform stores one record for each, with the same key and timestamp, or rejects the whole batch.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from engine.model.topic_properties import ON_WRITE_TRANSFORM
+from rpk.client.kafka.configs import TOPIC
+from rpk.out.errors import RpkError
+
+if TYPE_CHECKING:
+    from rpk.client.kafka.client import KafkaClient
+
+
+class OnWrite(NamedTuple):
+    """One deployment of an on-write transform."""
+
+    name: str
+    deployment: str
+
+
+def on_write_transform(client: KafkaClient, topic: str) -> OnWrite | None:
+    """Return the topic's on-write transform, or None if its broker reports none. Raises RpkError."""
+    described = client.configs.describe(TOPIC, [topic], keys=[ON_WRITE_TRANSFORM])[topic]
+    if isinstance(described, RpkError):
+        raise described
+    for config in described:
+        if config.name == ON_WRITE_TRANSFORM and config.value:
+            deployment, _, name = config.value.partition(":")
+            return OnWrite(name, deployment)
+    return None
