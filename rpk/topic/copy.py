@@ -159,12 +159,9 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
         destination = Destination(target, target_client, dest, timeout_s, dry_run=dry_run)
         destination.prepare(topic, configs, same_cluster=same_cluster)
         if destination.is_new and (transform := on_write_transform(client, source)) is not None:
-            raise OperationFailed(
-                f"topic {dest} would be created without the on-write transform {transform.name} of {source}",
-                cause=f"records that {source} stored before the transform was deployed would be copied unmasked",
-                hint=f"{destination.command('create')} -p {len(topic.partitions)}, then deploy the transform on it "
-                "if the records need masking, and run the command again",
-                name="DESTINATION_CONFLICT",
+            run.out.warning(
+                f"the new topic {dest} lacks the on-write transform {transform.name} of {source}, so records from "
+                "before its deployment are copied unmasked; to mask them, deploy it on the destination first"
             )
         schemas = None if same_cluster or skip_schema_check else SchemaCheck(run, target)
         with Interrupt() as interrupt, infrequent_gc():

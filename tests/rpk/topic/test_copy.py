@@ -465,10 +465,9 @@ def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_firs
     assert max(values(here, name)) == 0
 
 
-def test_a_destination_is_not_created_without_the_transform_of_the_source(rpk, admin):
-    source, name = mask(rpk, rpk.topic(records=2)), new_name()
-    assert "would be copied unmasked" in rpk(f"topic copy {source} {name}", status=1).stderr
-    rpk(f"topic describe {name}", status=5)
+def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin):
+    source = mask(rpk, rpk.topic(records=2))
+    assert "are copied unmasked" in rpk(f"topic copy {source} {new_name()}").stderr
 
 
 @pytest.mark.parametrize(("quota", "side"), [("producer", "destination"), ("consumer", "source")])
