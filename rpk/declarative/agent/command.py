@@ -91,7 +91,7 @@ def _log(run: Run, status: Status, *, with_error: bool) -> None:
     run.out.line(status.report(), f"{status.state}{revision}{named and ': '}{named}{more}")
     run.out.stdout.flush()
     for note in status.notes:
-        run.out.notice(note)
+        (run.out.warning if note in status.mistakes else run.out.notice)(note)
     for step in (*status.applied, *(status.drift or ())):
         if step.warning:
             run.out.warning(f"{step.kind} {step.name}: {step.warning}")

@@ -58,7 +58,7 @@ def _reconcile_objects(
     status.stage = "plan"
     session = Session(run, source, prune=settings.file.allow.prune)
     status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
-    status.notes = _notes(session.plan)
+    status.notes, status.mistakes = _notes(session.plan), set(session.plan.mistakes)
     session.check()
     if apply and session.plan.steps:
         status.stage = "apply"

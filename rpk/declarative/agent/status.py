@@ -32,6 +32,8 @@ class Status:
     error: RpkError | None = None
     notes: list[str] = field(default_factory=list)
     """Notes for the local log: objects that were not compared or not deleted, and the cluster's warnings."""
+    mistakes: set[str] = field(default_factory=set)
+    """The notes that warn of a likely mistake."""
     time_s: float = field(default_factory=time.time)
 
     @property

@@ -150,6 +150,18 @@ def test_the_log_has_the_warnings_and_withheld_deletions_of_a_dry_run(rpk, repos
     assert "allow.prune would add" in log
 
 
+def test_a_likely_mistake_is_logged_as_a_warning(rpk, repository):
+    rpk("topic", "create", "unmasked")
+    Path("agent.yaml").write_text(Path("agent.yaml").read_text().replace("schemas]", "transforms]"))
+    Path("repository/prod/mask.js").write_text("export default (record) => record")
+    commit(
+        "transforms:\n"
+        "- {name: late, file: mask.js, input_topic: unmasked, output_topics: [unmasked], on_write: true}\n..."
+    )
+    log = rpk("cluster", "agent", "-f", "agent.yaml", "--once", "--dry-run", status=11).stderr
+    assert "warning: the on-write transform late does not change" in log
+
+
 def test_https_source_is_applied_and_reports_omit_secrets(rpk, monkeypatch):
     authority, key = Authority(), new_key()
     Path("ca.pem").write_text(authority.certificate)
