@@ -15,6 +15,7 @@ from urllib.parse import unquote, urlsplit
 from rpk.config.endpoints import parse_host_port
 from rpk.config.settings import split_address
 from rpk.out.errors import OperationFailed, UsageError
+from rpk.system.ports import check_free
 
 HOST, PORT = "127.0.0.1", 8080
 PORTS_TRIED = 100
@@ -155,6 +156,7 @@ def _resolve(host: str, port: int) -> tuple[socket.AddressFamily, str]:
 def _bind(family: socket.AddressFamily, address: str, port: int, *, tries: int) -> socket.socket:
     while True:
         try:
+            check_free(address, port)
             return socket.create_server((address, port), family=family)
         except OSError as error:
             tries -= 1

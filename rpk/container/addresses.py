@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import random
-import socket
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -14,6 +13,7 @@ from rpk.config.lists import comma_separated
 from rpk.container.cluster import Ports
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.system.platform import is_locked_by_another
+from rpk.system.ports import check_free
 
 HOST = "127.0.0.1"
 DEFAULT_PORTS = {"kafka": 9092, "admin": 9644, "proxy": 8082, "schema_registry": 8081, "rpc": 33145}
@@ -109,16 +109,12 @@ def _next_free(kind: str, expected: int, used: set[int], *, strict: bool) -> int
 def _is_free(port: int, used: set[int]) -> bool:
     if port in used or port > PORT_MAX:
         return False
-    with socket.socket() as probe:
-        probe.setsockopt(
-            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
-        )  # ignore TIME_WAIT sockets of the previous run
-        try:
-            probe.bind((HOST, port))
-        except OSError as error:
-            if error.errno == errno.EACCES:
-                raise OperationFailed(f"permission denied for port {port}") from error
-            return False
+    try:
+        check_free(HOST, port)
+    except OSError as error:
+        if error.errno == errno.EACCES:
+            raise OperationFailed(f"permission denied for port {port}") from error
+        return False
     return True
 
 

@@ -90,17 +90,15 @@ def listen_everywhere(run: Run, file: NodeFile, *, has_own_listeners: bool) -> N
 
 def _is_free(file: NodeFile, port: int) -> bool:
     """Return whether the port is unused by the file's other listeners and by other processes, such as a second broker."""
-    import socket
+    from rpk.system.ports import check_free
 
     listeners = (each for key in PORTS for each in entries(file.get(key)))
     if any(isinstance(each, dict) and each.get("port") == port for each in listeners):
         return False
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind((WILDCARD_ADDRESSES[0], port))
-        except OSError:
-            return False
+    try:
+        check_free(WILDCARD_ADDRESSES[0], port)
+    except OSError:
+        return False
     return True
 
 
