@@ -120,12 +120,17 @@ class OciRuntime:
             arguments += ["--publish", f"127.0.0.1:{port}:{port}"]
         # SELinux labels would deny the container access to the directory.
         arguments += ["--volume", f"{directory}:{directory}", "--security-opt", "label=disable"]
-        if (
-            self.binary == "docker"
-        ):  # otherwise the files would belong to root, and this user could not delete them
+        if self._writes_as_root():  # this user could not delete the files
             arguments += ["--user", f"{os.getuid()}:{os.getgid()}"]
         arguments += ["--entrypoint", "sh", self.image, "-c", _BROKER_COMMAND, path, cluster.log_path(node)]
         self._call(*arguments)
+
+    def _writes_as_root(self) -> bool:
+        """Return whether a container's root is the host's. A rootless runtime maps it to this user instead."""
+        if self.binary != "docker":
+            return False
+        status, options = self._call("info", "--format", "{{.SecurityOptions}}", check=False)
+        return status != 0 or "name=rootless" not in options
 
     def _has_network(self, network: str) -> bool:
         return self._call("network", "inspect", network, check=False)[0] == 0
@@ -162,7 +167,10 @@ class OciRuntime:
             )
 
     def _call(self, *words: str, check: bool = True) -> tuple[int, str]:
-        """Run the binary and return its exit status and output. With `check`, raise OperationFailed if it fails."""
+        """Run the binary, and return its exit status with its standard output or, if it failed, its error message.
+
+        With `check`, a failure raises OperationFailed.
+        """
         try:
             run = subprocess.run(
                 [self.binary, *words], capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False
@@ -173,7 +181,7 @@ class OciRuntime:
             raise OperationFailed(
                 f"{self.binary} {words[0]} timed out after {COMMAND_TIMEOUT_S:.0f} s"
             ) from error
-        text = run.stdout + run.stderr
+        text = (run.stderr or run.stdout) if run.returncode else run.stdout
         if check and run.returncode:
             raise OperationFailed(f"{self.binary} {words[0]} failed", cause=text.strip()[-300:])
         return run.returncode, text

@@ -158,3 +158,19 @@ def test_three_real_containers(tmp_path, binary):
         assert [row["status"] for row in status] == ["running"] * 3
     finally:
         rpk("container", "purge")
+
+
+def test_a_warning_of_the_runtime_is_not_taken_for_the_state(docker, cluster):
+    warning = 'echo "level=warning msg=no systemd user session" >&2\ncase '
+    (docker / "bin/docker").write_text(FAKE_DOCKER.replace("case ", warning))
+    runtime = OciRuntime("docker")
+    cluster = runtime.start(cluster, os.environ, lambda _: None)
+    assert runtime.state(cluster, cluster.nodes[0]).status == RUNNING
+    assert len(runtime.stop(cluster)[1]) == 1
+
+
+def test_rootless_docker_keeps_the_user_that_it_maps_to_this_one(docker, cluster):
+    options = 'echo "[name=seccomp,profile=builtin name=rootless]"'
+    (docker / "bin/docker").write_text(FAKE_DOCKER.replace("echo id", options))
+    OciRuntime("docker").start(cluster, os.environ, lambda _: None)
+    assert "--user" not in (docker / "calls").read_text()
