@@ -14,7 +14,7 @@ FROM docker.io/library/python:3.13-slim
 RUN apt-get update && apt-get install -y --no-install-recommends curl inotify-tools && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/rpk /opt/rpk
 # Where scripts and test libraries written for Redpanda's image look for them.
-COPY --chmod=755 tools/entrypoint.sh /entrypoint.sh
+COPY tools/entrypoint.sh /entrypoint.sh
 RUN ln -s /opt/rpk/bin/rpk /usr/bin/rpk && mkdir -p /etc/redpanda /var/lib/redpanda/data
 # The sections keep both services on when a script adds Kafka listeners with "rpk redpanda config set".
 RUN printf 'pandaproxy: {}\nschema_registry: {}\n' > /etc/redpanda/redpanda.yaml
