@@ -9,7 +9,6 @@ from types import MappingProxyType
 from uuid import UUID
 
 from engine.base.errors import invariant
-from engine.base.platform import IS_MACOS
 from engine.controller.applier import Applier
 from engine.controller.backend import PartitionBackend
 from engine.controller.decisions.limits import Limits
@@ -46,6 +45,8 @@ class ControllerQueries:
         self._applier = Applier(log=log, state=self.state, changed=self.touch)
         self.node_id: NodeId = NO_NODE
         """This broker's id, set at startup."""
+        self.ignores_case = False
+        """Whether this broker's data directory ignores case in file names, set at startup."""
         self.epoch = 0
         """Incremented by every change that affects Metadata responses; not persisted."""
         self.leaders = Leaders(self.touch)
@@ -171,7 +172,7 @@ class ControllerQueries:
             Limits.of(self._properties()),
             offline=offline,
             last_epochs=self._last_epochs,
-            ignores_case=IS_MACOS,
+            ignores_case=self.ignores_case,
         )
 
     def _note_last_epochs(self, topics: Sequence[TopicMetadata]) -> None:

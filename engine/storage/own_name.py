@@ -57,6 +57,9 @@ def restore_misplaced(disk: Disk, directory: str, now_ms: int) -> list[str]:
         aside = free_path(disk, directory, misplaced.partition, misplaced.log_id)
         _move(disk, disk_path, f"{directory}/{aside}")
         moved.append((misplaced, aside))
+    for misplaced, _ in moved:
+        if misplaced.path.lower() == misplaced.expected_path.lower():
+            _remove_old_spelling(disk, f"{directory}/{misplaced.path.rpartition('/')[0]}")
     messages = []
     for misplaced, aside in moved:
         parent, _, name = misplaced.expected_path.rpartition("/")
@@ -70,6 +73,14 @@ def restore_misplaced(disk: Disk, directory: str, now_ms: int) -> list[str]:
             to = misplaced.expected_path
         messages.append(f"{misplaced.path} held the files of {misplaced.partition}; they were moved to {to}")
     return messages
+
+
+def _remove_old_spelling(disk: Disk, path: str) -> None:
+    """Remove a deleted topic's directory if it is unused. Where case is ignored, it captures the logs of a namesake."""
+    with suppress(OSError):
+        disk.unlink(f"{path}/.DS_Store")  # left by the Finder of macOS
+    with suppress(OSError):
+        disk.remove_empty_directory(path)
 
 
 def _find_misplaced(disk: Disk, directory: str) -> Iterator[_Misplaced]:

@@ -226,7 +226,7 @@ def _check_case(name: str, others: Sequence[str]) -> None:
     if name not in others and name.lower() in map(str.lower, others):
         raise TopicChangeRefused(
             ErrorCode.INVALID_TOPIC_EXCEPTION,
-            f"topic {name!r} differs from another only in case, which file names on macOS ignore: choose another name",
+            f"topic {name!r} differs from another only in case, which the file system of the data directory ignores: choose another name",
         )
 
 

@@ -21,7 +21,7 @@ REMOVED = {
     time: "CLOCK_BOOTTIME",
     select: "epoll",
 }
-_fcntl = fcntl.fcntl
+_fcntl, _stat = fcntl.fcntl, os.stat
 
 
 def _with_full_sync(descriptor, command, *arguments):
@@ -30,6 +30,12 @@ def _with_full_sync(descriptor, command, *arguments):
     with open(os.environ["FULL_SYNC_LOG"], "a") as log:
         log.write(f"{os.readlink(f'/proc/self/fd/{descriptor}')}\n")
     return os.fsync(descriptor)
+
+
+def _stat_in_any_case(path, **options):
+    if isinstance(path, str) and os.path.basename(path).isupper() and not os.access(path, os.F_OK):
+        path = os.path.join(os.path.dirname(path), os.path.basename(path).lower())
+    return _stat(path, **options)
 
 
 def _hide_kernel_trees(event, arguments):
@@ -46,5 +52,6 @@ for module, names in REMOVED.items():
     for name in names.split():
         vars(module).pop(name, None)
 fcntl.F_FULLFSYNC, fcntl.fcntl = 51, _with_full_sync
+os.stat = _stat_in_any_case
 sys.addaudithook(_hide_kernel_trees)
 sys.platform = "darwin"
