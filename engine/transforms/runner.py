@@ -11,6 +11,7 @@ from dataclasses import asdict
 
 import msgspec
 
+from engine.base import platform
 from engine.transforms.code import Code, Language, Limits, Problem, TransformError, language_of
 from engine.transforms.compiled import cache_compiled, compiled
 from engine.transforms.fork_client import ForkClient
@@ -103,6 +104,8 @@ class Runner:
 
         Raises `TransformError`, with the line number, if the code does not load.
         """
+        if refusal := platform.linux_only("the sandbox of data transforms"):
+            raise TransformError(refusal)
         runner = cls(code, limits, fork_client, registry)
         try:
             async with runner._lock:

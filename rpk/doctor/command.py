@@ -18,6 +18,7 @@ from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
 from rpk.system import files, paths
+from rpk.system.platform import IS_MACOS
 from rpk.system.python import module_command
 
 EXAMPLES = (
@@ -106,7 +107,9 @@ def _collect(run: Run, root: str, topics: Sequence[str], *, shards: bool) -> lis
 
 
 def _check_host(run: Run, root: str) -> list[Finding] | None:
-    """Run the checks of `rpk redpanda check`; return None if no broker is configured on this host."""
+    """Run the checks of `rpk redpanda check`; return None if no broker is configured on this host, or it runs macOS."""
+    if IS_MACOS and not root:  # the checks and their fixes are those of Linux
+        return None
     path = run.options.config or paths.redpanda_yaml(run.environment)
     try:
         if not root and (files.read_text(path) is None or os.path.basename(path) == "rpk.yaml"):

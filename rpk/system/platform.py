@@ -28,7 +28,9 @@ def require_broker_support() -> None:
     if sys.platform not in ("linux", "darwin"):
         raise OperationFailed(
             f"the broker does not run on {sys.platform}",
-            hint="use Linux, WSL 2 or macOS, or rpk container start --runtime docker (or podman)",
+            hint="install rpk in WSL 2"
+            if sys.platform == "win32"
+            else "use Linux or macOS, or rpk container start --runtime docker (or podman)",
         )
 
 

@@ -7,6 +7,7 @@ from base64 import b64decode, b64encode
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import OperationFailed
+from rpk.system.platform import require_linux
 from rpk.system.python import module_command
 
 if TYPE_CHECKING:
@@ -73,6 +74,7 @@ def run_offline(
     """
     import subprocess
 
+    require_linux("the sandbox of data transforms")
     request = {
         "source": b64encode(source).decode(),
         "file_name": file_name,

@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import resource
 import subprocess
 import sys
@@ -49,7 +50,17 @@ def test_a_cluster_works_without_the_calls_that_macos_lacks(laptop, tmp_path):
     assert "only in case" in laptop("topic", "create", "T", status=1)
     assert "rpk redpanda tune run needs Linux" in laptop("redpanda", "tune", "all", "--dry-run", status=1)
     assert "the self-test needs Linux" in laptop("cluster", "self-test", "start", "--yes", status=1)
+    laptop("transform", "init", "--language", "javascript", "--name", "x", ".")
+    laptop("topic", "create", "s")
+    for command in ("test", "build", "deploy -i t -o s"):
+        refusal = laptop("transform", *command.split(), status=1)
+        assert "the sandbox of data transforms needs Linux" in refusal
+        assert "does not load" not in refusal
+    (tmp_path / "redpanda.yaml").write_text(f"redpanda: {{data_directory: {tmp_path}}}")
     laptop("doctor")
+    ports = json.loads(laptop.file.read_text())["nodes"][0]["ports"]
+    addresses = (f"-Xbrokers=127.0.0.1:{ports['kafka']}", f"-Xadmin.hosts=127.0.0.1:{ports['admin']}")
+    assert not re.search("XFS|redpanda tune|swap", laptop("doctor", "--config", "redpanda.yaml", *addresses))
 
 
 def test_start_and_purge_say_what_they_do(laptop):
