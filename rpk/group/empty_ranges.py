@@ -11,6 +11,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.model import TopicPartition
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.librdkafka import ConsumerOptions
+from rpk.client.records.ranges import read_batches
 from rpk.config.run import Run
 from rpk.out.errors import RpkError
 
@@ -19,34 +20,23 @@ OFFSETS_MAX = 100_000
 download from object storage.
 """
 SECONDS_MAX = 5.0
-_FETCH_S = 0.05
 _OPTIONS = ConsumerOptions(read_committed=True, fetch_max_partition_bytes=64 << 10)
 
 
 def without_records(run: Run, ranges: Mapping[TopicPartition, range]) -> set[TopicPartition]:
     """Return the partitions whose range has no committed record. Those that cannot be read in time are omitted."""
     left = {key: offsets for key, offsets in ranges.items() if 0 < len(offsets) <= OFFSETS_MAX}
-    empty: set[TopicPartition] = set()
     if not left:
-        return empty
-    deadline = Deadline(SECONDS_MAX)
+        return set()
+    candidates, deadline = set(left), Deadline(SECONDS_MAX)
     try:
         with closing(BatchConsumer(run, _OPTIONS, control_records=False, request_s=SECONDS_MAX)) as consumer:
-            consumer.assign({key: offsets.start for key, offsets in left.items()})
-            while left and not deadline.is_expired:
-                filled = {
-                    batch.key
-                    for batch in consumer.fetch_batches(_FETCH_S)
-                    if batch.header.records_count and batch.header.base_offset < left[batch.key].stop
-                }
-                passed = {
-                    key for key, offsets in left.items() if consumer.reached.get(key, 0) >= offsets.stop
-                }
-                empty |= passed - filled
-                consumer.finish(passed | filled)
-                left = {
-                    key: offsets for key, offsets in left.items() if key not in passed and key not in filled
-                }
+            for batches in read_batches(consumer, left):
+                for key in {batch.key for batch in batches if batch.header.records_count}:
+                    candidates.remove(key)
+                    del left[key]
+                if deadline.is_expired:
+                    break
     except RpkError as error:  # a user who may describe a group need not be allowed to read its topics
         run.debug(f"cannot distinguish transaction markers from records: {error}")
-    return empty
+    return candidates - left.keys()

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from rpk.client.kafka.model import TopicPartition
-    from rpk.client.records.batches import BatchHeader
     from rpk.config.run import Run
     from rpk.out.tables import View
     from rpk.topic.offsets import OffsetRange
@@ -41,7 +40,6 @@ OUTPUT = {
     "topics": f"list of {{topic, partitions, {_RATES}}}",
     "partitions": f"list of {{topic, partition, {_RATES}}}",
 }
-FETCH_S = 0.5
 RATE_COLUMNS = (
     Column("BATCHES-PER-SECOND", "batches_per_second"),
     Column("BYTES-PER-SECOND", "bytes_per_second"),
@@ -134,6 +132,8 @@ def count(
     """Count each partition's batches and bytes in the range. Raises TransientError if the deadline passes first."""
     from rpk.client.records.batch_consumer import BatchConsumer
     from rpk.client.records.consumer import ConsumerOptions
+    from rpk.client.records.ranges import read_batches
+    from rpk.client.records.raw_records import HEADER_BYTES
     from rpk.topic.bounds import BoundsResolver
 
     totals: dict[TopicPartition, BatchTotals] = dict.fromkeys(partitions, (0, 0))
@@ -141,24 +141,14 @@ def count(
         return totals
     deadline = Deadline(run.timeout_s())
 
-    def note(key: TopicPartition, header: BatchHeader, size: int) -> None:
-        bound = bounds[key]
-        if header.last_offset >= bound.start and (bound.end is None or header.base_offset < bound.end):
-            batches, bytes_ = totals[key]
-            totals[key] = batches + 1, bytes_ + size
-
-    options = ConsumerOptions(fetch_max_wait_ms=int(FETCH_S * 1000), fetch_max_bytes=32 << 20)
-    with closing(BatchConsumer(run, options, control_records=True, on_batch=note)) as source:
+    options = ConsumerOptions(fetch_max_bytes=32 << 20)
+    with closing(BatchConsumer(run, options, control_records=True)) as source:
         bounds = BoundsResolver(partitions, source.offsets_at).resolve(offset_range)
-        left = {key: bound for key, bound in bounds.items() if not bound.empty}
-        source.assign({key: bound.start for key, bound in left.items()})
-        while left:
+        for fetched in read_batches(source, {key: each.offsets for key, each in bounds.items()}):
             deadline.check("reading the batches; try a shorter --time-range")
-            source.fetch(FETCH_S)
-            done = [key for key, bound in left.items() if source.reached.get(key, 0) >= (bound.end or 0)]
-            source.finish(done)
-            for key in done:
-                del left[key]
+            for batch in fetched:
+                batches, size = totals[batch.key]
+                totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
     return totals
 
 

@@ -25,6 +25,11 @@ class PartitionBounds(NamedTuple):
         """Whether the range contains no offsets."""
         return self.end is not None and self.end <= max(self.start, self.floor)
 
+    @property
+    def offsets(self) -> range:
+        """The offsets of a range that has an end."""
+        return range(max(self.start, self.floor), self.end or 0)
+
 
 class BoundsResolver:
     """Resolves offset ranges, with one cached ListOffsets lookup per timestamp for all partitions."""

@@ -12,16 +12,15 @@ from typing import NamedTuple
 from kafka.record.util import decode_varint
 
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.model import EARLIEST, LATEST, Topic
-from rpk.client.net.broken_connection import WireError
-from rpk.client.records.batch_consumer import BatchConsumer, Fetched
-from rpk.client.records.librdkafka import ConsumerOptions, corruption_error
-from rpk.client.records.raw_records import RawRecord, raw_records
+from rpk.client.kafka.model import EARLIEST, LATEST, Topic, TopicPartition
+from rpk.client.records.batch_consumer import BatchConsumer
+from rpk.client.records.librdkafka import ConsumerOptions
+from rpk.client.records.ranges import read_batches
+from rpk.client.records.raw_records import RawRecord
 from rpk.config.run import Run
 from rpk.out.errors import RpkError
 
 _OPTIONS = ConsumerOptions(read_committed=True, fetch_max_bytes=8 << 20, fetch_max_partition_bytes=2 << 20)
-_FETCH_S = 0.2
 _CHUNK_RECORDS = 10_000
 _FRAME = struct.Struct(">qI")
 _KEY_FRAME = struct.Struct(">qi")
@@ -107,45 +106,22 @@ def extents(client: KafkaClient, topic: Topic) -> dict[int, Extent]:
 
 
 def read(
-    run: Run, topic: str, ranges: dict[int, range], timeout_s: float, on_progress: Callable[[int, int], None]
+    run: Run, ranges: dict[TopicPartition, range], timeout_s: float, on_progress: Callable[[int, int], None]
 ) -> Iterator[Chunk]:
-    """Yield the committed records in each partition's offset range. Raises RpkError.
+    """Yield the committed records of `ranges`, which changes as in `read_ranges`. Raises RpkError.
 
-    A partition is removed from `ranges` once it is read; the caller may remove one sooner. `on_progress` is called
-    with the number of offsets processed and a quota's delay in milliseconds, even while no records arrive.
+    `on_progress` is called with the number of offsets processed and a quota's delay in milliseconds, even while no
+    records arrive.
     """
-    passed = {partition: offsets.start for partition, offsets in ranges.items()}
-    done = 0
+    requested = dict(ranges)
     with closing(BatchConsumer(run, _OPTIONS, control_records=False, request_s=timeout_s)) as consumer:
-        consumer.assign({(topic, partition): offset for partition, offset in passed.items()})
-        while True:
-            for partition, offset in list(passed.items()):
-                offsets = ranges.get(partition)
-                if offsets is not None:
-                    passed[partition] = min(consumer.reached.get((topic, partition), offset), offsets.stop)
-                    done += max(0, passed[partition] - offset)
-                if offsets is None or passed[partition] >= offsets.stop:
-                    ranges.pop(partition, None)
-                    del passed[partition]
-                    consumer.finish([(topic, partition)])
-            on_progress(done, consumer.throttle_ms)
+        for batches in read_batches(consumer, ranges):
+            for batch in batches:
+                decoded = batch.raw_records(requested[batch.key].stop)
+                while batch.key in ranges and (records := list(islice(decoded, _CHUNK_RECORDS))):
+                    yield Chunk(batch.key[1], batch.header.compression_type, records)
+            done = (
+                min(at, requested[key].stop) - requested[key].start for key, at in consumer.reached.items()
+            )
+            on_progress(sum(done), consumer.throttle_ms)
             consumer.throttle_ms = 0
-            if not passed:
-                return
-            for batch in consumer.fetch_batches(_FETCH_S):
-                yield from _chunks(batch, ranges)
-
-
-def _chunks(batch: Fetched, ranges: dict[int, range]) -> Iterator[Chunk]:
-    partition, header = batch.key[1], batch.header
-    offsets = ranges.get(partition)
-    if offsets is None or header.base_offset >= offsets.stop:
-        return
-    decoded = raw_records(header, batch.body)
-    if header.base_offset < batch.start or header.last_offset >= offsets.stop:
-        decoded = (record for record in decoded if batch.start <= record[0] < offsets.stop)
-    try:
-        while partition in ranges and (records := list(islice(decoded, _CHUNK_RECORDS))):
-            yield Chunk(partition, header.compression_type, records)
-    except WireError as error:
-        raise corruption_error(batch.key, header.base_offset, str(error)) from error

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator, Mapping
 
     from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.model import TopicPartition
     from rpk.client.records.raw_records import RawRecord
     from rpk.config.run import Run
     from rpk.topic.copy_destination import Destination
@@ -67,7 +68,9 @@ class CopySession:
         of the source.
         """
         checksums = self._checksums(self._destination.extents, "reading the destination")
-        ranges = {partition: self._left[partition] for partition, each in checksums.items() if each.records}
+        ranges = {
+            (self._source, index): self._left[index] for index, each in checksums.items() if each.records
+        }
         with closing(self._read_source(ranges, "comparing the source")) as chunks:
             for partition, _, records in chunks:
                 checksum = self.expected[partition]
@@ -75,7 +78,7 @@ class CopySession:
                 self._take(partition, records)
                 self._left[partition] = range(records[-1][0] + 1, self._left[partition].stop)
                 if checksum.records == checksums[partition].records:
-                    del ranges[partition]
+                    del ranges[self._source, partition]
         for partition, checksum in checksums.items():
             if checksum.text != self.expected[partition].text:
                 raise OperationFailed(
@@ -117,7 +120,8 @@ class CopySession:
         pending: dict[int, list[RawRecord]] = defaultdict(list)
         codecs: dict[int, int] = {}
         size = 0
-        with closing(self._read_source(dict(self._left), description)) as chunks:
+        ranges = {(self._source, index): offsets for index, offsets in self._left.items()}
+        with closing(self._read_source(ranges, description)) as chunks:
             for partition, codec, records in chunks:
                 self._take(partition, records)
                 pending[partition] += records
@@ -141,17 +145,19 @@ class CopySession:
 
     def _checksums(self, extents: Mapping[int, Extent], description: str) -> dict[int, Checksum]:
         checksums = {partition: self._checksum() for partition in extents}
-        ranges = {partition: range(each.start, each.stable) for partition, each in extents.items()}
         destination = self._destination
+        ranges = {
+            (destination.name, index): range(each.start, each.stable) for index, each in extents.items()
+        }
         for chunk in self._read(destination.run, destination.client, destination.name, ranges, description):
             checksums[chunk.partition].add(chunk.records)
         return checksums
 
-    def _read_source(self, ranges: dict[int, range], description: str) -> Generator[Chunk]:
+    def _read_source(self, ranges: dict[TopicPartition, range], description: str) -> Generator[Chunk]:
         return self._read(self._run, self._client, self._source, ranges, description)
 
     def _read(
-        self, run: Run, client: KafkaClient, topic: str, ranges: dict[int, range], description: str
+        self, run: Run, client: KafkaClient, topic: str, ranges: dict[TopicPartition, range], description: str
     ) -> Generator[Chunk]:
         total = sum(map(len, ranges.values()))
         if not total:
@@ -165,7 +171,7 @@ class CopySession:
                 progress.update(done, "offsets")
 
             try:
-                for chunk in read(run, topic, ranges, self._timeout_s, on_progress):
+                for chunk in read(run, ranges, self._timeout_s, on_progress):
                     self._interrupt.end()
                     yield chunk
             except RpkError as error:

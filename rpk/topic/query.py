@@ -7,6 +7,7 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from itertools import chain
 from typing import Annotated, Any
 
 from typer import Argument, Option
@@ -30,7 +31,7 @@ EXAMPLES = (
     ("rpk topic query 'select redpanda.key, value from orders' -o @-1h", "query only the last hour"),
 )
 OUTPUT = {"COLUMN": "each selected column, by name; bytes are text, or base64 if they are not UTF-8"}
-FETCH_S = 0.5
+STALLED_S = 60.0
 ROWS = 100_000
 """The number of a partition's rows passed to DuckDB at once."""
 ROWS_BYTES = 64 << 20
@@ -183,6 +184,7 @@ def _records(
     from engine.lakehouse.rows import Row
     from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
     from rpk.client.records.header_names import text_header_names
+    from rpk.client.records.ranges import read_ranges
     from rpk.topic.bounds import BoundsResolver
 
     options = ConsumerOptions(
@@ -190,39 +192,28 @@ def _records(
     )
     with closing(RecordConsumer(run, options)) as source, text_header_names():
         bounds = BoundsResolver(partitions, source.offsets_at).resolve(offset_range)
-        left = {key: bound for key, bound in bounds.items() if not bound.empty}
-        reached = {key: bound.start for key, bound in left.items()}
-        rows: dict[TopicPartition, list[Row]] = {key: [] for key in left}
-        sizes = dict.fromkeys(left, 0)
-        source.assign(reached)
+        ranges = {key: each.offsets for key, each in bounds.items()}
+        rows: dict[TopicPartition, list[Row]] = {key: [] for key in ranges}
+        sizes = dict.fromkeys(ranges, 0)
         count = 0
-        while left:
-            records = source.fetch(FETCH_S)
+        for records in chain(read_ranges(source, ranges, run.timeout_s(STALLED_S)), [[]]):
             count += len(records)
             on_progress(count)
             for record in records:
-                key = record.topic(), record.partition()
-                bound, at = left.get(key), record.offset()
-                if bound is None:
-                    continue
-                reached[key] = at + 1
-                if at < bound.floor or at >= (bound.end or 0):
-                    continue
-                kind, timestamp_ms = record.timestamp()
+                key, (kind, timestamp_ms) = (record.topic(), record.partition()), record.timestamp()
                 value = record.value() if decode is None else decode(record)
-                row = Row(at, timestamp_ms, max(kind - 1, 0), record.key(), value, record.headers() or ())
+                row = Row(
+                    record.offset(),
+                    timestamp_ms,
+                    max(kind - 1, 0),
+                    record.key(),
+                    value,
+                    record.headers() or (),
+                )
                 rows[key].append(row)
                 sizes[key] += len(row.key or b"") + len(row.value or b"")
-            done = [
-                key
-                for key, bound in left.items()
-                if max(reached[key], source.reached.get(key, 0)) >= (bound.end or 0)
-            ]
-            source.finish(done)
-            for key in done:
-                del left[key]
             for key, chunk in rows.items():
-                if chunk and (key in done or len(chunk) >= ROWS or sizes[key] >= ROWS_BYTES):
+                if chunk and (key not in ranges or len(chunk) >= ROWS or sizes[key] >= ROWS_BYTES):
                     yield key[1], chunk
                     rows[key], sizes[key] = [], 0
 

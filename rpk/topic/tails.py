@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.model import TopicPartition
+from rpk.client.records.ranges import read_ranges
 from rpk.topic.bounds import PartitionBounds
 from rpk.topic.offsets import OffsetRange
 
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 
 RECORDS_MAX = 1_000
 """Above this count, offsets are used instead of records, since a few gaps hardly matter."""
-_FETCH_S = 0.1
 
 
 def records_before_end(offsets: OffsetRange) -> int:
@@ -65,17 +65,11 @@ def _read(
     should_stop: Callable[[], bool],
 ) -> dict[TopicPartition, list[int]]:
     """Read from `starts` to the end, and return the record offsets of each partition whose end was reached."""
-    source.reached.clear()
-    source.assign(starts)
+    ranges = {key: range(start, latest[key]) for key, start in starts.items()}
     record_offsets: dict[TopicPartition, list[int]] = {key: [] for key in starts}
-    reading = set(starts)
-    while reading and not should_stop():
-        for record in source.fetch(_FETCH_S):
-            key = (record.topic() or "", record.partition() or 0)
-            offset = record.offset() or 0
-            if offset < latest[key]:
-                record_offsets[key].append(offset)
-            if offset >= latest[key] - 1:
-                reading.discard(key)
-        reading = {key for key in reading if source.reached.get(key, -1) < latest[key]}
-    return {key: offsets for key, offsets in record_offsets.items() if key not in reading}
+    for records in read_ranges(source, ranges):
+        for record in records:
+            record_offsets[record.topic(), record.partition()].append(record.offset())
+        if should_stop():
+            break
+    return {key: offsets for key, offsets in record_offsets.items() if key not in ranges}

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import time
+import math
+import sys
 from collections import deque
 from contextlib import closing
 from itertools import islice
@@ -10,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST
+from rpk.client.records.ranges import read_ranges
 from rpk.config.run import Run
-from rpk.out.errors import NotFound, RpkError, TransientError
+from rpk.out.errors import NotFound, RpkError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -21,7 +23,6 @@ if TYPE_CHECKING:
 
 TOPIC = "_redpanda.transform_logs"
 LEVELS = {1: "TRACE", 5: "DEBUG", 9: "INFO", 13: "WARN", 17: "ERROR"}
-FETCH_S = 0.5
 TAIL_OFFSETS = 2_000
 """Number of offsets that --tail reads first. The range grows tenfold until it contains enough lines."""
 
@@ -100,30 +101,17 @@ def _lines(
     """Yield the lines with this key from `start` to `end`. If `end` is None, follow new lines indefinitely."""
     import json
 
-    source.reached.pop(partition, None)
-    source.assign({partition: start})
-    deadline = time.monotonic() + run.timeout_s()
-    while True:
-        for message in source.fetch(FETCH_S):
-            deadline = time.monotonic() + run.timeout_s()
-            offset = message.offset()
-            if end is not None and offset >= end:
-                return
-            if message.key() == key:
-                try:
-                    line = json.loads(message.value())
-                except ValueError:
-                    line = None
-                if isinstance(line, dict):
-                    yield line
-            if end is not None and offset == end - 1:
-                return  # another fetch at the log end would wait for its timeout
-        if end is None:
-            continue
-        if source.reached.get(partition, -1) >= end:
-            return
-        if time.monotonic() > deadline:
-            raise TransientError(f"timed out reading {TOPIC}", cause="no records in time", name="TIMED_OUT")
+    offsets, stalled_s = (
+        (range(start, sys.maxsize), math.inf) if end is None else (range(start, end), run.timeout_s())
+    )
+    for messages in read_ranges(source, {partition: offsets}, stalled_s):
+        for message in messages:
+            try:
+                line = json.loads(message.value()) if message.key() == key else None
+            except ValueError:
+                continue
+            if isinstance(line, dict):
+                yield line
 
 
 def text_of(line: dict[str, Any]) -> str:

@@ -9,7 +9,7 @@ batch's CRC is verified.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.client import KafkaClient, connect
@@ -20,7 +20,7 @@ from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
-from rpk.client.records.raw_records import HEADER_BYTES
+from rpk.client.records.raw_records import RawRecord, raw_records
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 
 if TYPE_CHECKING:
@@ -45,6 +45,17 @@ class Fetched(NamedTuple):
     watermarks: Watermarks
     start: int
 
+    def raw_records(self, stop: int) -> Iterator[RawRecord]:
+        """Yield the records from the fetch offset up to `stop`. Raises RpkError if they are corrupt."""
+        header = self.header
+        try:
+            if header.base_offset >= self.start and header.last_offset < stop:
+                yield from raw_records(header, self.body)
+            else:
+                yield from (each for each in raw_records(header, self.body) if self.start <= each[0] < stop)
+        except WireError as error:
+            raise corruption_error(self.key, header.base_offset, str(error)) from error
+
 
 class _PartitionResponse(NamedTuple):
     """One partition of a Fetch response."""
@@ -65,16 +76,12 @@ class BatchConsumer:
         options: ConsumerOptions,
         *,
         control_records: bool,
-        on_batch: Callable[[TopicPartition, BatchHeader, int], None] | None = None,
         on_error: Callable[[TopicPartition, RpkError], None] | None = None,
         request_s: float = _REQUEST_S,
         outage_s: float | None = _OUTAGE_MAX_S,
         client: KafkaClient | None = None,
     ) -> None:
-        """on_batch: receives each batch's header and size in bytes; `fetch` then decodes and returns no
-        records.
-
-        on_error: receives the error of a partition or of its broker, which is then not raised. The partition
+        """on_error: receives the error of a partition or of its broker, which is then not raised. The partition
         leaves the assignment, and the others continue.
 
         request_s: the timeout of each request. outage_s: how long transient errors are retried; None leaves
@@ -85,7 +92,6 @@ class BatchConsumer:
         self._client = client or connect(run)
         self._options = options
         self._control_records = control_records
-        self._on_batch = on_batch
         self._on_error = on_error
         self._next_offsets: dict[TopicPartition, int] = {}
         self._by_broker: dict[int, list[TopicPartition]] | None = None
@@ -149,9 +155,6 @@ class BatchConsumer:
         """Fetch once from each broker and return the records."""
         decoded: list[BatchRecord] = []
         for key, header, body, watermarks, start in self.fetch_batches(timeout_s):
-            if self._on_batch is not None:
-                self._on_batch(key, header, HEADER_BYTES + len(body))
-                continue
             try:
                 decoded += [
                     BatchRecord(*key, header, watermarks, fields)

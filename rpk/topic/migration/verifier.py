@@ -11,11 +11,12 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from rpk.client.records.batch_consumer import BatchConsumer
-from rpk.client.records.raw_records import RawRecord, payload_fields, raw_records
+from rpk.client.records.ranges import read_batches
+from rpk.client.records.raw_records import RawRecord, payload_fields
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic import copy_configs
 from rpk.topic.copy_destination import topic_configs
-from rpk.topic.migration.importer import FETCH, FETCH_S
+from rpk.topic.migration.importer import FETCH
 from rpk.topic.migration.topics import extents
 
 if TYPE_CHECKING:
@@ -110,14 +111,9 @@ class Verifier:
 
 
 def _read(consumer: BatchConsumer, key: TopicPartition, offsets: range) -> Iterator[list[RawRecord]]:
-    consumer.assign({key: offsets.start})
-    while consumer.positions()[key] < offsets.stop:
-        for batch in consumer.fetch_batches(FETCH_S):
-            yield [
-                each
-                for each in raw_records(batch.header, batch.body)
-                if batch.start <= each[0] < offsets.stop
-            ]
+    for batches in read_batches(consumer, {key: offsets}):
+        for batch in batches:
+            yield list(batch.raw_records(offsets.stop))
 
 
 def _difference(key: TopicPartition, offset: int) -> RpkError:

@@ -16,6 +16,12 @@ class Message:
     def offset(self):
         return self._offset
 
+    def topic(self):
+        return PARTITION[0]
+
+    def partition(self):
+        return PARTITION[1]
+
     def key(self):
         return b"mask" if self._offset % 1000 == 0 else b"other"
 
@@ -34,6 +40,9 @@ class Source:
     def assign(self, starts):
         self.at = starts[PARTITION]
         self.starts.append(self.at)
+
+    def finish(self, _partitions):
+        pass
 
     def fetch(self, _timeout_s):
         messages = [Message(offset) for offset in range(self.at, min(self.at + 700, self.end))]
