@@ -1,16 +1,13 @@
-"""Validation and decoding of the record batches (magic 2) in a Fetch response, with kafka-python."""
+"""Validation and decoding of the record batches (magic 2) in a Fetch response. kafka-python reads their headers."""
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterator
 from typing import Protocol
 
-from kafka.errors import CorruptRecordError
 from kafka.record.default_records import DefaultRecordBatch
 
 from rpk.client.net.broken_connection import WireError
-from rpk.client.records.compression import decompress
 from rpk.client.records.raw_records import HEADER, HEADER_BYTES, LENGTH_END, payload_fields, raw_records
 
 Fields = tuple[int, int, bytes | None, bytes | None, list[tuple[str, bytes | None]]]
@@ -72,19 +69,4 @@ def batches(data: bytes) -> Iterator[tuple[BatchHeader, bytes]]:
 
 def records(header: BatchHeader, body: bytes) -> list[Fields]:
     """Decode the records of a batch. Raises WireError."""
-    # The reader gets the batch uncompressed, so that the decompression limit applies.
-    plain = HEADER.pack(
-        header.base_offset, 0, 0, 2, 0, header.attributes - header.compression_type, 0,
-        header.first_timestamp, header.max_timestamp, 0, 0, 0, header.records_count,
-    ) + decompress(header.compression_type, body)  # fmt: skip
-    try:
-        return [(r.offset, r.timestamp, r.key, r.value, r.headers) for r in DefaultRecordBatch(plain)]
-    except (
-        CorruptRecordError,
-        struct.error,
-        TypeError,
-    ) as error:  # the last two come from a malformed control record key
-        if not isinstance(error.__context__, UnicodeDecodeError):
-            raise WireError(f"a record is malformed: {error}") from error
-    # kafka-python refuses header names that are not UTF-8, which brokers accept.
     return [(offset, time, *payload_fields(payload)) for offset, time, payload in raw_records(header, body)]

@@ -12,12 +12,13 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from kafka.partitioner.default import murmur2
-from kafka.record import MemoryRecordsBuilder
 
 from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.model import TopicPartition
 from rpk.client.records.batch_producer import Batch, BatchProducer
 from rpk.client.records.batch_view import RecordFields
+from rpk.client.records.compression import NONE
+from rpk.client.records.raw_records import build_batch, encode_payload
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
@@ -122,20 +123,11 @@ class EpochProducer:
         return partitioned
 
     def _batch(self, key: TopicPartition, records: Sequence[OutgoingRecord]) -> Batch:
-        producer_id, epoch, sequence = self._producer.producer_fields(key)
-        builder = MemoryRecordsBuilder(
-            2,
-            0,
-            BATCH_BYTES_MAX,
-            producer_id=producer_id,
-            producer_epoch=epoch,
-            base_sequence=sequence,
-        )
-        for record in records:
-            headers = list(record.get("headers") or ())
-            builder.append(timestamp=0, key=record.get("key"), value=record.get("value"), headers=headers)
-        builder.close()
-        return Batch(bytes(builder.buffer()), len(records))
+        raw = [
+            (0, 0, encode_payload(each.get("key"), each.get("value"), each.get("headers") or ()))
+            for each in records
+        ]
+        return Batch(build_batch(raw, self._producer.producer_fields(key), NONE, BATCH_BYTES_MAX), len(raw))
 
 
 def _library_error(error: RpkError) -> object:

@@ -55,6 +55,27 @@ def raw_records(header: BatchHeader, body: bytes) -> Iterator[RawRecord]:
             base_timestamp + time_delta if append_time is None else append_time,
             data[at:end],
         )
+    if end != size:
+        raise WireError("the batch has data after its last record")
+
+
+def encode_payload(
+    key: bytes | None, value: bytes | None, headers: Sequence[tuple[str, bytes | None]]
+) -> bytes:
+    """Encode a key, a value and headers; the inverse of `payload_fields`."""
+    payload = bytearray()
+
+    def put(data: bytes | None) -> None:
+        encode_varint(-1 if data is None else len(data), payload.append)
+        payload.extend(data or b"")
+
+    put(key)
+    put(value)
+    encode_varint(len(headers), payload.append)
+    for name, data in headers:
+        put(name.encode("utf-8", "surrogateescape"))
+        put(data)
+    return bytes(payload)
 
 
 def payload_fields(payload: bytes) -> tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]]]:
