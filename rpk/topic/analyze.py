@@ -134,7 +134,7 @@ def count(
     from rpk.client.records.consumer import ConsumerOptions
     from rpk.client.records.ranges import read_batches
     from rpk.client.records.raw_records import HEADER_BYTES
-    from rpk.topic.bounds import BoundsResolver
+    from rpk.topic.bounds import BoundsResolver, timestamps
 
     totals: dict[TopicPartition, BatchTotals] = dict.fromkeys(partitions, (0, 0))
     if not partitions:
@@ -143,10 +143,13 @@ def count(
 
     options = ConsumerOptions(fetch_max_bytes=32 << 20)
     with closing(BatchConsumer(run, options, control_records=True)) as source:
-        bounds = BoundsResolver(partitions, source.offsets_at).resolve(offset_range)
+        bounds = BoundsResolver(partitions, source.offsets_at).resolve_all(offset_range, run.out.warning)
+        times_ms = timestamps(offset_range)
         for fetched in read_batches(source, {key: each.offsets for key, each in bounds.items()}):
             deadline.check("reading the batches; try a shorter --time-range")
             for batch in fetched:
+                if times_ms is not None and batch.header.max_timestamp not in times_ms:
+                    continue
                 batches, size = totals[batch.key]
                 totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
     return totals

@@ -6,9 +6,20 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
-from rpk.topic.offsets import OffsetRange, Position
+from rpk.topic.offsets import OFFSET_MAX, OffsetRange, Position
 
 OffsetsAt = Callable[[Iterable[TopicPartition], int], dict[TopicPartition, int]]
+LATE_OFFSETS_MAX = 100_000
+"""How many offsets after a time range are searched for records whose timestamps are out of order."""
+
+
+def timestamps(offsets: OffsetRange) -> range | None:
+    """Return the timestamps that a range selects if it ends at a time. Other records within its offsets are skipped."""
+    if offsets.end is None or offsets.end.kind != "timestamp":
+        return None
+    return range(
+        offsets.start.number if offsets.start.kind == "timestamp" else -OFFSET_MAX, offsets.end.number
+    )
 
 
 class PartitionBounds(NamedTuple):
@@ -49,6 +60,26 @@ class BoundsResolver:
             bounds[key] = PartitionBounds(
                 start=min(max(requested, earliest), latest), floor=requested, end=end
             )
+        return bounds
+
+    def resolve_all(
+        self, offsets: OffsetRange, warn: Callable[[str], None]
+    ) -> dict[TopicPartition, PartitionBounds]:
+        """Like `resolve`, but include every record of `timestamps(offsets)`, or `warn` that some may be missing.
+
+        A broker only finds the first offset at a time, and any later record may have an earlier timestamp.
+        """
+        bounds = self.resolve(offsets)
+        if timestamps(offsets) is None:
+            return bounds
+        latest = self.at(LATEST)
+        later = sum(latest[key] - max(each.start, each.end or 0) for key, each in bounds.items())
+        if later <= LATE_OFFSETS_MAX:
+            return {key: each._replace(end=latest[key]) for key, each in bounds.items()}
+        warn(
+            f"the {later:,} offsets after the time range are not read, so records whose timestamps are out of order "
+            "may be missing; to get all, read up to :end and filter by timestamp"
+        )
         return bounds
 
     def _offset(self, key: TopicPartition, position: Position) -> int:

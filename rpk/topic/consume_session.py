@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.header_names import text_header_names
 from rpk.out.errors import TransientError
-from rpk.topic.bounds import BoundsResolver
+from rpk.topic.bounds import BoundsResolver, timestamps
 from rpk.topic.offsets import OFFSET_MAX
 from rpk.topic.tails import records_before_end, start_at_last_records
 
@@ -92,7 +92,7 @@ def read_range(
     The range `-N:end` is the newest N records of each partition. Raises RpkError if the offsets cannot be listed.
     """
     resolver = BoundsResolver(partitions, source.offsets_at)
-    bounds = resolver.resolve(offsets)
+    bounds = resolver.resolve_all(offsets, selection.warn)
     # Offset 0 commonly stands for the oldest record.
     if offsets.start.kind == "offset" and offsets.start.number > 0:
         for key, item in bounds.items():
@@ -113,7 +113,7 @@ def read_range(
     bounds = {key: item for key, item in bounds.items() if not item.empty}
     if bounds:
         source.assign({key: item.start for key, item in bounds.items()})
-    return ConsumeSession(source, selection, bounds)
+    return ConsumeSession(source, selection, bounds, timestamps(offsets))
 
 
 class ConsumeSession:
@@ -124,7 +124,9 @@ class ConsumeSession:
         source: RecordConsumer | BatchConsumer,
         selection: Selection,
         bounds: dict[TopicPartition, PartitionBounds],
+        times_ms: range | None = None,
     ) -> None:
+        self._times_ms = times_ms
         self._source: Source = source
         if selection.decoder is not None:
             from rpk.topic.schemas import DecodingSource
@@ -293,7 +295,8 @@ class ConsumeSession:
                     continue
             if offset >= bounds.floor:
                 kept.append(record)
-        return kept
+        times_ms = self._times_ms
+        return kept if times_ms is None else [record for record in kept if record.timestamp()[1] in times_ms]
 
     def _limit_partitions(
         self, records: Sequence[RecordView]

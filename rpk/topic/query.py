@@ -185,13 +185,14 @@ def _records(
     from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
     from rpk.client.records.header_names import text_header_names
     from rpk.client.records.ranges import read_ranges
-    from rpk.topic.bounds import BoundsResolver
+    from rpk.topic.bounds import BoundsResolver, timestamps
 
     options = ConsumerOptions(
         read_committed=True, fetch_max_bytes=FETCH_BYTES, fetch_max_partition_bytes=FETCH_BYTES // 4
     )
     with closing(RecordConsumer(run, options)) as source, text_header_names():
-        bounds = BoundsResolver(partitions, source.offsets_at).resolve(offset_range)
+        bounds = BoundsResolver(partitions, source.offsets_at).resolve_all(offset_range, run.out.warning)
+        times_ms = timestamps(offset_range)
         ranges = {key: each.offsets for key, each in bounds.items()}
         rows: dict[TopicPartition, list[Row]] = {key: [] for key in ranges}
         sizes = dict.fromkeys(ranges, 0)
@@ -201,6 +202,8 @@ def _records(
             on_progress(count)
             for record in records:
                 key, (kind, timestamp_ms) = (record.topic(), record.partition()), record.timestamp()
+                if times_ms is not None and timestamp_ms not in times_ms:
+                    continue
                 value = record.value() if decode is None else decode(record)
                 row = Row(
                     record.offset(),

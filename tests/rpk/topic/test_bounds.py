@@ -54,3 +54,11 @@ def test_each_timestamp_is_looked_up_once():
 
     BoundsResolver([("t", 0), ("t", 1)], counting).resolve(parse_offset_range("@1000000000050:end", 0))
     assert sorted(lookups) == [LATEST - 1, LATEST, 1_000_000_000_050]
+
+
+@pytest.mark.parametrize(("limit", "end", "warnings"), [(40, 100, 0), (39, 60, 1)])
+def test_a_time_range_is_searched_to_the_end_or_gets_a_warning(monkeypatch, limit, end, warnings):
+    monkeypatch.setattr("rpk.topic.bounds.LATE_OFFSETS_MAX", limit)
+    offsets, warned = parse_offset_range("@1000000000050:1000000000060", 0), []
+    bounds = BoundsResolver([("t", 0)], offsets_at).resolve_all(offsets, warned.append)
+    assert (bounds["t", 0].offsets, len(warned)) == (range(50, end), warnings)

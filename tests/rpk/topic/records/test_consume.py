@@ -25,6 +25,14 @@ def test_ranges(rpk, numbers, offset, expected):
     assert stderr == ("" if expected else "no records in this range\n")
 
 
+def test_a_time_range_has_exactly_its_records_when_timestamps_are_out_of_order(rpk, new_topic):
+    topic, times = new_topic(), "@1000000000003:1000000000006"
+    data = "".join(f"{1_000_000_000_000 + number} {number}\n" for number in (0, 8, 3, 1, 9, 5, 6, 4))
+    rpk.produce(topic, data.encode(), "-f", r"%d %v\n", "-o", "")
+    assert rpk("consume", topic, "-o", times, "-f", "%v") == (b"354", "")
+    assert rpk("query", f"select count(*) from {topic}", "-o", times, "--no-headers")[0].strip() == b"3"
+
+
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
