@@ -9,7 +9,7 @@ from typer.core import TyperArgument, TyperOption
 
 from rpk.cli.options import is_command_specific
 from rpk.cli.table import GLOBAL_FLAGS
-from rpk.out.help import GLOBAL_TITLE, Screen
+from rpk.out.help import GLOBAL_TITLE, Screen, grouped
 
 if TYPE_CHECKING:
     from rpk.cli.loader import Leaf
@@ -30,9 +30,10 @@ def leaf_screen(leaf: Leaf) -> Screen:
         for term, text in GLOBAL_FLAGS
         if not any(word.rstrip(",") in shadowed for word in term.split() if word.startswith("--"))
     ]
+    flags = {max(option.opts, key=len): option_row(leaf, option) for option in own_options}
     sections = [
         ("Arguments", [(argument_name(item), item.help or "") for item in arguments]),
-        ("Flags", [option_row(leaf, option) for option in own_options]),
+        *grouped("flags", flags, leaf.flag_groups),
         (GLOBAL_TITLE, inherited),
     ]
     if leaf.entry.aliases:

@@ -133,6 +133,7 @@ class Leaf(TyperCommand):
     path: str
     entry: Command
     examples: tuple[tuple[str, str], ...] = ()
+    flag_groups: tuple[tuple[str, str], ...] = ()
     output: dict[str, str] | None = None
     implied_values: Mapping[str, str] = MappingProxyType({})
     completions: Mapping[str, Callable[[], Iterable[str]]] = MappingProxyType({})
@@ -237,6 +238,7 @@ def load(entry: Command, path: str, letters: str = "") -> Leaf:
     leaf.path = path
     leaf.entry = entry
     leaf.examples = tuple(getattr(module, "EXAMPLES", ()))
+    leaf.flag_groups = tuple(getattr(module, "FLAG_GROUPS", ()))
     leaf.output = getattr(module, "OUTPUT", None)
     leaf.implied_values = getattr(module, "BARE", leaf.implied_values)
     leaf.completions = getattr(module, "COMPLETIONS", leaf.completions)

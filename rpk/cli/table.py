@@ -122,4 +122,11 @@ ROOT = Group(
         Reference("tune", "rpk.tune.commands", "Tune this host.", hidden=True),
         Command("__complete", "rpk.cli.complete_command", "Complete a command line.", hidden=True),
     ),
+    sections=(
+        ("Main commands", "container redpanda topic"),
+        ("Application commands", "group registry transform generate"),
+        ("Cluster commands", "cluster security profile console"),
+        ("Diagnostic commands", "doctor debug benchmark iotune"),
+        ("Help commands", "help cheat explain version"),
+    ),
 )

@@ -48,6 +48,15 @@ EXAMPLES = (
     ("rpk container start -n 3 --secure", "require TLS and authentication"),
     ("rpk container start --topic orders:12 --user app", "a topic with 12 partitions, and a user"),
 )
+FLAG_GROUPS = (
+    ("Flags", "--nodes --name --secure --console --set --no-profile --dry-run"),
+    ("Content flags", "--topic --user --file"),
+    (
+        "Port flags",
+        "--any-port --strict-ports --kafka-ports --admin-ports --schema-registry-ports --proxy-ports --rpc-ports --console-port",
+    ),
+    ("Runtime flags", "--runtime --image --subnet --retries"),
+)
 OUTPUT = {
     "schema_version": "integer",
     "name": "string",

@@ -46,9 +46,10 @@ class Group:
 
     default: the subcommand to run when the first argument names none (`tune all` is `tune run all`).
     examples: (command line, description) pairs for the group's help.
+    sections: (title, names) pairs that group its subcommands in the help; the names are separated by spaces.
     """
 
-    __slots__ = ("aliases", "children", "default", "examples", "flags", "help", "hidden", "name")
+    __slots__ = ("aliases", "children", "default", "examples", "flags", "help", "hidden", "name", "sections")
 
     def __init__(
         self,
@@ -61,6 +62,7 @@ class Group:
         hidden: bool = False,
         default: str | None = None,
         examples: Sequence[tuple[str, str]] = (),
+        sections: Sequence[tuple[str, str]] = (),
     ) -> None:
         self.name = name
         self.help = help
@@ -70,6 +72,7 @@ class Group:
         self.hidden = hidden
         self.default = default
         self.examples = tuple(examples)
+        self.sections = tuple(sections)
 
 
 class Reference:

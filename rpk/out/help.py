@@ -131,16 +131,27 @@ FIRST_STEPS = (
 )
 
 
+def grouped(
+    noun: str, rows: dict[str, tuple[str, str]], sections: Sequence[tuple[str, str]]
+) -> list[tuple[str, Sequence[tuple[str, str]]]]:
+    """Sort rows, keyed by name, into (title, names) sections. The remaining ones come last, under `noun`."""
+    rest = dict(rows)
+    named = [(title, [rest.pop(name) for name in names.split()]) for title, names in sections]
+    return [*named, (f"Other {noun}" if named else noun.capitalize(), list(rest.values()))]
+
+
 def group_screen(path: str, group: Group, global_flags: Sequence[tuple[str, str]]) -> Screen:
     """Build a group's help screen from its table, without importing its commands."""
-    rows = [
-        (", ".join((child.name, *child.aliases)), child.help) for child in group.children if not child.hidden
-    ]
+    rows = {
+        child.name: (", ".join((child.name, *child.aliases)), child.help)
+        for child in group.children
+        if not child.hidden
+    }
     return Screen(
         path,
         f"{path} [flags] COMMAND",
         group.help,
         examples=group.examples if " " in path else FIRST_STEPS,
-        sections=[("Commands", rows), (GLOBAL_TITLE, global_flags)],
+        sections=[*grouped("commands", rows, group.sections), (GLOBAL_TITLE, global_flags)],
         footer=f'Run "{path} COMMAND --help" for details of a command.',
     )

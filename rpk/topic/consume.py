@@ -50,6 +50,19 @@ EXAMPLES = (
     ("rpk topic consume orders -g billing -n 10", "read ten records as a member of a group"),
     ("rpk topic consume orders --use-schema-registry -n 1", "decode records with their schemas"),
 )
+FLAG_GROUPS = (
+    ("Flags", "--offset --num --format --group --partitions --regex --tail"),
+    (
+        "Filter and limit flags",
+        "--grep --filter-key --filter-value --filter-header --read-committed --num-per-partition --idle-timeout",
+    ),
+    (
+        "Output flags",
+        "--use-schema-registry --display --pretty-print --meta-only --print-control-records --raw --translate --exec",
+    ),
+    ("Group flags", "--session-timeout --balancer"),
+    ("Fetch flags", "--rack --fetch-max-bytes --fetch-max-partition-bytes --fetch-max-wait"),
+)
 OUTPUT = {
     "topic": "string",
     "key": "string, absent when null",

@@ -56,6 +56,15 @@ EXAMPLES = (
     ("rpk topic produce orders --transactional-id nightly < export.txt", "produce all lines atomically"),
     ("rpk topic produce orders -k user-1 -Z < /dev/null", "empty input produces no records"),
 )
+FLAG_GROUPS = (
+    ("Flags", "--format --key --header --partition --output-format --dry-run"),
+    ("Input flags", "--key-column --keep-partitions --tombstone --strict"),
+    ("Schema flags", "--schema-id --schema-key-id --schema-type --schema-key-type"),
+    (
+        "Delivery flags",
+        "--acks --compression --transactional-id --delivery-timeout --max-message-bytes --allow-auto-topic-creation",
+    ),
+)
 OUTPUT = {"(record format)": "the --output-format layout, for each acknowledged record"}
 COMPLETIONS = {
     "format": lambda: ("json", "ndjson", "kcat", "value", "csv", "tsv"),
