@@ -28,7 +28,7 @@ from engine.schemas.avro_scalars import (
     is_big_decimal,
 )
 from engine.schemas.avro_schemas import load, read
-from engine.schemas.avro_times import is_temporal
+from engine.schemas.avro_times import is_temporal, time_kind
 from engine.schemas.cell_types import WHOLE, ColumnTypes
 from engine.schemas.json_text import read_record, write_record
 from engine.schemas.source import Reference, Source
@@ -182,9 +182,15 @@ def _json_types(schema: Schema) -> set[str]:
     match schema.type:
         case "union":
             return {each for branch in schema.schemas for each in _json_types(branch)}
-        case "int" | "long" | "float" | "double":
-            return {"number", "time"} if is_temporal(schema) else {"number"}
-        case "bytes" | "fixed" | "enum":
+        case "int" | "long":
+            kind = time_kind(schema) if is_temporal(schema) else "integer"
+            # A number in a date column may count days from a spreadsheet's epoch instead of 1970.
+            return {kind} if kind == "date" else {kind, "integer"}
+        case "float" | "double":
+            return {"number", "non-finite"}
+        case "enum":
+            return {"token"}
+        case "bytes" | "fixed":
             return {"number" if decimal_type(schema) else "string"}
         case "record" | "map":
             return {"object"}

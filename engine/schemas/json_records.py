@@ -14,6 +14,10 @@ from engine.schemas.json_text import read_record
 from engine.schemas.json_validators import validator
 from engine.schemas.source import Source
 
+_TIME_FORMATS = {"date": "date", "date-time": "timestamp"}
+_NONEMPTY_FORMATS = (*_TIME_FORMATS, "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uuid")
+_VALUE_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
+
 
 class JsonRecords:
     """The record codec of one JSON Schema."""
@@ -102,5 +106,17 @@ def _alternatives(root: object, schema: object) -> list[dict[str, Any]]:
 
 
 def _types(root: object, schema: object) -> set[str]:
-    named = (part.get("type", ()) for part in _alternatives(root, schema))
-    return {each for types in named for each in ([types] if isinstance(types, str) else types)}
+    parts = _alternatives(root, schema)
+    return {each for part in parts for each in _own_types(part)}
+
+
+def _own_types(part: dict[str, Any]) -> set[str]:
+    symbols = [part["const"]] if "const" in part else part.get("enum", [])
+    named = part.get("type") or [_VALUE_TYPES.get(type(each), "object") for each in symbols]
+    types = {named} if isinstance(named, str) else set(named)
+    form = part.get("format")
+    if "string" in types and (
+        form in _NONEMPTY_FORMATS or part.get("minLength") or (symbols and "" not in symbols)
+    ):
+        return types - {"string"} | {"token", _TIME_FORMATS.get(str(form), "token")}
+    return types

@@ -161,7 +161,16 @@ def _json_types(field: Any) -> set[str]:  # noqa: ANN401 - a FieldDescriptor
     if field.default_value == []:  # repeated; protobuf's releases differ in their attribute for that
         return {"array", "object"}
     if (message := field.message_type) is None:
-        return {"boolean"} if field.type == field.TYPE_BOOL else {"string", "null"}  # numbers may be quoted
+        scalars = {
+            field.CPPTYPE_BOOL: {"boolean"},
+            field.CPPTYPE_STRING: {"string"},
+            field.CPPTYPE_ENUM: {"token"},
+            field.CPPTYPE_FLOAT: {"number", "non-finite"},
+            field.CPPTYPE_DOUBLE: {"number", "non-finite"},
+        }
+        return scalars.get(field.cpp_type, {"integer"}) | {"null"}
     if message.file.name == "google/protobuf/wrappers.proto":
         return _json_types(message.fields[0])
-    return {"object", "time"}
+    if message.full_name == "google.protobuf.Timestamp":
+        return {"timestamp"}
+    return {"object", "token"} if message.file.package == "google.protobuf" else {"object"}

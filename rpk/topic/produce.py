@@ -27,8 +27,7 @@ if TYPE_CHECKING:
     from rpk.topic.produce_session import RecordDefaults
 
 DEFAULT_OUTPUT = r"Produced to partition %p at offset %o with timestamp %d.\n"
-SEPARATORS = {"csv": ",;\t", "tsv": "\t"}
-"""The separators that each table format may have."""
+TABLE_FORMATS = ("csv", "tsv")
 PARTITION_MAX = 0x7FFF_FFFF
 TRANSACTIONAL_ID_BYTES_MAX = 0x7FFF
 AUTO_CREATION_S = 5.0
@@ -160,15 +159,17 @@ def _reader(
     keep_partitions: bool,
     encoded: bool,
     key_column: str | None,
+    separator: str | None,
 ) -> Reader:
     from rpk.topic.record_formats import JSON_WORDS, partition_keeping_reader, reader_for
 
-    if format in SEPARATORS and not keep_partitions:
+    if format in TABLE_FORMATS and not keep_partitions:
         from rpk.out.records.csv_reader import CsvReader
 
-        return CsvReader(SEPARATORS[format], key_column)
-    if key_column is not None:
-        raise UsageError("--key-column requires -f csv or -f tsv")
+        return CsvReader(format, current().out.warning, separator=separator, key_column=key_column)
+    for flag, value in (("--key-column", key_column), ("--separator", separator)):
+        if value is not None:
+            raise UsageError(f"{flag} requires -f csv or -f tsv")
     if not keep_partitions:
         out = current().out
         return reader_for(
@@ -293,6 +294,14 @@ def command(
         str | None,
         Option("--key-column", metavar="NAME", help="Column of csv or tsv input to use as the key."),
     ] = None,
+    separator: Annotated[
+        str | None,
+        Option(
+            "--separator",
+            metavar="CHAR",
+            help="Separator of csv input, such as ';' or tab; detected by default.",
+        ),
+    ] = None,
 ) -> None:
     r"""Read records from stdin and produce them.
 
@@ -340,6 +349,7 @@ def command(
         keep_partitions=keep_partitions,
         encoded=bool(schema_id),
         key_column=key_column,
+        separator=separator,
     )
     reject_unknown_format("--output-format", output_format, ())
     formatter = Formatter(output_format, terminal=is_terminal(run.out.stdout)) if output_format else None
@@ -409,8 +419,8 @@ def _with_schemas(
     from rpk.topic.schemas import encoding_reader, selected_schema
 
     values, keys = selected_schema("value", *value_flags), selected_schema("key", *key_flags)
-    if format in SEPARATORS:
-        values = values and values._replace(to_row=json.loads)
+    if format in TABLE_FORMATS:
+        values = values and values._replace(to_row=json.loads, decimal_marks=set())
         if keys and key_column:
             keys = keys._replace(to_row=lambda cell: {key_column: cell.decode()})
     topic_override = defaults.topic if defaults.topic_wins else None

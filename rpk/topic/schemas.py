@@ -35,13 +35,16 @@ class SelectedSchema(NamedTuple):
     message: str | None = None
     to_row: Callable[[bytes], Mapping[str, str]] | None = None
     """For table input: returns the cells of a key or value, which the schema then types."""
+    decimal_marks: set[str] | None = None
+    """For table input: the state that `typed_row` keeps between rows."""
 
     def encode(self, records: SchemaRecords, topic: str, text: bytes) -> bytes:
         """Encode JSON text with this schema; the subject is `TOPIC-key` or `TOPIC-value`."""
         subject = f"{topic}-{self.side}"
         if self.to_row is not None:
             schema_id = records.latest_id(subject) if self.schema == BY_TOPIC else int(self.schema)
-            text = typed_row(self.to_row(text), records.codec(schema_id, self.message).column_types)
+            columns = records.codec(schema_id, self.message).column_types
+            text = typed_row(self.to_row(text), columns, self.decimal_marks)
         return records.encode(self.schema, subject, self.message, text)
 
 
@@ -117,9 +120,8 @@ class EncodingReader:
                     self._encode(record, side)
                 encoded.append(record)
             except ValueError as error:
-                self.error = InputError(
-                    f"the {side.side} does not match its schema: {error}", self._read + at + 1
-                )
+                reason = f"the {side.side} does not match its schema: {error}"
+                self.error = InputError(reason, self._read + at + 1, line=record.get("line", 0))
                 return encoded
         self._read += len(records)
         self.error = self._reader.error

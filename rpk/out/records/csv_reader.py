@@ -7,15 +7,21 @@ import io
 import json
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
+from rpk.out.errors import UsageError
 from rpk.out.records.errors import InputError
 from rpk.out.records.incoming import InputRecord
 
 ROW_CHARS_MAX = 8 << 20
+SEPARATORS = ",;\t|"
+"""The separators that are detected."""
 _SEPARATOR_HINT = re.compile(r'"?sep=([^"\n])"?')
 """The optional first line that Excel understands."""
+_QUOTED = re.compile(r'"[^"]*"')
+_OPEN_QUOTE = re.compile(rf'(?:^|[{SEPARATORS}] ?)"')
 _UNDECODED = re.compile("[\0\udc80-\udcff]")
 _HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator"
 _ENCODING_HINT = 'save it as "CSV UTF-8", or convert it with iconv -f WINDOWS-1252 -t UTF-8'
@@ -27,19 +33,37 @@ class _Incomplete(Exception):
 
 
 class CsvReader:
-    """A `Reader` of rows. The separator is the one of `separators` that the header uses most."""
+    """A `Reader` of rows. Without `separator`, it takes the only one that fits the header and the first row."""
 
-    def __init__(self, separators: str, key_column: str | None) -> None:
+    def __init__(
+        self,
+        format: str,
+        warn: Callable[[str], None],
+        *,
+        separator: str | None = None,
+        key_column: str | None = None,
+    ) -> None:
+        """format: csv or tsv. Raises UsageError."""
+        separator = "\t" if separator in ("tab", r"\t") else separator
+        if separator is not None and (len(separator) != 1 or separator in '"\r\n'):
+            raise UsageError(
+                f"invalid --separator {separator!r}", hint="use one character other than a quote, or tab"
+            )
         self.fields = frozenset({"value"} if key_column is None else {"key", "value"})
         self.error: InputError | None = None
-        self._separators, self._key_column = separators, key_column
+        self._is_tsv, self._warn, self._key_column = format == "tsv", warn, key_column
+        self._declared = separator
+        """The separator that the flag or the file names."""
         self._decoder = TextDecoder("surrogateescape")
-        self._newlines = io.IncrementalNewlineDecoder(None, translate=True)
+        self._newlines = io.IncrementalNewlineDecoder(
+            None, translate=False
+        )  # holds back a CR that may begin a CRLF
         self._pending = ""
         self._line = 1
         """The number of the first pending line."""
-        self._separator = ""
+        self._separator = ","
         self._skips_spaces = False
+        self._has_skipped_index = False
         self._names: list[str] = []
         csv.field_size_limit(ROW_CHARS_MAX)
 
@@ -56,59 +80,100 @@ class CsvReader:
         try:
             text = self._newlines.decode(self._decoder.decode(data, final=at_end), at_end)
             self._pending += text + "\n" * at_end
-            records.extend(self._records())
+            records.extend(self._records(at_end=at_end))
             if len(self._pending) > (0 if at_end else ROW_CHARS_MAX):
                 problem = "has a quote that is not closed" if at_end else f"exceeds {ROW_CHARS_MAX >> 20} MiB"
                 self.error = self._error(f"the row {problem}", "check for a missing quote")
         except csv.Error as error:
-            self.error = self._error(str(error), 'within a quoted cell, write a quote as ""')
+            hint = 'within a quoted cell, write a quote as ""; for another separator, pass --separator'
+            self.error = self._error(str(error), hint)
         except UnicodeError:
             self.error = self._error("the input is not Unicode text", _ENCODING_HINT)
         except InputError as error:
             self.error = error
         return records
 
-    def _records(self) -> Iterator[InputRecord]:
-        *lines, rest = self._pending.split("\n")
+    def _records(self, *, at_end: bool) -> Iterator[InputRecord]:
+        lines = io.StringIO(self._pending, newline="").readlines()
+        rest = lines.pop() if lines and not lines[-1].endswith(("\n", "\r")) else ""
         first = self._line
-        while not self._names and self._line - first < len(lines):
-            at = self._line - first
-            lines[at] = lines[at].removeprefix(MARK)
-            if not self._is_preamble(lines[at]):
-                break
-            self._line += 1
-        start = self._line
-        rows = csv.reader(
-            self._checked(lines[start - first :]),
-            delimiter=self._separator or ",",
-            skipinitialspace=self._skips_spaces,
-            strict=True,
-        )
-        try:
-            for cells in rows:
+        with suppress(_Incomplete):
+            if not self._names:
+                self._skip_preamble(lines)
+                self._choose_dialect(lines[self._line - first :], at_end=at_end)
+            start = self._line
+            for cells, line_count in self._rows(lines[start - first :], self._separator):
                 if any(map(str.strip, cells)) and (record := self._record(cells)):
                     yield record
-                self._line = start + rows.line_num
-        except _Incomplete:
-            self._pending = "\n".join([*lines[self._line - first :], rest])
+                self._line = start + line_count
+        self._pending = "".join([*lines[self._line - first :], rest])
+
+    def _rows(self, lines: list[str], separator: str) -> Iterator[tuple[list[str], int]]:
+        """Yield each row with the number of lines read so far, then raise `_Incomplete`."""
+        rows = csv.reader(
+            self._checked(lines), delimiter=separator, skipinitialspace=self._skips_spaces, strict=True
+        )
+        return ((cells, rows.line_num) for cells in rows)
 
     def _checked(self, lines: list[str]) -> Iterator[str]:
         for line in lines:
-            if _UNDECODED.search(line):
-                raise self._error("the input is not UTF-8 text", _ENCODING_HINT)
-            yield f"{line}\n"
+            if found := _UNDECODED.search(line):
+                problem = "has a NUL byte, so it is not text" if found[0] == "\0" else "is not UTF-8 text"
+                raise self._error(f"the input {problem}", _ENCODING_HINT)
+            yield line
         raise _Incomplete
 
-    def _is_preamble(self, line: str) -> bool:
-        """Return whether the line precedes the header; otherwise take the dialect from it."""
-        if hint := _SEPARATOR_HINT.fullmatch(line):
-            self._separators = hint[1]
-        if hint or not line.strip(f' "{self._separators}'):
-            return True
-        unquoted = re.sub(r'"[^"]*"', "", line)
-        self._separator = max(self._separators, key=unquoted.count)
-        self._skips_spaces = 0 < unquoted.count(self._separator) == unquoted.count(f"{self._separator} ")
-        return False
+    def _skip_preamble(self, lines: list[str]) -> None:
+        """Advance to the header. Raises `_Incomplete` if it is not among the lines."""
+        for at, line in enumerate(lines):
+            lines[at] = line.removeprefix(MARK)
+            if hint := _SEPARATOR_HINT.fullmatch(lines[at].rstrip("\r\n")):
+                self._declared = self._declared or hint[1]
+            elif lines[at].strip(f' "\r\n{self._declared or SEPARATORS}'):
+                return
+            self._line += 1
+        raise _Incomplete
+
+    def _choose_dialect(self, lines: list[str], *, at_end: bool) -> None:
+        """Take the dialect from lines that begin with the header. Raises `_Incomplete` if it needs more."""
+        header = ""
+        for line in lines:
+            header += line
+            if _OPEN_QUOTE.search(unquoted := _QUOTED.sub("", header)) is None:
+                break
+        else:
+            raise _Incomplete
+        found = [each for each in SEPARATORS if each in unquoted]
+        if self._declared:
+            found = [self._declared]
+        elif self._is_tsv:
+            if found and "\t" not in found:
+                hint = "use -f csv; for a single column, pass --separator tab"
+                raise self._error(f"the header has {_shown(found[0])}, but no tab", hint)
+            found = ["\t"]
+        elif len(found) > 1:
+            fitting = [each for each in found if self._fits(lines, each, at_end=at_end)]
+            if len(fitting) != 1:
+                names = [_shown(each) for each in fitting or found]
+                raise self._error(
+                    f"the separator is ambiguous: it may be {' or '.join(names)}",
+                    f"name it, as in --separator {names[-1]}",
+                )
+            found = fitting
+        separator = self._separator = found[0] if found else ","
+        self._skips_spaces = 0 < unquoted.count(separator) == unquoted.count(f"{separator} ")
+
+    def _fits(self, lines: list[str], separator: str, *, at_end: bool) -> bool:
+        """Return whether the separator gives the header and the first row the same number of cells."""
+        rows = (cells for cells, _ in self._rows(lines, separator) if "".join(cells).strip(f" {SEPARATORS}"))
+        try:
+            return len(next(rows)) == len(next(rows))
+        except csv.Error:
+            return False
+        except _Incomplete:
+            if at_end:
+                return False
+            raise
 
     def _record(self, cells: list[str]) -> InputRecord | None:
         names = self._names
@@ -119,24 +184,41 @@ class CsvReader:
             raise self._error(
                 f"the row has {len(cells)} cells, but the header names {len(names)}", _HEADER_HINT
             )
-        if len(names) == 1 and any(each in cells[0] for each in self._separators[1:]):
-            hint = f"remove a title above the header; for a single column, add a first line sep={self._separator}"
+        if (
+            len(names) == 1
+            and not (self._declared or self._is_tsv)
+            and any(each in cells[0] for each in SEPARATORS[1:])
+        ):
+            hint = "remove a title above the header; for a single column, pass --separator ,"
             raise self._error("the row has a separator, but the header has none", hint)
         if len(names) > 1 and [cells[0].removeprefix(MARK), *cells[1 : len(names)]] == names:
             raise self._error("the header is repeated", "produce each file separately")
         row = dict(zip(names, cells, strict=False))
-        if row.pop("", "").strip():
-            raise self._error(f"column {names.index('') + 1} has a value, but no name", _HEADER_HINT)
-        record: InputRecord = {"value": _encode(row).encode()}
+        if row.pop("", None) is not None:
+            self._check_unnamed(cells)
+        record: InputRecord = {"value": _encode(row).encode(), "line": self._line}
         if self._key_column is not None:
             record["key"] = row[self._key_column].encode() or None
         return record
+
+    def _check_unnamed(self, cells: list[str]) -> None:
+        """Warn about values in leading columns without a name, the index of pandas and R, and refuse others."""
+        for at, name in enumerate(self._names):
+            if name or not cells[at].strip():
+                continue
+            if any(self._names[:at]):
+                raise self._error(f"column {at + 1} has a value, but no name", _HEADER_HINT)
+            if not self._has_skipped_index:
+                self._has_skipped_index = True
+                self._warn(
+                    f"column {at + 1} has no name and is skipped as a row index; name it in the header to keep it"
+                )
 
     def _read_header(self, cells: list[str]) -> None:
         names = self._names = [cell.strip() for cell in cells]
         while not names[-1]:
             names.pop()
-        if repeated := [name for name, count in Counter(names).items() if count > 1]:
+        if repeated := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
             raise self._error(f"several columns are named {repeated[0]!r}", _HEADER_HINT)
         if self._key_column is not None and self._key_column not in filter(None, names):
             raise self._error(
@@ -144,4 +226,8 @@ class CsvReader:
             )
 
     def _error(self, problem: str, hint: str) -> InputError:
-        return InputError(f"line {self._line} of the input: {problem}", hint=hint)
+        return InputError(problem, line=self._line, hint=hint)
+
+
+def _shown(separator: str) -> str:
+    return "tab" if separator == "\t" else f"'{separator}'"

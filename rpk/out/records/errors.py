@@ -17,13 +17,15 @@ class LayoutError(UsageError):
 class InputError(OperationFailed):
     """The input does not match its format, so nothing after this point can be read. Exit 1.
 
-    `record` is the 1-based number of the invalid record, or 0 if it is not known yet.
+    `record` is the 1-based number of the invalid record, or 0 if it is not known yet. The message names
+    `line` instead, if that is given.
     """
 
     default_name = "INVALID_INPUT"
 
-    def __init__(self, reason: str, record: int = 0, *, hint: str | None = None) -> None:
-        super().__init__(f"record {record} of the input: {reason}" if record else reason, hint=hint)
+    def __init__(self, reason: str, record: int = 0, *, line: int = 0, hint: str | None = None) -> None:
+        place = f"line {line}" if line else f"record {record}"
+        super().__init__(f"{place} of the input: {reason}" if line or record else reason, hint=hint)
         self.reason = reason
         self.record = record
 

@@ -22,6 +22,8 @@ class InputRecord(TypedDict, total=False):
     timestamp: int
     topic: str
     headers: list[tuple[str, bytes | None]]
+    line: int
+    """Where a table's row begins in the input, for errors."""
 
 
 class Reader(Protocol):

@@ -10,14 +10,15 @@ from hypothesis import strategies as st
 
 from engine.schemas.avro_records import AvroRecords
 from engine.schemas.cell_types import typed_row
+from engine.schemas.json_records import JsonRecords
 from engine.schemas.protobuf_records import ProtobufRecords
 from engine.schemas.source import Source
 from rpk.out.records.csv_reader import CsvReader
 from tests.support.fakes.one_schema_registry import OneSchemaRegistry
 
 
-def read(data, size=1000):
-    reader, records = CsvReader(",;\t", None), []
+def read(data, size=1000, format="csv", warn=pytest.fail, **options):
+    reader, records = CsvReader(format, warn, **options), []
     for at in range(0, len(data), size):
         records += [] if reader.error else reader.feed(data[at : at + size])
     records += [] if reader.error else reader.finish()
@@ -25,14 +26,16 @@ def read(data, size=1000):
 
 
 @given(
-    st.lists(st.text('a,;\t"\n é\u2028'), max_size=5), st.sampled_from(",;\t"), st.sampled_from(["\n", "\r\n"]),
+    st.lists(st.text('a,;|\t"\r\n é\u2028'), max_size=5), st.sampled_from(",;\t|"), st.sampled_from(["\n", "\r\n"]),
     st.sampled_from(["utf-8", "utf-8-sig", "utf-16"]), st.integers(1, 9),
 )  # fmt: skip
 def test_any_dialect_and_chunking_gives_the_same_rows(notes, separator, ending, encoding, size):
     text = io.StringIO()
-    csv.writer(text, delimiter=separator, lineterminator=ending).writerows(
-        [("id", "note"), *(("007", each) for each in notes)]
-    )
+    for row in [("id", "note"), *(("007", each) for each in notes)]:
+        csv.writer(text, delimiter=separator).writerow(row)
+        text.seek(text.tell() - 2)
+        text.write(ending)
+    text.truncate()
     assert read(text.getvalue().encode(encoding), size) == (
         [{"id": "007", "note": each} for each in notes],
         None,
@@ -59,6 +62,100 @@ def test_ambiguous_input_is_named(data, error):
     assert (rows, error in message) == ([], True), message
 
 
+@pytest.mark.parametrize("size", [1, 1000])
+def test_separator_is_the_only_one_that_fits(size):
+    assert read(b"a;b, c\n1;2\n", size) == ([{"a": "1", "b, c": "2"}], None)
+    assert read(b'"a\nb";c\n1;2\n', size) == ([{"a\nb": "1", "c": "2"}], None)
+    both = b"a;b, c;d\n1;2,5;3\n"
+    assert read(both, size) == ([], "line 1 of the input: the separator is ambiguous: it may be ',' or ';'")
+    assert read(both, size, separator=";") == ([{"a": "1", "b, c": "2,5", "d": "3"}], None)
+    assert read(b"a,b\n1,2\n", size, "tsv") == ([], "line 1 of the input: the header has ',', but no tab")
+    assert read(b"a,b\n1,2\n", size, "tsv", separator="tab") == ([{"a,b": "1,2"}], None)
+
+
+def test_unnamed_index_is_skipped_with_one_warning():
+    warnings = []
+    assert read(b'"",a\n0,x\n1,y\n', warn=warnings.append) == ([{"a": "x"}, {"a": "y"}], None)
+    assert len(warnings) == 1
+    assert "column 2 has a value, but no name" in read(b"a,,b\n1,2,3\n")[1]
+
+
+TYPES = {
+    "integer": ("long", "int64", {"type": "integer"}),
+    "number": ("double", "double", {"type": "number"}),
+    "boolean": ("boolean", "bool", {"type": "boolean"}),
+    "timestamp": (
+        {"type": "long", "logicalType": "timestamp-millis"}, "google.protobuf.Timestamp",
+        {"type": "string", "format": "date-time"},
+    ),
+}  # fmt: skip
+
+
+def codecs(kind):
+    """Return a codec of each schema format with one optional field, x."""
+    avro, protobuf, json_schema = TYPES[kind]
+    record = {"type": "record", "name": "R", "fields": [{"name": "x", "type": ["null", avro]}]}
+    message = f'syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M {{ optional {protobuf} x = 1; }}'
+    return [
+        AvroRecords(Source(json.dumps(record), ())),
+        ProtobufRecords(Source(message, ())),
+        JsonRecords(Source(json.dumps({"properties": {"x": json_schema}}), ())),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("kind", "read_as", "refused"),
+    [
+        (
+            "integer", {"3.0": 3, "1e+05": 100000, "-007": -7, "1,234,567": 1234567},
+            ["3.5", "1.000", "1,000", "1_000", "1.23457E+11", "9007199254740992.0", "٣"],
+        ),
+        ("number", {".5": 0.5, "2,50": 2.5, "1.234,5": 1234.5, "1,234.5": 1234.5}, ["1,234", "1.234.5", "5%", "1_0"]),
+        ("boolean", {"t": True, "FALSE": False, "True": True, "0": False}, ["2", "on time"]),
+        (
+            "timestamp",
+            {"2026-01-31 10:00:00.5+00": "2026-01-31T10:00:00.5Z", "2026/01/31 9:00 UTC": "2026-01-31T09:00:00Z"},
+            ["2026-01-31 10:00:00", "01/02/2026 10:00Z", "2026-02-30 10:00Z"],
+        ),
+    ],
+)  # fmt: skip
+def test_every_schema_format_reads_a_cell_alike(kind, read_as, refused):
+    for codec in codecs(kind):
+        for text, value in (read_as | dict.fromkeys(["", "NA", r"\N"])).items():
+            row = typed_row({"x": text}, codec.column_types)
+            assert repr(json.loads(row).get("x")) == repr(value)
+            codec.encode(row)
+        for text in refused:
+            with pytest.raises(ValueError, match="x"):
+                codec.encode(typed_row({"x": text}, codec.column_types))
+
+
+def test_decimal_mark_holds_for_the_whole_file():
+    columns, marks = {"x": {"number"}}, set()
+    assert [typed_row({"x": each}, columns, marks) for each in ("2,5", "1,234")] == [
+        b'{"x":2.5}',
+        b'{"x":1.234}',
+    ]
+    with pytest.raises(ValueError, match="another decimal mark"):
+        typed_row({"x": "1.234"}, columns, marks)
+
+
+def test_schema_error_names_the_line(rpk, new_topic):
+    with OneSchemaRegistry({"properties": {"n": {"type": "integer"}}}) as registry:
+        flags = (
+            "-f",
+            "csv",
+            "--separator",
+            ":",
+            "--schema-id",
+            "1",
+            "-X",
+            f"registry.hosts={registry.address}",
+        )
+        _, error = rpk.produce(new_topic(), b'a:n\n"x\ny":1\n\nz:many\n', *flags, "-H", "h:1", status=1)
+    assert "line 5 of the input: the value does not match its schema: column n has 'many'" in error
+
+
 def test_avro_types_the_cells():
     decimal = {"type": "bytes", "logicalType": "decimal", "precision": 20, "scale": 2}
     types = {
@@ -73,8 +170,13 @@ def test_avro_types_the_cells():
     row = {"id": "007", "n": "", "paid": "TRUE", "sum": "123456789012345678.91", "day": "2026-01-31"}
     shown = codec.display(codec.encode(typed_row(row, codec.column_types)))
     assert json.loads(shown, parse_float=str) == row | {"n": None, "paid": True}
-    with pytest.raises(ValueError, match="column sum has '1,5'"):
-        typed_row(row | {"sum": "1,5"}, codec.column_types)
+    with pytest.raises(ValueError, match="column sum has '1,500'"):
+        typed_row(row | {"sum": "1,500"}, codec.column_types)
+    for day in ("31.1.2026", "31-Jan-2026", "20260131", "2026-01-31 00:00:00"):
+        assert typed_row({"day": day}, codec.column_types) == b'{"day":"2026-01-31"}'
+    for day in ("46053", "01/02/2026", "2026-01-31 10:00"):
+        with pytest.raises(ValueError, match="is not a date"):
+            typed_row({"day": day}, codec.column_types)
 
 
 def test_protobuf_types_the_cells():
