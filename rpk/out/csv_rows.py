@@ -6,7 +6,7 @@ import csv
 import io
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from rpk.out.tables import Pairs, Table, View, cell
 
@@ -46,13 +46,13 @@ def sheet(data: object, views: Sequence[View]) -> Sheet:
     return list(names), [[record.get(name) for name in names] for record in records]
 
 
-def text(rows: Iterable[Sequence[object]]) -> str:
-    """Return the rows as RFC 4180 records that end in a line feed."""
+def text(rows: Iterable[Sequence[object]], on_escape: Callable[[], None] = lambda: None) -> str:
+    """Return the rows as RFC 4180 records that end in a line feed. `on_escape` is called for each escaped cell."""
     buffer = io.StringIO()
     # With its default terminator, CRLF, the writer quotes cells that contain either character.
     writer = csv.writer(buffer)
     for row in rows:
-        writer.writerow(map(_field, row))
+        writer.writerow([_field(value, on_escape) for value in row])
         buffer.seek(buffer.tell() - len("\r\n"))
         buffer.write("\n")
     buffer.truncate()
@@ -67,7 +67,7 @@ def _of_data(data: object) -> Sheet:
     return names, [[record.get(key) for key in keys] for record in records]
 
 
-def _field(value: object) -> str:
+def _field(value: object, on_escape: Callable[[], None]) -> str:
     if value is None:
         return ""
     if isinstance(value, str):
@@ -78,4 +78,7 @@ def _field(value: object) -> str:
         content = json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str)
     else:
         content = cell(value)
-    return f"'{content}" if _FORMULA.match(content) and not _HARMLESS.fullmatch(content) else content
+    if _FORMULA.match(content) and not _HARMLESS.fullmatch(content):
+        on_escape()
+        return f"'{content}"
+    return content

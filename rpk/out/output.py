@@ -18,7 +18,7 @@ from rpk.out.escape import for_terminal, one_line
 from rpk.out.tables import ADDED, FAILED, REDPANDA_ERROR, REMOVED, UNCHANGED, Column, Table, Text, View
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
     from contextlib import AbstractContextManager
     from typing import TextIO
 
@@ -98,6 +98,8 @@ class Output:
         self.environment: Mapping[str, str] = os.environ if environment is None else environment
         self.has_printed_result = False
         """Whether the command has printed its result, even a partial one."""
+        self.has_escaped_formula = False
+        """Whether CSV output has changed a cell that a spreadsheet would run."""
         self.dry_run = False
         """Whether this is a dry run, which `done` marks in its message."""
         self.compatible = False
@@ -154,6 +156,19 @@ class Output:
         """Print rows: a JSON list of all their keys, or a text table of the columns."""
         kept = list(rows)
         self.emit(kept, Table(columns, kept))
+
+    def stream(
+        self, chunks: Iterable[list[dict[str, object]]], view: Callable[[list[dict[str, object]]], Table]
+    ) -> None:
+        """Print one list, chunk by chunk. There is at least one chunk, and only a sole chunk may be empty."""
+        self.has_printed_result = True
+        for at, rows in enumerate(chunks):
+            if self.format == "json":
+                self._write(("," if at else "[") + _json(rows)[1:-1])
+            else:
+                self.emit(rows, view(rows))
+        if self.format == "json":
+            self._write("]\n")
 
     def document(self, data: Mapping[str, object], *views: View) -> None:
         """Print one object; its JSON root carries `schema_version`."""
@@ -383,7 +398,7 @@ class Output:
         from rpk.out import csv_rows
 
         header, rows = csv_rows.sheet(data, views)
-        text = csv_rows.text(rows)
+        text = csv_rows.text(rows, self._note_escaped_formula)
         if self.headers and header and header != self._csv_header:
             text = ("\n" if self._csv_header else "") + csv_rows.text([header]) + text
             self._csv_header = header
@@ -392,6 +407,9 @@ class Output:
         for view in sentences if len(sentences) < len(views) else ():
             for line in (*([view.title] if view.title else []), *view.lines()):
                 self.notice(line)
+
+    def _note_escaped_formula(self) -> None:
+        self.has_escaped_formula = True
 
     def _write(self, text: str) -> None:
         try:

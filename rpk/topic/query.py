@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import re
 import time
 from collections.abc import Callable, Iterator
@@ -16,8 +15,8 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import Topic, TopicPartition
 from rpk.config.run import Run, current
 from rpk.out.errors import OperationFailed, UsageError
-from rpk.out.tables import Column, Table
 from rpk.topic.offsets import END, OffsetRange, parse_offset_range
+from rpk.topic.query_result import print_result
 from rpk.topic.query_tables import NEEDS_EXTENSION, TopicTables, quoted
 
 Decode = Callable[[Any], bytes | None]
@@ -97,8 +96,7 @@ def command(
         )
         try:
             tables.execute(sql)
-            with run.waiting("the result"):
-                columns, rows = _result(database)
+            print_result(run, database)
         except duckdb.Error as error:
             cause = " ".join(str(error).split())
             raise UsageError(
@@ -106,8 +104,6 @@ def command(
             ) from error
     if FIELD_OF_BYTES.search(sql):
         run.out.notice("value is a byte string and has no fields: use decode(value)->>'$.name'")
-    shown = ({name: _cell(value) for name, value in row.items()} for row in rows)
-    run.out.emit(rows, Table([Column(name.upper(), name) for name in columns], shown))
 
 
 def _hint(cause: str) -> str | None:
@@ -219,45 +215,3 @@ def _records(
                 if chunk and (key not in ranges or len(chunk) >= ROWS or sizes[key] >= ROWS_BYTES):
                     yield key[1], chunk
                     rows[key], sizes[key] = [], 0
-
-
-def _result(connection: Any) -> tuple[list[str], list[dict[str, object]]]:  # noqa: ANN401 - DuckDB's connection
-    """Return the result's column names, made unique, and its rows."""
-    names: list[str] = []
-    for name, *_ in connection.description or ():
-        count = 1
-        unique = name
-        while unique in names:
-            count += 1
-            unique = f"{name}_{count}"
-        names.append(unique)
-    return names, [dict(zip(names, map(_plain, row), strict=True)) for row in connection.fetchall()]
-
-
-def _plain(value: object) -> object:
-    """Convert a DuckDB value to a JSON value."""
-    if isinstance(value, float) and not math.isfinite(value):
-        return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
-    if value is None or isinstance(value, (bool, int, float, str)):
-        return value
-    if isinstance(value, bytes):
-        try:
-            return value.decode()
-        except UnicodeDecodeError:
-            from base64 import b64encode
-
-            return b64encode(value).decode()
-    if isinstance(value, dict):
-        return {str(name): _plain(each) for name, each in value.items()}
-    if isinstance(value, (list, tuple)):
-        return [_plain(each) for each in value]
-    isoformat = getattr(value, "isoformat", None)
-    return str(value) if isoformat is None else isoformat()
-
-
-def _cell(value: object) -> object:
-    if not isinstance(value, (dict, list)):
-        return value
-    import json
-
-    return json.dumps(value, ensure_ascii=False)

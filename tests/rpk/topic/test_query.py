@@ -3,6 +3,7 @@
 Queries on real topics are tested in end_to_end/test_same_script.py.
 """
 
+import io
 import json
 import sys
 from datetime import UTC, datetime
@@ -10,11 +11,14 @@ from decimal import Decimal
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from engine.config.extras import how_to_install
 from engine.lakehouse.rows import Row
 from rpk.out.errors import NotFound
+from rpk.out.output import Output
 from rpk.topic import query
+from rpk.topic.query_result import print_result
 
 SQL = """select 1 as a, 2 as a, encode('é') as text, '\\xff'::blob as bytes, {'n': [1, null]} as s, 1.50::decimal(3, 2) as d,
 timestamptz '2026-01-02 03:04:05+00' as t, null as nothing"""
@@ -49,6 +53,38 @@ def test_missing_quotes_or_decode_get_a_hint(invoke, sql, expected_text):
     stderr = invoke("topic", "query", sql).stderr
     assert expected_text in stderr
     assert bool(expected_text) == bool(stderr)
+
+
+def test_export_keeps_names_across_chunks_and_says_what_it_changed(invoke):
+    pytest.importorskip("duckdb")
+    pytest.importorskip("pyarrow")
+
+    def export(sql, format):
+        return invoke("topic", "query", sql, "--format", format)
+
+    for count in (0, 1200):
+        sql, rows = f"select range as orderId from range({count})", [{"orderId": n} for n in range(count)]
+        assert export(sql, "csv").stdout.split() == ["orderId", *map(str, range(count))]
+        assert json.loads(export(sql, "json").stdout) == yaml.safe_load(export(sql, "yaml").stdout) == rows
+    result = export("select '=1' as a, '\\xff'::blob as b", "csv")
+    assert result.stdout == "a,b\n'=1,/w==\n"
+    assert ["base64" in result.stderr, "formulas" in result.stderr] == [True, True]
+
+
+@pytest.mark.parametrize("format", ["csv", "json", "yaml"])
+def test_export_prints_rows_before_it_fetches_more(format):
+    stdout, printed = io.StringIO(), []
+
+    def fetchmany(_count):
+        printed.append(stdout.getvalue().count("row"))
+        return [("row",)] if len(printed) < 3 else []
+
+    out = Output(format=format, stdout=stdout, stderr=io.StringIO())
+    print_result(
+        SimpleNamespace(out=out, waiting=out.waiting),
+        SimpleNamespace(description=[("a",)], fetchmany=fetchmany),
+    )
+    assert printed == [0, 1, 2]
 
 
 def test_missing_duckdb_error_has_an_install_hint(invoke, monkeypatch):
