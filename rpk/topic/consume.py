@@ -361,6 +361,7 @@ def command(
         meta_only=meta_only,
         terminal=terminal,
         value_errors=bool(translate) or decoder is not None,
+        warn=run.out.warning if exec_ is None else None,
     )
     for flag, count in (("--num", num), ("--num-per-partition", num_per_partition)):
         if count < 0:

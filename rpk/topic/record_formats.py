@@ -115,9 +115,18 @@ def partition_keeping_reader(format: str, partition_count: Callable[[InputRecord
 
 
 def writer_for(
-    format: str, *, pretty: bool, meta_only: bool, terminal: bool, value_errors: bool
+    format: str,
+    *,
+    pretty: bool,
+    meta_only: bool,
+    terminal: bool,
+    value_errors: bool,
+    warn: Callable[[str], None] | None = None,
 ) -> tuple[Render, Formatter | None]:
-    """Return the renderer for a consume format, and its `Formatter` if it is a layout. Raises UsageError."""
+    """Return the renderer for a consume format, and its `Formatter` if it is a layout. Raises UsageError.
+
+    warn: is told of records that a layout cannot represent, unless the output is for a terminal.
+    """
     reject_unknown_format("--format", format)
     if format in ("json", "ndjson"):
         from rpk.out.records.envelope import json_formatter
@@ -134,5 +143,7 @@ def writer_for(
         return kcat_formatter(terminal=terminal), None
     from rpk.out.records.formatter import Formatter
 
-    formatter = Formatter(VALUE_LAYOUT if format == "value" else format, terminal=terminal)
+    formatter = Formatter(
+        VALUE_LAYOUT if format == "value" else format, terminal=terminal, warn=None if terminal else warn
+    )
     return formatter.render, formatter

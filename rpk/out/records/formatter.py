@@ -9,18 +9,20 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import count
 from typing import cast
 
 from rpk.out.escape import for_terminal
 from rpk.out.records.attributes import compile_attribute
 from rpk.out.records.errors import LayoutError
-from rpk.out.records.numbers import DECIMAL_NAMES, WRITERS, writer
+from rpk.out.records.losses import Losses
+from rpk.out.records.numbers import DECIMAL_NAMES, WRITERS, largest, writer
 from rpk.out.records.scanner import Modifier, Token, Verb, scan
 from rpk.out.records.unpack import compile_unpack
 from rpk.out.records.view import Headers, Render
 
-TEXT = {"t": "topic_bytes[m.topic()]", "k": "(m.key() or b'')", "v": "(m.value() or b'')"}
+TEXT = {"t": "topic_bytes[m.topic()]", "k": "m.key()", "v": "m.value()"}
 LENGTH = {"T": "len(topic_bytes[m.topic()])", "K": "len(m.key() or b'')", "V": "len(m.value() or b'')"}
 NUMBER = {
     "p": "m.partition()",
@@ -36,8 +38,10 @@ NUMBER = {
 }
 TIME = {"d": "m.timestamp()[1]", "A": "0"}
 WATERMARK = {"[": "m.log_start()", "|": "m.last_stable()", "]": "m.high_watermark()"}
-HEADER_TEXT = {"k": "header_name(h)", "v": "(h[1] or b'')"}
+HEADER_TEXT = {"k": "header_name(h)", "v": "h[1]"}
 HEADER_NUMBER = {"K": "len(header_name(h))", "V": "len(h[1] or b'')", "i": "next_index()"}
+FIELD_NAMES = {"t": "topic name", "k": "key", "v": "value"}
+HEADER_FIELD_NAMES = {"k": "header name", "v": "header value"}
 BATCH_VERBS = frozenset("xya[|]")
 
 
@@ -73,8 +77,8 @@ def _base64_unpadded(field: bytes) -> bytes:
 class _Compiler:
     """Turns tokens into a bytes template and the argument expressions that fill it."""
 
-    def __init__(self, *, terminal: bool) -> None:
-        self.terminal = terminal
+    def __init__(self, *, terminal: bool, losses: Losses | None, header: bool = False) -> None:
+        self.terminal, self.losses, self.header = terminal, losses, header
         self.names: dict[str, object] = {
             "topic_bytes": _TopicBytes(),
             "epoch": _epoch,
@@ -89,17 +93,52 @@ class _Compiler:
         self.names[name] = thing
         return name
 
-    def template(self, tokens: tuple[Token, ...], *, header: bool) -> tuple[bytes, list[str]]:
+    def template(self, tokens: tuple[Token, ...]) -> tuple[bytes, list[str]]:
         template = bytearray()
         arguments: list[str] = []
-        for token in tokens:
+        for at, token in enumerate(tokens):
             if isinstance(token, bytes):
                 template += token.replace(b"%", b"%%")
                 continue
-            placeholder, expression = self._header_verb(token) if header else self._verb(token)
+            placeholder, expression = self._header_verb(token) if self.header else self._verb(token)
+            if self.losses is not None and token.letter in TEXT:
+                expression = self._checked(self.losses, expression, token, tokens[:at], tokens[at + 1 :])
             template += placeholder
             arguments.append(expression)
         return bytes(template), arguments
+
+    def _field_name(self, letter: str) -> str:
+        return (HEADER_FIELD_NAMES if self.header else FIELD_NAMES)[letter]
+
+    def _checked(
+        self, losses: Losses, expression: str, verb: Verb, before: tuple[Token, ...], after: tuple[Token, ...]
+    ) -> str:
+        """Wrap a text field in checks that a reader finds its start and its end."""
+        field, size = self._field_name(verb.letter), verb.letter.upper()
+        previous = before[-1] if before else None
+        if isinstance(previous, Verb) and previous.letter in (*NUMBER, *TIME) and _is_decimal(previous):
+            loss = f"a {field} does not show where the digits of the %{previous.letter} before it end"
+            check = self.name(losses.check(loss, lambda data: data[:1].isdigit() or not (data or after)))
+            expression = f"{check}({expression})"
+        if any(isinstance(each, Verb) and each.letter == size for each in before):
+            if verb.modifier is None or not verb.modifier.name:
+                return expression
+            loss = f"%{size} is the size of the {field} before encoding, but produce reads it as the encoded size"
+            return f"{self.name(losses.check(loss, bool))}({expression})"
+        if not after and not self.header:
+            seen = count()
+            loss = f"nothing separates a {field} from the next record"
+            return f"{self.name(losses.check(loss, lambda data: next(seen) or not (data or before)))}({expression})"
+        if not after or not isinstance(after[0], bytes):
+            return expression
+        delimiters = [after[0]]
+        if after[-1] in (b"\n", b"\r\n") and after[0] != b"\n" and not self.header:
+            delimiters.append(b"\n")  # produce reads such a layout by line
+        for delimiter in delimiters:
+            # Searching for one byte as an integer is several times cheaper than a call or a substring search.
+            check = self.name(losses.delimiter_check(field, delimiter))
+            expression = f"({check}(field) if {delimiter[0]} in (field := {expression}) else field)"
+        return expression
 
     def _verb(self, verb: Verb) -> tuple[bytes, str]:
         letter, modifier = verb.letter, verb.modifier
@@ -126,12 +165,18 @@ class _Compiler:
         raise LayoutError(f"%{letter} is not valid inside %h{{}}; use %k %v %K %V or %i")
 
     def _headers(self, verb: Verb) -> Callable[[Headers | None], bytes]:
-        inner = _Compiler(terminal=self.terminal)
-        template, arguments = inner.template(verb.inner, header=True)
+        inner = _Compiler(terminal=self.terminal, losses=self.losses, header=True)
+        template, arguments = inner.template(verb.inner)
         source = f"lambda headers: b''.join([{_fill(inner, template, arguments)} for h in headers or ()])"
         return cast("Callable[[Headers | None], bytes]", _evaluate(source, inner.names))
 
     def _text(self, letter: str, expression: str, modifier: Modifier | None) -> str:
+        if self.losses is None:
+            expression = f"({expression} or b'')"
+        else:
+            expression = (
+                f"({expression} or {self.name(self.losses.blanks(self._field_name(letter)))}[{expression}])"
+            )
         name = modifier.name if modifier else ""
         if name == "hex":
             return f"{self.name(_hex)}({expression})"
@@ -150,7 +195,13 @@ class _Compiler:
     def _number(self, letter: str, expression: str, modifier: Modifier | None) -> tuple[bytes, str]:
         if modifier is None or modifier.name in DECIMAL_NAMES:
             return b"%d", expression
-        return b"%b", f"{self.name(writer(modifier.name, letter))}({expression})"
+        write = self.name(writer(modifier.name, letter))
+        if self.losses is not None and letter in "TKVH" and (limit := largest(modifier.name)):
+            report = self.name(
+                partial(self.losses.report, f"a size does not fit %{letter}{{{modifier.name}}}")
+            )
+            expression = f"(size if (size := {expression}) <= {limit} else {report}() or size)"
+        return b"%b", f"{write}({expression})"
 
     def _time(self, letter: str, modifier: Modifier | None) -> tuple[bytes, str]:
         if modifier is not None and modifier.argument is not None and modifier.name in ("strftime", "go"):
@@ -168,6 +219,10 @@ class _Compiler:
             return b"<nil>" if offset is None else write(offset)
 
         return f"{self.name(written)}({WATERMARK[letter]})"
+
+
+def _is_decimal(verb: Verb) -> bool:
+    return verb.modifier is None or verb.modifier.name in DECIMAL_NAMES
 
 
 def _fill(compiler: _Compiler, template: bytes, arguments: list[str]) -> str:
@@ -188,12 +243,14 @@ class Formatter:
 
     `verbs` holds the verb letters in use. `needs_batches` is set if any needs batch-level data (producer,
     attributes, watermarks), in which case records must be `BatchView`s. A formatter keeps the counter of
-    `%i`, so use one per run. Raises LayoutError.
+    `%i`, so use one per run. `warn` is told of fields that `produce` would not read back. Raises LayoutError.
     """
 
-    def __init__(self, layout: str, *, terminal: bool = False) -> None:
-        compiler = _Compiler(terminal=terminal)
-        template, arguments = compiler.template(scan(layout), header=False)
+    def __init__(
+        self, layout: str, *, terminal: bool = False, warn: Callable[[str], None] | None = None
+    ) -> None:
+        compiler = _Compiler(terminal=terminal, losses=None if warn is None else Losses(warn))
+        template, arguments = compiler.template(scan(layout))
         self.verbs = frozenset(compiler.verbs)
         self.needs_batches = not BATCH_VERBS.isdisjoint(self.verbs)
         self.render: Render = _batch_function(compiler, template, arguments)

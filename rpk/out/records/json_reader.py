@@ -41,6 +41,7 @@ KCAT = frozenset(
         "ts",
         "broker",
         "headers",
+        "headers_encoding",
         "key",
         "key_encoding",
         "payload",
@@ -172,9 +173,13 @@ def from_kcat(item: dict[str, object]) -> InputRecord:
             raise ValueError("a header's name is not a string")
         if not all(value is None or isinstance(value, str) for value in headers[1::2]):
             raise ValueError("a header's value is neither a string nor null")
+        encodings = item.get("headers_encoding") or [None] * len(headers)
+        if not isinstance(encodings, list) or len(encodings) != len(headers):
+            raise ValueError('"headers_encoding" is not a list as long as "headers"')
+        names = ("key", "value", "key_encoding", "value_encoding")
         record["headers"] = [
-            (name, None if value is None else value.encode("utf-8", "surrogatepass"))
-            for name, value in zip(headers[::2], headers[1::2], strict=True)
+            _header(dict(zip(names, headers[at : at + 2] + encodings[at : at + 2], strict=True)))
+            for at in range(0, len(headers), 2)
         ]
     return _finish(item, record, _integer(item, "ts"))
 

@@ -2,7 +2,8 @@
 payload.
 
 Headers are a flat list of names and values. `broker` is omitted because confluent-kafka's messages lack it.
-Data that is not UTF-8, which kcat would corrupt, is base64 with a `*_encoding` field.
+Data that is not UTF-8, which kcat would corrupt, is base64 with a `*_encoding` field; `headers_encoding` has
+an entry for each item of `headers`.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import base64
 from collections.abc import Sequence
 
 from rpk.out.records.envelope import quoter
-from rpk.out.records.view import RecordView, Render
+from rpk.out.records.view import Headers, RecordView, Render
 
 TIMESTAMP_TYPES = ("unknown", "create", "logappend")
 
@@ -28,21 +29,24 @@ def kcat_formatter(*, terminal: bool = False) -> Render:
         except UnicodeDecodeError:
             return f'"{name}":"{base64.b64encode(data).decode()}","{name}_encoding":"base64"'
 
-    def header_value(data: bytes | None) -> str:
-        return "null" if data is None else quote(data.decode("utf-8", "replace"))
+    def header_fields(headers: Headers) -> str:
+        items = [each for name, value in headers for each in (name.encode("utf-8", "surrogateescape"), value)]
+        texts, encodings = [], ["null"] * len(items)
+        for at, data in enumerate(items):
+            try:
+                texts.append("null" if data is None else quote(data.decode()))
+            except UnicodeDecodeError as error:
+                texts.append(f'"{base64.b64encode(error.object).decode()}"')
+                encodings[at] = '"base64"'
+        marks = f'"headers_encoding":[{",".join(encodings)}],' if '"base64"' in encodings else ""
+        return f'"headers":[{",".join(texts)}],{marks}'
 
     def render(records: Sequence[RecordView]) -> bytes:
         out: list[str] = []
         for record in records:
             kind, timestamp = record.timestamp()
             headers = record.headers()
-            listed = ""
-            if headers:
-                pairs = [
-                    f"{quote(name.encode('utf-8', 'surrogateescape').decode('utf-8', 'replace'))},{header_value(value)}"
-                    for name, value in headers
-                ]
-                listed = f'"headers":[{",".join(pairs)}],'
+            listed = header_fields(headers) if headers else ""
             out.append(
                 f'{{"topic":{quote(record.topic() or "")},"partition":{record.partition()},"offset":{record.offset()},'
                 f'"tstype":"{TIMESTAMP_TYPES[kind]}","ts":{timestamp},{listed}'

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from string import ascii_lowercase
 from typing import Literal
 
 from rpk.out.records.errors import LayoutError
@@ -67,6 +68,12 @@ def writer(name: str, verb: str) -> NumberWriter:
         if not name
         else f"unknown number format {name!r} of %{verb}; expected one of {' '.join(WRITERS)}"
     )
+
+
+def largest(name: str) -> int | None:
+    """Return the largest number that a modifier writes whole, or None if it has no fixed width."""
+    bits = {"bool": "1", "byte": "8"}.get(name) or name.lstrip(ascii_lowercase)
+    return (1 << int(bits)) - 1 if bits else None
 
 
 class NumberReader:
