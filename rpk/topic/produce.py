@@ -57,7 +57,7 @@ EXAMPLES = (
 )
 FLAG_GROUPS = (
     ("Flags", "--format --key --header --partition --output-format --dry-run"),
-    ("Input flags", "--key-column --keep-partitions --tombstone --strict"),
+    ("Input flags", "--key-column --separator --keep-partitions --tombstone --strict"),
     ("Schema flags", "--schema-id --schema-key-id --schema-type --schema-key-type"),
     (
         "Delivery flags",

@@ -125,10 +125,6 @@ class _Compiler:
                 return expression
             loss = f"%{size} is the size of the {field} before encoding, but produce reads it as the encoded size"
             return f"{self.name(losses.check(loss, bool))}({expression})"
-        if not after and not self.header:
-            seen = count()
-            loss = f"nothing separates a {field} from the next record"
-            return f"{self.name(losses.check(loss, lambda data: next(seen) or not (data or before)))}({expression})"
         if not after or not isinstance(after[0], bytes):
             return expression
         delimiters = [after[0]]

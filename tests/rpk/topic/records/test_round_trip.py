@@ -18,7 +18,7 @@ EXACT = ["json", "ndjson", "kcat"]
 SIZED = "%K{big32}%k%V{little16}%v%H{byte}%h{%K{hex16}%k%V{big64}%v}"
 ENCODED = r"%k{hex} %v{base64} %H %h{%k{base64}:%v{hex};}\n"
 LAYOUTS = [
-    "value", "%v", r"%v\r\n", r"%k %v\n", r"%k\t%v\r\n", "%k||%v||", r"%k\x00%v\x00", r"%k{base64}=%v{hex}\n",
+    "value", r"%v\r\n", r"%k %v\n", r"%k\t%v\r\n", "%k||%v||", r"%k\x00%v\x00", r"%k{base64}=%v{hex}\n",
     r"%K %k %V %v\n", "%V%v", "%V{byte}%v", "%V{hex4}%v", "%V{big32}%v{hex}",
     r"%v %H %h{%k=%v;}\n", SIZED, ENCODED,
 ]  # fmt: skip
