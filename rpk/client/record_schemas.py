@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Protocol
 from uuid import UUID
 
@@ -57,6 +58,7 @@ class SchemaRecords:
         """Raise `outage`, if there is one, as the reason why `action` failed."""
         if self.outage is not None:
             self.outage.message = f"{action}: {self.outage.message}"
+            self.outage.hint = self.outage.hint or "check the Schema Registry address (registry.hosts)"
             raise self.outage
 
     def encode(self, schema: str, subject: str, message: str | None, text: bytes) -> bytes:
@@ -135,6 +137,8 @@ class SchemaRecords:
                 raise
             self._known[schema_id, message] = known
         if isinstance(known, RpkError):
+            if known.code == HTTPStatus.NOT_FOUND:  # a registry has its own codes, so this is another server
+                self.outage = known
             raise known.with_traceback(None)  # otherwise the traceback grows with each record
         return known
 

@@ -320,10 +320,10 @@ def command(
     whole range have been read, or the brokers stay unavailable; 1 if records are deleted before they are read; and 5
     if the topic is deleted. Outages and rebalances do not count as idle time.
 
-    A group commits records once they are completely written to stdout, and `-o :end` drains the group. A pipe can
-    hold records that its reader never processes. To commit only processed records, use --exec: the command gets
-    the formatted record on stdin, and RECORD_TOPIC, RECORD_PARTITION and RECORD_OFFSET in its environment. Its first
-    failure stops the read.
+    A group commits records once they are decoded, written to stdout and, on Linux, read from the pipe; `-o :end`
+    drains the group. A reader can still fail after reading. To commit only processed records, use --exec: the
+    command gets the formatted record on stdin, and RECORD_TOPIC, RECORD_PARTITION and RECORD_OFFSET in its
+    environment. Its first failure stops the read.
 
     The checksum of every batch is verified. At a corrupt batch, the command prints the preceding records and fails
     with the topic, partition and offset.
@@ -355,6 +355,10 @@ def command(
     if use_schema_registry is not None or display:
         decoder = _decoder(run, use_schema_registry or (), display=display)
         decoder.requires_registry = bool(group or exec_)
+        if group:
+            from rpk.topic.consume_exec import skip_hint
+
+            decoder.skip_hint = lambda record: skip_hint(run, group, record)
     render, layout = writer_for(
         format,
         pretty=pretty_print,
@@ -524,25 +528,28 @@ def _consume_group(
         poll_interval_s=POLL_INTERVAL_MAX_S if runs_commands else POLL_INTERVAL_S,
     )
     with _reading(run, source, printing.selection) as (interrupt, selection):
+        output = printing.output(run, interrupt)
         session = GroupSession(
             source,
             selection,
             partitions,
             run.out,
+            output,
             group=options.group or "",
             drain=drain,
             commit_each=runs_commands,
         )
         try:
-            printing.read(run, session, interrupt)
+            printing.read(run, session, interrupt, output=output)
         except (RpkError, BrokenPipeError):
             # The error that stopped the read determines the exit status.
             try:
-                session.commit(wait=True)
+                session.finish()
             except RpkError as error:
                 run.out.warning(f"{error.message}: {error.cause}")
             raise
-        session.commit(wait=True)
+        session.finish()
+        session.report_unread()
         printing.report(run, session.progress)
 
 

@@ -90,19 +90,26 @@ class CommandRunner:
     def _hint(self, record: RecordView) -> str:
         if not self._group:
             return "with --group, the next run starts at this record; to ignore failures, end the command with || true"
-        options, following = (
-            self._run.options,
-            f"{record.topic()}/{record.partition()}={(record.offset() or 0) + 1}",
-        )
-        words = ["rpk", "group", "seek", self._group, "--to-offset", following, "--allow-new-topics"]
-        flags = [("--profile", options.profile), ("--config", options.config)]
-        flags += [
-            ("-X", each)
-            for each in (*options.legacy, *options.overrides)
-            if not is_secret_key(each.partition("=")[0])
-        ]
-        words += [word for flag, value in flags if value for word in (flag, value)]
-        return f"the next run starts at this record; to skip it once the group has no members: {shlex.join(words)}"
+        return skip_hint(self._run, self._group, record)
+
+
+def skip_hint(run: Run, group: str, record: RecordView) -> str:
+    """Return the hint for a record that stops a group, with the command that skips it."""
+    options, following = (
+        run.options,
+        f"{record.topic()}/{record.partition()}={(record.offset() or 0) + 1}",
+    )
+    words = ["rpk", "group", "seek", group, "--to-offset", following, "--allow-new-topics"]
+    flags = [("--profile", options.profile), ("--config", options.config)]
+    flags += [
+        ("-X", each)
+        for each in (*options.legacy, *options.overrides)
+        if not is_secret_key(each.partition("=")[0])
+    ]
+    words += [word for flag, value in flags if value for word in (flag, value)]
+    return (
+        f"the next run starts at this record; to skip it once the group has no members: {shlex.join(words)}"
+    )
 
 
 def _terminate(pid: int) -> None:

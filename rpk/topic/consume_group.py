@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.consumer import BATCH
 from rpk.out.errors import RpkError, TransientError
 from rpk.topic.bounds import PartitionBounds
+from rpk.topic.consume_offsets import DeliveredOffsets
 from rpk.topic.consume_session import ConsumeSession, Record, Selection
+from rpk.topic.record_streams import GRACE_S
 
 if TYPE_CHECKING:
     from rpk.client.kafka.model import TopicPartition
     from rpk.client.records.group_consumer import GroupConsumer
     from rpk.out.output import Output
     from rpk.out.records.view import RecordView
+    from rpk.topic.record_streams import OutputStream
 
 COMMIT_INTERVAL_S = 1.0
 JOIN_NOTICE_S = 10.0
@@ -24,12 +28,14 @@ JOIN_MAX_S = 330.0
 """Longer than the default rebalance timeout of Kafka's clients, for which one member can hold up the group."""
 OTHERS_MAX_S = 60.0
 """How long a drain waits for other members whose offsets do not advance."""
+READER_IDLE_MAX_S = 60.0
+"""How long the last commit waits for a pipe whose reader takes nothing."""
 BATCH_S = 0.5
 """The time that delivering one batch should take: a member takes part in rebalances only between batches."""
 
 
 class GroupSession(ConsumeSession):
-    """Joins the group on construction. The caller must call `commit` when it stops iterating."""
+    """Joins the group on construction. The caller must call `finish` when it stops iterating."""
 
     def __init__(
         self,
@@ -37,6 +43,7 @@ class GroupSession(ConsumeSession):
         selection: Selection,
         partitions: Sequence[TopicPartition],
         out: Output,
+        output: OutputStream,
         *,
         group: str,
         drain: bool,
@@ -58,9 +65,9 @@ class GroupSession(ConsumeSession):
         }
         """The last known committed offset of each partition that the group has not read to its end offset."""
         self._assigned: set[TopicPartition] = set()
-        self._next: dict[TopicPartition, int] = {}
-        """The offsets to commit."""
-        self._written: list[RecordView] = []
+        self._offsets = DeliveredOffsets(output)
+        self._acknowledged = 0
+        """The number of records of the current batch that have been written."""
         self._rebalancing = True
         self._announced = False
         self._rebalanced_s = self._committed_s = self._others_advanced_s = time.monotonic()
@@ -70,22 +77,54 @@ class GroupSession(ConsumeSession):
 
     def acknowledge(self, records: Sequence[RecordView]) -> None:
         """Mark the next records of the current batch as completely written, so that they may be committed."""
-        self._written += records
-        self._commit_if_due()
+        self._advance(records)
+        self._acknowledged += len(records)
+        if self._commit_each:
+            self._commit(wait=False)
+        else:
+            self._commit_if_due()
 
-    def commit(self, *, wait: bool) -> None:
-        """Commit the delivered records. With `wait`, raise RpkError unless the offsets are stored."""
-        self._advance(self._written)
-        self._member.commit(self._next, wait=wait)
+    def finish(self) -> None:
+        """Wait for the reader of a pipe, and commit what it has read. Raises RpkError unless the offsets are stored."""
+        end_s = max(self.end_s, time.monotonic() + GRACE_S)
+        polled_s = time.monotonic()
+        for idle_s in self._offsets.wait_for_reader():
+            now_s = time.monotonic()
+            if self._selection.cancelled():
+                end_s = min(end_s, now_s + GRACE_S)
+            if now_s >= end_s or idle_s >= READER_IDLE_MAX_S:
+                break
+            if now_s - polled_s >= COMMIT_INTERVAL_S:
+                polled_s = now_s
+                self._commit(wait=False)
+                self._stay_in_group()
+        self._commit(wait=True)
+
+    def report_unread(self) -> None:
+        """Warn if `finish` left records uncommitted."""
+        if self._offsets.has_unread:
+            self._out.warning(
+                f"the last records were not read from the pipe, so group {self._group} has not committed them; "
+                "the next run prints them again"
+            )
+
+    def _stay_in_group(self) -> None:
+        """Poll without reading further, since a member that does not poll is removed."""
+        self._member.finish(sorted(self._assigned))
+        # An error concerns records that are no longer wanted; a lost membership fails the last commit.
+        with suppress(RpkError):
+            self._member.fetch(0)
+
+    def _commit(self, *, wait: bool) -> None:
+        self._member.commit(self._offsets.read(), wait=wait)
         self._committed_s = time.monotonic()
 
     def _commit_if_due(self) -> None:
-        if (self._commit_each and self._written) or time.monotonic() - self._committed_s >= COMMIT_INTERVAL_S:
-            self.commit(wait=False)
+        if time.monotonic() - self._committed_s >= COMMIT_INTERVAL_S:
+            self._commit(wait=False)
 
     def _advance(self, records: Sequence[Record]) -> None:
-        self._next |= {(record.topic(), record.partition()): record.offset() + 1 for record in records}
-        self._written = []
+        self._offsets.advance({(each.topic(), each.partition()): each.offset() + 1 for each in records})
 
     def _on_assign(self, starts: dict[TopicPartition, int]) -> None:
         self._rebalancing = False
@@ -100,7 +139,7 @@ class GroupSession(ConsumeSession):
             self._unfinished[key] = PartitionBounds(start=start, floor=start, end=end)
             if start >= 0 and (self._member.starts_at_end or key in self._member.committed):
                 # Otherwise a rerun with -o end would skip a first record that was not delivered.
-                self._next[key] = start
+                self._offsets.start(key, start)
             if (end is not None and max(start, 0) >= end) or 0 < limit <= self.progress.by_partition.get(
                 key, 0
             ):
@@ -108,8 +147,13 @@ class GroupSession(ConsumeSession):
         self._close(finished)
 
     def _on_revoke(self, keys: list[TopicPartition]) -> None:
+        # The next owner repeats what is still in the pipe, but a longer wait would hold up the whole group.
+        end_s = time.monotonic() + GRACE_S
+        for _ in self._offsets.wait_for_reader():
+            if time.monotonic() >= end_s:
+                break
         try:
-            self.commit(wait=True)
+            self._commit(wait=True)
         except RpkError as error:
             self._out.warning(f"{error.message}: {error.cause}; they may be printed again")
         self._rebalancing = True
@@ -117,10 +161,12 @@ class GroupSession(ConsumeSession):
         self._assigned.difference_update(keys)
         for key in keys:
             self._unfinished.pop(key, None)
-            self._next.pop(key, None)
+        self._offsets.forget(keys)
 
     def _delivered(self, records: Sequence[Record], elapsed_s: float) -> None:
-        self._advance(records)
+        if len(records) > self._acknowledged:  # some were filtered out
+            self._advance(records)
+        self._acknowledged = 0
         if not self._commit_each:
             size = self._member.batch_records
             fitting = int(len(records) * BATCH_S / max(elapsed_s, 1e-6)) if records else size
@@ -128,15 +174,19 @@ class GroupSession(ConsumeSession):
 
     def _range_ended(self, key: TopicPartition, end: int) -> None:
         # The last offsets may be transaction markers, which would otherwise remain as lag.
-        self._next[key] = max(end, self._next.get(key, 0))
+        self._offsets.advance({key: max(end, self._offsets.written.get(key, 0))})
         self._committed_s = 0.0
 
     def _advance_past_markers(self) -> None:
         """Include trailing transaction markers in the next commit: a member that drains the group waits for them."""
         for key, offset in self._member.reached.items():
             bounds = self._unfinished.get(key)
-            if bounds and bounds.end is None and offset > self._next.get(key, max(bounds.start, 0)):
-                self._next[key] = offset
+            if (
+                bounds
+                and bounds.end is None
+                and offset > self._offsets.written.get(key, max(bounds.start, 0))
+            ):
+                self._offsets.advance({key: offset})
 
     def _watched(self) -> Collection[TopicPartition]:
         return self._unfinished or self._partitions

@@ -36,32 +36,42 @@ class RecordPrinter(NamedTuple):
     command: str | None = None
     group: str = ""
 
+    def output(self, run: Run, interrupt: Interrupt) -> OutputStream:
+        """Open stdout. A group does not enlarge a pipe, because an interrupted run repeats what is in it."""
+        return OutputStream(run.out, interrupt, widen=not (self.group or self.command))
+
     def read(
-        self, run: Run, session: ConsumeSession, interrupt: Interrupt, *, idle_hint: bool = False
+        self,
+        run: Run,
+        session: ConsumeSession,
+        interrupt: Interrupt,
+        *,
+        idle_hint: bool = False,
+        output: OutputStream | None = None,
     ) -> None:
         """Print the session's records; while they go to a file, show their count on a terminal."""
+        output = output or self.output(run, interrupt)
         if self.command or not (is_terminal(run.out.stderr) and goes_to_a_file(run.out.stdout)):
             idle_hint = idle_hint and is_terminal(run.out.stdout)
-            self._print(run, session, interrupt, lambda _: None, idle_hint=idle_hint)
+            self._print(run, session, output, interrupt, lambda _: None, idle_hint=idle_hint)
             return
         from rpk.out.progress import Progress
 
         started_s = time.monotonic()
         with Progress(run.out, "records read") as shown:
-            self._print(run, session, interrupt, shown.update, idle_hint=False)
+            self._print(run, session, output, interrupt, shown.update, idle_hint=False)
         run.out.notice(f"{session.progress.shown} records read in {time.monotonic() - started_s:.1f}s")
 
     def _print(
         self,
         run: Run,
         session: ConsumeSession,
+        output: OutputStream,
         interrupt: Interrupt,
         count: Callable[[int], None],
         *,
         idle_hint: bool,
     ) -> None:
-        # Records buffered in a pipe are committed but unread, so a group does not enlarge the pipe.
-        output = OutputStream(run.out, interrupt, widen=not (self.group or self.command))
         sliced = bool(self.group) and not goes_to_a_file(run.out.stdout)
         with ExitStack() as stack:
             runner = None

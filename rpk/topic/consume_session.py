@@ -255,6 +255,14 @@ class ConsumeSession:
         selection, started_s = self._selection, time.monotonic()
         if self._needs_bounds_check:
             records = self._cut(records)
+        if selection.decoder is not None and (at := selection.decoder.first_blocking(records)) is not None:
+            if at == 0:
+                raise selection.decoder.blocked(records[0])
+            # The preceding records may reach a limit, after which this one is not wanted.
+            yield from self._deliver(records[:at])
+            if not self._has_all_records():
+                yield from self._deliver(records[at:])
+            return
         self.progress.scanned += len(records)
         shown: Sequence[RecordView] = records
         if (predicate := selection.predicate) is not None:

@@ -74,9 +74,13 @@ class OutputStream:
         self._interrupt = interrupt
         self._fd = -1
         self._poll = select.poll()
+        self._is_pipe = False
+        self.piped_bytes = 0
+        """The number of bytes written, if stdout is a pipe; otherwise 0."""
         with contextlib.suppress(OSError, ValueError):
             self._fd = out.stdout.fileno()
-            self._poll.register(self._fd, select.POLLOUT)
+            self._poll.register(self._fd, select.POLLOUT if IS_MACOS else 0)  # errors are always reported
+            self._is_pipe = not IS_MACOS and stat.S_ISFIFO(os.fstat(self._fd).st_mode)
             if widen:
                 _widen_pipe(self._fd)
 
@@ -117,14 +121,32 @@ class OutputStream:
                 end = written + select.PIPE_BUF  # at most PIPE_BUF bytes, which cannot block
             if is_writable:
                 try:
-                    written += os.write(self._fd, data[written:end])
+                    count = os.write(self._fd, data[written:end])
                 except BlockingIOError:
                     continue  # another process made the descriptor non-blocking
+                written += count
+                if self._is_pipe:
+                    self.piped_bytes += count
         return True
+
+    def read_bytes(self) -> int:
+        """Return how many of `piped_bytes` the reader has taken; fewer if the pipe has other writers."""
+        if not self.piped_bytes:
+            return 0
+        import fcntl
+        import termios
+
+        unread = int.from_bytes(fcntl.ioctl(self._fd, termios.FIONREAD, bytes(4)), sys.byteorder)
+        return max(self.piped_bytes - unread, 0)
+
+    def has_reader(self, wait_s: float = 0.0) -> bool:
+        """Return False if the reader has closed the pipe, or does so within `wait_s`."""
+        closed = select.POLLERR | select.POLLHUP * IS_MACOS
+        return not any(event & closed for _, event in self._poll.poll(wait_s * 1000))
 
     def check_reader(self) -> None:
         """Raise BrokenPipeError if the reader has closed the pipe, without writing anything."""
-        if any(event & (select.POLLERR | select.POLLHUP * IS_MACOS) for _, event in self._poll.poll(0)):
+        if not self.has_reader():
             raise BrokenPipeError
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from codecs import BOM_UTF8
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from engine.model.schema_tag import HEADERS, tag_header
+from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from engine.schemas.cell_types import typed_row
 from rpk.client.record_display import Display
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
@@ -165,9 +165,11 @@ def _content(text: bytes) -> bytes:
 
 
 class DecodedRecord(RecordProxy):
-    """A record decoded to JSON. `value_error` is the reason why decoding failed, or None."""
+    """A record decoded to JSON. `value_error` is the reason why decoding failed, or None. `needs_schema` means
+    that the part that failed has a schema ID.
+    """
 
-    __slots__ = ("_headers", "_value", "value_error")
+    __slots__ = ("_headers", "_value", "needs_schema", "value_error")
 
     def __init__(
         self,
@@ -176,12 +178,14 @@ class DecodedRecord(RecordProxy):
         value: bytes | None,
         error: str | None,
         headers: Headers | OperationFailed | None,
+        needs_schema: bool = False,
     ) -> None:
         """headers: the headers, or the error from reading them."""
         super().__init__(record)
         self.key = lambda: key
         self._value = value
         self.value_error = error
+        self.needs_schema = needs_schema
         self._headers = headers
 
     def headers(self) -> Headers | None:
@@ -207,6 +211,8 @@ class Decoder:
         self._warn = warn
         self.requires_registry = False
         """Whether a registry failure stops the read, because its records would be committed or processed undecoded."""
+        self.skip_hint: Callable[[RecordView], str] | None = None
+        """Set for a group, which stops at a record that it cannot decode: returns how to skip that record."""
         self.failed = 0
         self.reason = ""
         """The first decoding error."""
@@ -217,8 +223,22 @@ class Decoder:
             with text_header_names():
                 headers = record.headers()
         except OperationFailed as fault:  # an error only where headers are shown
-            return DecodedRecord(record, *self._parts(record, None), fault)
-        return DecodedRecord(record, *self._parts(record, headers), headers)
+            return self._decoded(record, None, fault)
+        return self._decoded(record, headers, None)
+
+    def first_blocking(self, records: Sequence[DecodedRecord]) -> int | None:
+        """Return the index of the first record that a group must not commit, because another registry may decode it."""
+        if self.skip_hint is None:
+            return None
+        return next((at for at, record in enumerate(records) if record.needs_schema), None)
+
+    def blocked(self, record: DecodedRecord) -> RpkError:
+        """Return the error for the record that `first_blocking` found."""
+        return OperationFailed(
+            f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}",
+            cause=record.value_error,
+            hint=f"check the Schema Registry address (registry.hosts); {self.skip_hint and self.skip_hint(record)}",
+        )
 
     def report(self, records: Sequence[DecodedRecord]) -> None:
         """Count and report decoding failures. This is separate from decoding because a fetch may exceed the
@@ -236,18 +256,23 @@ class Decoder:
                 elif self.failed == WARNINGS_MAX + 1:
                     self._warn("further decoding errors are counted but not shown")
 
-    def _parts(
-        self, record: RecordView, headers: Headers | None
-    ) -> tuple[bytes | None, bytes | None, str | None]:
-        """Return the decoded key and value, and the error if either failed to decode."""
+    def _decoded(
+        self, record: RecordView, headers: Headers | None, fault: OperationFailed | None
+    ) -> DecodedRecord:
+        """fault: the error from reading the headers."""
         self._records.outage = None
         key, key_error = self._part(record.key(), headers, "key")
         value, value_error = self._part(record.value(), headers, "value")
-        if self.requires_registry and (key_error or value_error):
+        if not (key_error or value_error):
+            return DecodedRecord(record, key, value, None, fault or headers)
+        if self.requires_registry:
             self._records.raise_outage(
                 f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}"
             )
-        return key, value, value_error or (key_error and f"the key: {key_error}")
+        parts = (("key", record.key(), key_error), ("value", record.value(), value_error))
+        needs_schema = any(error and split_tag(data or b"", headers, side) for side, data, error in parts)
+        reason = value_error or f"the key: {key_error}"
+        return DecodedRecord(record, key, value, reason, fault or headers, needs_schema)
 
     def _part(
         self, data: bytes | None, headers: Headers | None, side: str

@@ -114,18 +114,60 @@ def read_until(stream, text):
 
 
 @pytest.mark.parametrize(("width", "unbuffered"), [(200, "1"), (30_000, "")])
-def test_sigterm_on_a_full_pipe_commits_exactly_the_complete_records(
-    cli, broker, monkeypatch, width, unbuffered
-):
+def test_sigterm_on_a_full_pipe_commits_only_what_was_read(cli, broker, monkeypatch, width, unbuffered):
     monkeypatch.setitem(cli.environment, "PYTHONUNBUFFERED", unbuffered)
     topic = filled_topic(broker, 300_000 // width, width=width)
     with consuming(cli, topic, "-g", topic, "-f", "value") as process:
+        assert complete_lines(process.stdout.readline()) == [0]
         wait_until_full(process.stdout)
         process.terminate()
         assert process.wait(WAIT_SECONDS_MAX) == 143
         output = process.stdout.read()
     assert len(output) <= 16 * os.sysconf("SC_PAGE_SIZE")
-    assert committed(broker, topic) == [len(complete_lines(output))]
+    assert committed(broker, topic) == [1]
+
+
+@pytest.mark.parametrize("reads_the_rest", [False, True])
+def test_a_drain_commits_records_only_as_they_leave_the_pipe(cli, broker, reads_the_rest):
+    topic = filled_topic(broker, 40, width=999, transactional=True)
+    with consuming(cli, topic, "-g", topic, "-o", ":end", "-f", "value") as process:
+        wait_until_full(process.stdout)
+        assert len(process.stdout.read(1500)) == 1500
+        wait_until(lambda: committed(broker, topic) != [0], "the first commit")
+        if reads_the_rest:
+            process.stdout.read()
+        process.stdout.close()
+        assert process.wait(WAIT_SECONDS_MAX) == 0
+        assert (b"were not read from the pipe" in process.stderr.read()) != reads_the_rest
+    assert committed(broker, topic)[0] in ((40, 41) if reads_the_rest else (1,))
+
+
+def test_a_group_stops_at_a_schema_that_the_registry_lacks(cli, broker):
+    topic = filled_topic(broker, 0)
+    cli.produce(
+        topic, b"plain\n" + b"".join(b"\0\0\0\0%c%d\n" % (1 + (number == 4), number) for number in range(6))
+    )
+    with OneSchemaRegistry() as registry:
+        registry.unknown_id = 2
+        arguments = (
+            "consume",
+            topic,
+            "-g",
+            topic,
+            "-o",
+            ":end",
+            "-f",
+            "value",
+            "--use-schema-registry=value",
+        )
+        arguments += ("-X", f"registry.hosts={registry.address}")
+        stdout, stderr = cli(*arguments, status=1)
+        assert stdout.split() == [b"plain", b"0", b"1", b"2", b"3"]
+        assert f"--to-offset {topic}/0=6" in stderr
+        registry.error_code = 404  # any other HTTP server
+        assert "registry.hosts" in cli(*arguments, status=5)[1]
+        registry.unknown_id = None
+        assert cli(*arguments)[0].split() == [b"4", b"5"]
 
 
 def test_a_group_commits_nothing_after_the_limit_of_a_partition(cli, broker):
@@ -237,7 +279,7 @@ def test_a_deleted_start_offset_is_reported(cli, broker):
 
 def test_a_following_member_commits_past_transaction_markers(cli, broker):
     topic = filled_topic(broker, 3, transactional=True)
-    with consuming(cli, topic, "-g", topic):
+    with consuming(cli, topic, "-g", topic, stdout=subprocess.DEVNULL):
         wait_until(lambda: committed(broker, topic) == [4], "a commit past the marker")
 
 
