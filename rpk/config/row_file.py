@@ -8,6 +8,7 @@ skipped.
 from __future__ import annotations
 
 import csv
+import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from rpk.config import yaml_file
@@ -19,6 +20,8 @@ TopicPartition = tuple[str, int]
 Layout = Sequence[str]
 NUMBER_MAX = 2**63 - 1
 SEPARATORS = ";,\t"
+_CURRENT_OFFSET = re.compile(r"current[-_. ]offset")
+_NO_COMMIT = ("", "-", "-1")
 
 
 class Row(dict[str, str]):
@@ -42,23 +45,28 @@ class Row(dict[str, str]):
         return value
 
 
-def read(path: str, *layouts: Layout) -> list[Row]:
-    """Read the rows of `path`, each in one of the `layouts` (column names). Raises a UsageError that names the line."""
+def read(path: str, *layouts: Layout, commits: bool = False) -> list[Row]:
+    """Read the rows of `path`, each in one of the `layouts` (column names). Raises a UsageError that names the line.
+
+    commits: also accept the table of `rpk group describe`, and skip its rows without a committed offset.
+    """
     text = files.read_required(path)
     is_listed = path.lower().endswith((".json", ".yaml", ".yml"))
-    rows = list((_listed if is_listed else _columns)(path, text, layouts))
+    rows = list(_listed(path, text, layouts) if is_listed else _columns(path, text, layouts, commits=commits))
     if not rows:
         raise UsageError(f"{path} has no rows", hint=f"each row must be {_named(layouts)}")
     return rows
 
 
-def partition_offsets(path: str, *, topic: str | None = None) -> dict[TopicPartition, int]:
+def partition_offsets(
+    path: str, *, topic: str | None = None, commits: bool = False
+) -> dict[TopicPartition, int]:
     """Read rows of topic, partition and offset. With a default `topic`, the first column is optional."""
     layouts: list[tuple[str, ...]] = [("topic", "partition", "offset")]
     if topic is not None:
         layouts.append(("partition", "offset"))
     offsets: dict[TopicPartition, int] = {}
-    for row in read(path, *layouts):
+    for row in read(path, *layouts, commits=commits):
         key, offset = (row.get("topic") or topic or "", row.number("partition")), row.number("offset")
         if offsets.setdefault(key, offset) != offset:
             raise UsageError(
@@ -68,7 +76,8 @@ def partition_offsets(path: str, *, topic: str | None = None) -> dict[TopicParti
     return offsets
 
 
-def _columns(path: str, text: str, layouts: Sequence[Layout]) -> Iterator[Row]:
+def _columns(path: str, text: str, layouts: Sequence[Layout], *, commits: bool) -> Iterator[Row]:
+    is_described = False
     by_count = {len(layout): layout for layout in layouts}
     header: list[str] = []
     separator = ""
@@ -83,7 +92,11 @@ def _columns(path: str, text: str, layouts: Sequence[Layout]) -> Iterator[Row]:
             continue
         files.require_unicode(line, path, first_line=number)
         names = [cell.lower() for cell in cells]
+        is_renamed = commits and "offset" not in names
+        if is_renamed:
+            names = ["offset" if _CURRENT_OFFSET.fullmatch(name) else name for name in names]
         if named := _layout_of(names, layouts):
+            is_described = is_renamed
             header, by_count = names, {len(names): named}
             separator = next((each for each in SEPARATORS if _cells_under_header(line, each, len(cells))), "")
             continue
@@ -96,6 +109,8 @@ def _columns(path: str, text: str, layouts: Sequence[Layout]) -> Iterator[Row]:
             )
         layout = by_count[len(cells)]
         row = Row(where, ((name, cells[(header or layout).index(name)]) for name in layout))
+        if is_described and row["offset"] in _NO_COMMIT:
+            continue
         if empty := [name for name, cell in row.items() if not cell]:
             raise UsageError(f"{where}: {empty[0]} is empty", hint=f"each row must be {_named(layouts)}")
         yield row

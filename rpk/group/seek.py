@@ -84,7 +84,8 @@ def command(
     """Reset the committed offsets of an empty group.
 
     A group with members is rejected, because its consumers would overwrite the new offsets. A time selects the
-    first record written at or after it, or the end of the partition if there is no such record.
+    first record written at or after it, or the end of the partition if there is no such record. An offset
+    outside its partition is replaced by the start or the end, with a warning.
     """
     run = current()
     if sum(each is not None for each in (to, to_group, to_file, to_offset)) != 1:
@@ -105,10 +106,16 @@ def command(
             targets = offsets_by_time(client, group, committed, timestamp, names, allow_new=allow_new_topics)
         else:
             offsets = given or (
-                partition_offsets(to_file) if to_file is not None else offsets_of_group(client, str(to_group))
+                partition_offsets(to_file, commits=True)
+                if to_file is not None
+                else offsets_of_group(client, str(to_group))
             )
             targets = {key: offset for key, offset in offsets.items() if not names or key[0] in names}
             refuse_new_topics(group, committed, targets, allow_new=allow_new_topics)
+            for key, (nearest, error) in out_of_range(client, targets).items():
+                run.out.warning(f"{error.message}; using {nearest}, because {error.cause}")
+                targets[key] = nearest
+            client.renew(run.timeout_s())  # the check may have waited for a dead broker
         if not targets:
             if timestamp is None:
                 source = "--to-offset" if given else to_file if to_file is not None else f"group {to_group}"
@@ -126,6 +133,29 @@ def _partition_offset(text: str) -> tuple[TopicPartition, int]:
     if match is None:
         raise UsageError(f"--to-offset {text} is not TOPIC/PARTITION=OFFSET", hint="for example: orders/0=42")
     return (match[1], int(match[2])), int(match[3])
+
+
+def out_of_range(
+    client: KafkaClient, targets: dict[TopicPartition, int]
+) -> dict[TopicPartition, tuple[int, RpkError]]:
+    """Return the nearest valid offset, and the reason, for each target that is outside its partition.
+
+    A partition that is missing or unavailable is not checked: a commit needs only the group's coordinator.
+    """
+    outside: dict[TopicPartition, tuple[int, RpkError]] = {}
+    for key, bounds in sorted(client.offsets.bounds(list(targets)).items()) if targets else ():
+        if isinstance(bounds, RpkError):
+            continue
+        (start, end), offset = bounds, targets[key]
+        if not start <= offset <= end:
+            error = UsageError(
+                f"offset {offset} is outside {position(key)}",
+                cause="consumers would ignore it and start according to auto.offset.reset",
+                hint=f"use an offset from {start} to {end}",
+                name="OFFSET_OUT_OF_RANGE",
+            )
+            outside[key] = min(max(offset, start), end), error
+    return outside
 
 
 def report(

@@ -30,7 +30,7 @@ from rpk.console.findings import without_flags
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position
 from rpk.group.offset_delete import predict_errors
-from rpk.group.seek import check_empty, offsets_at, offsets_by_time, timestamp_of
+from rpk.group.seek import check_empty, offsets_at, offsets_by_time, out_of_range, timestamp_of
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
 SAMPLING_S = 6.0
@@ -318,7 +318,7 @@ def seek(call: Call, params: SeekParams) -> Plan:
         else:
             key = (params.topic, params.partition)
             starts = offsets_at(client, [key], EARLIEST)
-            targets = {key: _partition_target(client, key, timestamp, params.offset, starts[key])}
+            targets = {key: _partition_target(client, key, timestamp, params.offset)}
     if not targets:
         raise NotFound(f"group {name} has no committed offsets to reset")
 
@@ -363,20 +363,14 @@ def _check_selection(params: SeekParams) -> None:
 
 
 def _partition_target(
-    client: kafka.KafkaClient, key: TopicPartition, timestamp: int, offset: str | None, start: int
+    client: kafka.KafkaClient, key: TopicPartition, timestamp: int, offset: str | None
 ) -> int:
     """Return `offset` if it is within the partition; without one, the offset at `timestamp`."""
-    end = offsets_at(client, [key], LATEST)[key]
     if offset is None:
         at_time = offsets_at(client, [key], timestamp)[key]
-        return end if at_time < 0 else at_time
-    if not start <= int(offset) <= end:
-        raise UsageError(
-            f"offset {offset} is outside {position(key)}",
-            cause="consumers would ignore it and start according to auto.offset.reset",
-            hint=f"use an offset from {start} to {end}",
-            name="OFFSET_OUT_OF_RANGE",
-        )
+        return offsets_at(client, [key], LATEST)[key] if at_time < 0 else at_time
+    if outside := out_of_range(client, {key: int(offset)}):
+        raise outside[key][1]
     return int(offset)
 
 

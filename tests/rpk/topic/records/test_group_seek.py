@@ -1,0 +1,37 @@
+"""`rpk group seek` with offsets that come from the command line, a file or another group."""
+
+import json
+import subprocess
+
+
+def group(rpk, *arguments):
+    command = [rpk.forked_program, "group", *arguments]
+    return subprocess.run(
+        command, env=rpk.environment, capture_output=True, text=True, timeout=60, check=True
+    )
+
+
+def seek(rpk, name, *arguments):
+    result = group(rpk, "seek", name, "--allow-new-topics", "--format", "json", *arguments)
+    return [row["current_offset"] for row in json.loads(result.stdout)], result.stderr
+
+
+def test_an_offset_outside_the_partition_becomes_the_nearest_valid_one(rpk, new_topic):
+    topic = new_topic()
+    rpk.produce(topic, b"v\n" * 10)
+    assert seek(rpk, topic, "--to-offset", f"{topic}/0=10") == ([10], "")
+    offsets, warning = seek(rpk, topic, "--to-offset", f"{topic}/0=50")
+    assert offsets == [10]
+    assert f"offset 50 is outside {topic}/0; using 10" in warning
+    seek(rpk, topic, "--to-offset", f"{topic}/0=1")
+    rpk("trim-prefix", topic, "-o", "4", "--no-confirm")
+    assert seek(rpk, f"{topic}-copy", "--to-group", topic, "--dry-run")[0] == [4]
+
+
+def test_the_csv_of_describe_restores_the_offsets(rpk, new_topic, tmp_path):
+    topic, saved = new_topic(2), tmp_path / "saved.csv"
+    rpk.produce(topic, b"v\n" * 10, "-p", "1")
+    seek(rpk, topic, "--to-offset", f"{topic}/1=7")
+    for flags in ((), ("-c",)):
+        saved.write_text(group(rpk, "describe", topic, "--format", "csv", *flags).stdout)
+        assert seek(rpk, f"{topic}-restored", "--to-file", saved) == ([7], "")
