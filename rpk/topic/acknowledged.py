@@ -191,7 +191,7 @@ class DeliveryReports:
         if code == _TIMED_OUT:
             failure.cause = self._diagnosis.timeout(topic)
             failure.hint = "check rpk cluster health, or raise --delivery-timeout"
-        elif code == _TOO_LARGE and (limits := self._diagnosis.limits(topic)):
+        elif code == _TOO_LARGE and (limits := self._diagnosis.limits(topic)) and not limits.unchecked:
             return limits.batch_too_large()
         elif (topic, code, False) in self._reported:
             failure.cause = f"{failure.name}: the broker rejected its batch because of another record"

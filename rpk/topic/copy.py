@@ -133,11 +133,12 @@ def command(
 def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: bool, dry_run: bool) -> None:
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
-    from rpk.topic.copy_destination import Destination, topic_configs
+    from rpk.topic.copy_destination import Destination
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.copy_session import CopySession
     from rpk.topic.copy_transform import on_write_transform
     from rpk.topic.interrupt import Interrupt
+    from rpk.topic.produce_limits import topic_configs
 
     run = current()
     target = run if to_profile is None else with_profile(run, to_profile)

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from rpk.client.kafka.configs import Config
+    from rpk.topic.produce_limits import TopicLimits
 
     Configs = Mapping[str, Config]
 
@@ -76,24 +77,20 @@ def inherited(source: Configs, replicas: int, *, same_cluster: bool) -> dict[str
     return final
 
 
-def shorter_limit(source: Configs, destination: Configs, name: str) -> int | None:
-    """Return the destination's retention.ms or retention.bytes if it retains less than the source, otherwise None."""
-    if "delete" not in value(destination, "cleanup.policy", "delete"):
-        return None
-    limit = int(value(destination, name, "-1"))
-    source_limit = (
-        int(value(source, name, "-1")) if "delete" in value(source, "cleanup.policy", "delete") else -1
-    )
-    return limit if limit >= 0 and not 0 <= source_limit <= limit else None
+def retains_less(source: TopicLimits, destination: TopicLimits, name: str) -> bool:
+    """Whether the destination's retention.ms or retention.bytes retains less than the source's."""
+    limit, source_limit = destination.retention(name), source.retention(name)
+    return limit is not None and (source_limit is None or limit < source_limit)
 
 
-def check_existing(source: Configs, destination: Configs, name: str, alter: str) -> list[str]:
+def check_existing(source: TopicLimits, destination: TopicLimits, alter: str) -> list[str]:
     """Return warnings about an existing destination. Raises OperationFailed if it would change or drop the
     source's records.
 
     alter: the command that changes its configs, without --set.
     """
-    if value(destination, "message.timestamp.type") == "LogAppendTime":
+    name = destination.name
+    if destination.configs.get("message.timestamp.type") == "LogAppendTime":
         raise OperationFailed(
             f"topic {name} would overwrite the record timestamps",
             cause="its message.timestamp.type is LogAppendTime",
@@ -101,9 +98,9 @@ def check_existing(source: Configs, destination: Configs, name: str, alter: str)
             name="DESTINATION_CONFLICT",
         )
     warnings = []
-    if "compact" in value(destination, "cleanup.policy"):
+    if "compact" in destination.configs.get("cleanup.policy", ""):
         fix = f"{alter} --set cleanup.policy=delete --set retention.ms=-1, and restore them after the copy"
-        if "compact" not in value(source, "cleanup.policy"):
+        if "compact" not in source.configs.get("cleanup.policy", ""):
             raise OperationFailed(
                 f"topic {name} would drop records that the source keeps",
                 cause="the destination is compacted, but the source is not",
@@ -113,7 +110,8 @@ def check_existing(source: Configs, destination: Configs, name: str, alter: str)
         warnings.append(
             f"verification will fail if {name} is compacted during the copy; to prevent this: {fix}"
         )
-    if (limit := shorter_limit(source, destination, "retention.bytes")) is not None:
+    if retains_less(source, destination, "retention.bytes"):
+        limit = destination.retention("retention.bytes")
         warnings.append(
             f"topic {name} retains only {limit} bytes per partition (retention.bytes), less than the source"
         )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Callable, Mapping, Sequence
 
 from engine.model.topic_properties import IMPORT_SOURCE
@@ -21,19 +20,12 @@ from rpk.topic import copy_configs
 from rpk.topic.copy_reader import Extent, extents
 from rpk.topic.copy_stalls import Stalls
 from rpk.topic.copy_transform import OnWrite, on_write_transform
+from rpk.topic.produce_limits import TopicLimits, topic_configs
 
 BATCH_BYTES = 1_000_000
 TRANSFORMED_BATCH_BYTES = 64_000
 """The broker limits the time that a transform takes for one batch, and the size of its result."""
 _REFUSED_CONFIG = ("INVALID_CONFIG", "POLICY_VIOLATION", "INVALID_REQUEST")
-
-
-def topic_configs(client: KafkaClient, name: str) -> dict[str, Config]:
-    """Return the effective configs of a topic. Raises RpkError."""
-    described = client.configs.describe(TOPIC, [name])[name]
-    if isinstance(described, RpkError):
-        raise described
-    return {config.name: config for config in described}
 
 
 class Destination:
@@ -59,7 +51,9 @@ class Destination:
         self._planned = NewTopic(name)
         self._final: dict[str, str] = {}
         self._batch_bytes_max = BATCH_BYTES
-        self._retention_ms: int | None = None
+        self._expiring: TopicLimits | None = None
+        """The limits of an existing topic, until a record is found that its retention would delete."""
+        self._retains_less = False
 
     def command(self, verb: str) -> str:
         """Return the start of an `rpk topic` command for this topic, for hints."""
@@ -161,6 +155,9 @@ class Destination:
             )
         current_configs = topic_configs(self.client, self.name)
         self.topic, self.is_held = topic, copy_configs.is_held(current_configs)
+        limits = TopicLimits.of(self.name, current_configs)
+        if refusal := limits.refusal(self.client):  # a copy with nothing left to write still succeeds
+            self.run.out.warning(f"{refusal.message}: {refusal.cause}")
         if self.is_held:
             requested = copy_configs.inherited(configs, topic.replication_factor, same_cluster=same_cluster)
             deferred = {name: text for name, text in requested.items() if copy_configs.is_deferred(name)}
@@ -171,11 +168,11 @@ class Destination:
                 self._validate_alter,
             )
         else:
-            for warning in copy_configs.check_existing(
-                configs, current_configs, self.name, self.command("alter-config")
-            ):
+            source_limits = TopicLimits.of(source.name, configs)
+            for warning in copy_configs.check_existing(source_limits, limits, self.command("alter-config")):
                 self.run.out.warning(warning)
-            self._retention_ms = copy_configs.shorter_limit(configs, current_configs, "retention.ms")
+            self._expiring = limits
+            self._retains_less = copy_configs.retains_less(source_limits, limits, "retention.ms")
         self._batch_bytes_max = int(
             copy_configs.value(current_configs, "max.message.bytes", str(BATCH_BYTES))
         )
@@ -257,19 +254,27 @@ class Destination:
         )
 
     def _check_retention(self, pending: Mapping[int, Sequence[RawRecord]]) -> None:
-        if self._retention_ms is None:
+        """Refuse an expired record that the source would keep; warn about one that it is about to delete too."""
+        if (limits := self._expiring) is None:
             return
-        expired_ms = time.time() * 1000 - self._retention_ms
-        for partition, records in pending.items():
-            for offset, timestamp, _ in records:
-                if 0 <= timestamp < expired_ms:
-                    raise OperationFailed(
-                        f"topic {self.name} would delete records that the source keeps",
-                        cause=f"the record at offset {offset} of partition {partition} is older than its"
-                        f" retention.ms of {self._retention_ms}",
-                        hint=f"{self.command('alter-config')} --set retention.ms=-1, or the value of the source",
-                        name="DESTINATION_CONFLICT",
-                    )
+        expired_ms = limits.expired_before_ms()
+        expired = (
+            f"the record at offset {offset} of partition {partition}"
+            for partition, records in pending.items()
+            for offset, timestamp, _ in records
+            if 0 <= timestamp < expired_ms
+        )
+        if expired_ms <= 0 or (record := next(expired, None)) is None:
+            return
+        if self._retains_less:
+            raise OperationFailed(
+                f"topic {self.name} would delete records that the source keeps",
+                cause=f"{record} is older than its retention.ms of {limits.retention('retention.ms')}",
+                hint=f"{self.command('alter-config')} --set retention.ms=-1, or the value of the source",
+                name="DESTINATION_CONFLICT",
+            )
+        self.run.out.warning(limits.expiry_warning(record, self.command("alter-config")))
+        self._expiring = None
 
     def _batch(self, partition: int, records: Sequence[RawRecord], codec: int) -> Batch:
         data = build_batch(

@@ -482,6 +482,7 @@ def _produce(
     from rpk.topic.acknowledged import DeliveryReports
     from rpk.topic.interrupt import Interrupt
     from rpk.topic.produce_diagnosis import Diagnosis
+    from rpk.topic.produce_retention import RetentionCheck
     from rpk.topic.produce_session import ProduceSession
     from rpk.topic.record_streams import InputStream, OutputStream, goes_to_a_file
     from rpk.topic.stalled import StallDetector
@@ -494,6 +495,7 @@ def _produce(
             run.out.notice(
                 "Reading records from the terminal. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel."
             )
+        diagnosis = Diagnosis(run, options)
         acks = DeliveryReports(
             producer,
             formatter.render if formatter is not None else None,
@@ -501,10 +503,11 @@ def _produce(
             run.out.notice,
             wrap=options.keep_headers,
             compression=options.compression,
-            diagnosis=Diagnosis(run, options),
+            diagnosis=diagnosis,
             settings=run.settings,
         )
-        session = ProduceSession(reader, producer, acks, defaults, check_topic, StallDetector(run))
+        retention = RetentionCheck(diagnosis.limits, run.out.warning)
+        session = ProduceSession(reader, producer, acks, defaults, check_topic, StallDetector(run), retention)
         acks_visible = formatter is not None and not goes_to_a_file(run.out.stdout)
         shows_progress = is_terminal(run.out.stderr) and not source.is_terminal and not acks_visible
         with Progress(run.out, "records produced") if shows_progress else nullcontext() as progress:

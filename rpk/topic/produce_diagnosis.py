@@ -16,8 +16,8 @@ _REQUEST_S = 2.0
 
 
 class Diagnosis:
-    """Explains delivery failures. It queries the cluster only after a failure, so successful runs make no
-    extra requests.
+    """Explains delivery failures. It reads a topic's limits only when they are first needed, so a plain, successful
+    run makes no extra requests.
     """
 
     def __init__(self, run: Run, options: ProducerOptions) -> None:

@@ -7,15 +7,14 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from engine.model.topic_name import INTERNAL_TOPICS
-from rpk.client.kafka.client import KafkaClient, connect
-from rpk.client.kafka.topic_permissions import require_permission
+from rpk.client.kafka.client import connect
 from rpk.client.records.producer import OutgoingRecord, ProducerOptions, check_record, record_bytes
-from rpk.out.errors import AuthError, OperationFailed, RpkError
+from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
 from rpk.topic.collector import infrequent_gc
 from rpk.topic.interrupt import Interrupt
-from rpk.topic.produce_limits import BATCH_HEADER_BYTES, TopicLimits
+from rpk.topic.produce_limits import BATCH_HEADER_BYTES, READ_REPLICA, TopicLimits
+from rpk.topic.produce_retention import RetentionCheck
 from rpk.topic.produce_session import RecordDefaults, with_record_number
 from rpk.topic.record_streams import InputStream
 from rpk.topic.selection import select_partitions
@@ -50,6 +49,7 @@ class DryRun:
         self._find_topic = find_topic
         self._topics: dict[str, tuple[Topic, TopicLimits]] = {}
         self._batches: dict[tuple[str, int], _Batch] = {}
+        self._retention = RetentionCheck(lambda name: self._topic(name)[1], run.out.warning)
         self._read = 0
         self._rejected = 0
         self._first_failure: RpkError | None = None
@@ -94,6 +94,7 @@ class DryRun:
         except RpkError as error:
             with_record_number(error, self._read)
             raise
+        self._retention.check(name, record.get("timestamp", -1), self._read)
         size_bytes, client_limit = record_bytes(record), self._options.record_bytes_max
         if (
             size_bytes > client_limit and record.get("timestamp") != 0
@@ -126,19 +127,16 @@ class DryRun:
     def _topic(self, name: str) -> tuple[Topic, TopicLimits]:
         if name not in self._topics:
             topic = self._find_topic(name)
-            if name in INTERNAL_TOPICS:
-                raise OperationFailed(f"cannot produce to topic {name}", cause="only brokers write to it")
             with connect(self._run) as client:
-                require_permission(client, name, "write", f"cannot produce to topic {name}")
-                self._topics[name] = topic, self._limits(client, name)
+                limits = TopicLimits.describe(client, name, self._options.compression)
+                refusal = limits.refusal(client)
+            if refusal is not None:
+                if refusal.name != READ_REPLICA:
+                    raise refusal
+                self._run.out.warning(f"{refusal.message}: {refusal.cause}")
+            if limits.unchecked:
+                self._run.out.warning(f"the limits of topic {name} are not checked: {limits.unchecked}")
+            if limits.validates_schemas:
+                self._run.out.warning(f"topic {name} validates schema IDs, which a dry run does not check")
+            self._topics[name] = topic, limits
         return self._topics[name]
-
-    def _limits(self, client: KafkaClient, name: str) -> TopicLimits:
-        try:
-            limits = TopicLimits.describe(client, name, self._options.compression)
-        except AuthError as error:
-            self._run.out.warning(f"the limits of topic {name} are not checked: {error.cause}")
-            return TopicLimits(name, {}, self._options.compression)
-        if limits.validates_schemas:
-            self._run.out.warning(f"topic {name} validates schema IDs, which a dry run does not check")
-        return limits

@@ -1,4 +1,4 @@
-"""A topic's limits on produced records, checked in the client: for dry runs, and to explain a broker's rejection."""
+"""The check of a destination topic for `produce`, `copy` and the console: what it rejects, and what it deletes."""
 
 from __future__ import annotations
 
@@ -11,15 +11,27 @@ import cramjam
 from kafka.record import MemoryRecordsBuilder
 
 from engine.model.topic_config import SCHEMA_CHECKS
-from rpk.client.kafka.configs import TOPIC
-from rpk.out.errors import OperationFailed, RpkError
+from engine.model.topic_name import INTERNAL_TOPICS
+from rpk.client.kafka.configs import TOPIC, Config
+from rpk.client.kafka.topic_permissions import require_permission
+from rpk.out.errors import AuthError, OperationFailed, RpkError
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.records.producer import OutgoingRecord
 
 BATCH_HEADER_BYTES = 61
+READ_REPLICA = "READ_REPLICA"
+"""The name of the error for a destination that is a read replica."""
 _UNLIMITED = (1 << 63) - 1
+
+
+def topic_configs(client: KafkaClient, name: str) -> dict[str, Config]:
+    """Return the effective configs of a topic. Raises RpkError."""
+    described = client.configs.describe(TOPIC, [name])[name]
+    if isinstance(described, RpkError):
+        raise described
+    return {config.name: config for config in described}
 
 
 def batch_bytes(records: Sequence[OutgoingRecord], codec: str) -> int:
@@ -45,15 +57,57 @@ class TopicLimits:
 
     name: str
     configs: Mapping[str, str]
-    codec: str
+    codec: str = "none"
+    unchecked: str | None = None
+    """Why `configs` is empty, if the user may not describe them."""
+
+    @classmethod
+    def of(cls, name: str, configs: Mapping[str, Config], codec: str = "none") -> TopicLimits:
+        """Return the limits in a topic's described configs."""
+        return cls(name, {key: each.value for key, each in configs.items() if each.value is not None}, codec)
 
     @classmethod
     def describe(cls, client: KafkaClient, name: str, codec: str) -> TopicLimits:
-        """Read the limits from the cluster. Raises RpkError."""
-        configs = client.configs.describe(TOPIC, [name])[name]
-        if isinstance(configs, RpkError):
-            raise configs
-        return cls(name, {each.name: each.value for each in configs if each.value is not None}, codec)
+        """Read the limits from the cluster, if the user may: producing does not require that. Raises RpkError."""
+        try:
+            return cls.of(name, topic_configs(client, name), codec)
+        except AuthError as error:
+            return cls(name, {}, codec, unchecked=error.cause or error.message)
+
+    def refusal(self, client: KafkaClient) -> RpkError | None:
+        """Return why the topic accepts no records from this user, or None. Raises RpkError."""
+        action = f"cannot produce to topic {self.name}"
+        if self.name in INTERNAL_TOPICS:
+            return OperationFailed(action, cause="only brokers write to it")
+        try:
+            require_permission(client, self.name, "write", action)
+        except AuthError as error:
+            return error
+        if self.configs.get("redpanda.remote.readreplica"):
+            return OperationFailed(
+                action, cause="it is a read replica", hint="produce to the source cluster", name=READ_REPLICA
+            )
+        return None
+
+    def retention(self, key: str) -> int | None:
+        """Return retention.ms or retention.bytes, or None if it deletes nothing."""
+        deletes = "delete" in self.configs.get("cleanup.policy", "delete")
+        return self._number(key) if deletes and self._number(key) < _UNLIMITED else None
+
+    def expired_before_ms(self) -> int:
+        """Return the timestamp below which a record that is produced now is already past its retention."""
+        retention_ms = self.retention("retention.ms")
+        if retention_ms is None or self.configs.get("message.timestamp.type") == "LogAppendTime":
+            return 0
+        return int(time.time() * 1000) - retention_ms
+
+    def expiry_warning(self, record: str, alter: str = "") -> str:
+        """Return the warning about the first expired `record`. alter: the command that changes the configs."""
+        return (
+            f"{record} is older than the retention.ms of topic {self.name} ({self.retention('retention.ms')}), "
+            "so retention may delete it and others like it within minutes; to keep them, run "
+            f"{alter or f'rpk topic alter-config {self.name}'} --set retention.ms=-1"
+        )
 
     @property
     def batch_bytes_max(self) -> int:

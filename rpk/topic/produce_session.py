@@ -15,6 +15,7 @@ from rpk.out.records.incoming import InputRecord, Reader
 from rpk.topic.acknowledged import DeliveryReports
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.produce_pacing import Pacer
+from rpk.topic.produce_retention import RetentionCheck
 from rpk.topic.record_streams import InputStream
 from rpk.topic.stalled import StallDetector
 
@@ -67,7 +68,9 @@ class ProduceSession:
         defaults: RecordDefaults,
         check_topic: Callable[[str], object],
         stall: StallDetector,
+        retention: RetentionCheck,
     ) -> None:
+        self._retention = retention
         self._reader = reader
         self._stall = stall
         self._pacer = Pacer()
@@ -161,6 +164,8 @@ class ProduceSession:
                 if topic not in self._checked:
                     self._check_topic(topic)
                     self._checked.add(topic)
+                if "timestamp" in outgoing:
+                    self._retention.check(topic, outgoing["timestamp"], number)
                 refused: Any = self._producer.send(topic, outgoing, number)
             except RpkError as error:
                 with_record_number(error, number)

@@ -10,7 +10,6 @@ from engine.model.topic_config import SCHEMA_CHECKS
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.model import Topic
-from rpk.client.kafka.topic_permissions import require_permission
 from rpk.client.records.librdkafka import library_error
 from rpk.client.records.producer import (
     RECORD_BYTES_MAX,
@@ -22,7 +21,7 @@ from rpk.client.records.producer import (
 )
 from rpk.config.run import Run
 from rpk.console.records.reader import Record
-from rpk.out.errors import AuthError, OperationFailed
+from rpk.out.errors import OperationFailed
 from rpk.topic.produce_limits import BATCH_HEADER_BYTES, TopicLimits
 
 DELIVERY_MS = 20_000
@@ -45,21 +44,16 @@ class Destination:
     @classmethod
     def describe(cls, client: KafkaClient, topic: Topic) -> Destination:
         """Read a topic's limits. Raises RpkError if it accepts no records from this user."""
-        action = f"cannot produce to topic {topic.name}"
-        require_permission(client, topic.name, "write", action)
-        try:
-            limits = TopicLimits.describe(client, topic.name, _OPTIONS.compression)
-        except AuthError:
-            limits = TopicLimits(topic.name, {}, _OPTIONS.compression)
-        if limits.configs.get("redpanda.remote.readreplica"):
-            raise OperationFailed(action, cause="it is a read replica", hint="produce to the source cluster")
+        limits = TopicLimits.describe(client, topic.name, _OPTIONS.compression)
+        if refusal := limits.refusal(client):
+            raise refusal
         return cls(topic.name, len(topic.partitions), limits)
 
     @property
     def warnings(self) -> list[str]:
         """What a plan could not check."""
         unchecked = f"The limits of {self.name} were not checked: you may not describe its configs."
-        return [] if self.limits.configs else [unchecked]
+        return [unchecked] if self.limits.unchecked else []
 
     def enforces_subject(self, side: str) -> bool:
         """Whether brokers accept only the schemas of the subject TOPIC-key or TOPIC-value for that side."""
@@ -94,8 +88,9 @@ def send(run: Run, records: Sequence[tuple[Destination, OutgoingRecord]]) -> lis
         # A broker that creates topics automatically would bring back one that was deleted since the plan.
         client.named_topics(sorted(destinations))
         # An idempotent producer would report a missing permission as CLUSTER_AUTHORIZATION_FAILED.
-        for name in destinations:
-            require_permission(client, name, "write", f"cannot produce to topic {name}")
+        for each in destinations.values():
+            if refusal := each.limits.refusal(client):
+                raise refusal
     # This limit also sizes batches, so it is the smallest of the topics' unless a record needs more.
     batch_bytes = min(RECORD_BYTES_MAX, *(each.limits.batch_bytes_max for each in destinations.values()))
     largest = max(record_bytes(record) for _, record in records)

@@ -13,8 +13,9 @@ from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.out.errors import OperationFailed, RpkError, UsageError
-from rpk.topic.copy_destination import Destination, topic_configs
+from rpk.topic.copy_destination import Destination
 from rpk.topic.copy_reader import Extent
+from rpk.topic.produce_limits import topic_configs
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

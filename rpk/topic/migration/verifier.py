@@ -15,9 +15,9 @@ from rpk.client.records.ranges import read_batches
 from rpk.client.records.raw_records import RawRecord, payload_fields
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic import copy_configs
-from rpk.topic.copy_destination import topic_configs
 from rpk.topic.migration.importer import FETCH
 from rpk.topic.migration.topics import extents
+from rpk.topic.produce_limits import topic_configs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

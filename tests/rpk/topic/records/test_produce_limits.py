@@ -2,6 +2,7 @@
 
 import json
 import random
+import time
 
 import pytest
 
@@ -72,3 +73,22 @@ def test_rejection_in_a_bulk_load_names_the_range_of_records(rpk):
     _, stderr = rpk.produce("limits-bulk", b"v\n" * 2000, "-o", "", status=1)
     assert "at least one of records 1 to 2000 was not produced" in stderr
     assert "records read 2000, acked 0, failed 2000" in stderr
+
+
+@pytest.mark.parametrize(
+    ("config", "warnings"),
+    [
+        ("retention.ms=3600000", 1),
+        ("retention.ms=-1", 0),
+        ("cleanup.policy=compact", 0),
+        ("message.timestamp.type=LogAppendTime", 0),
+    ],
+)
+def test_records_that_retention_will_delete_get_one_warning(rpk, new_topic, config, warnings):
+    topic, now_ms = new_topic(), int(time.time() * 1000)
+    rpk("alter-config", topic, "--set", "retention.ms=3600000")
+    rpk("alter-config", topic, "--set", config)
+    data = "".join(f"{now_ms - minutes * 60_000} k v\n" for minutes in (0, 10, 120, 180)).encode()
+    for mode in (["--dry-run"], []):
+        _, stderr = rpk.produce(topic, data, "-f", r"%d %k %v\n", *mode)
+        assert stderr.count("retention.ms of") == stderr.count("record 3 is older") == warnings
