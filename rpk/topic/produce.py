@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
 
-from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION
+from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, broker_error
 from rpk.config.durations import parse_duration
 from rpk.config.flag_values import size_option
 from rpk.config.run import Run, current
@@ -125,6 +125,10 @@ class TopicCheck:
             return self._created(client, name)
         if topic.code == UNKNOWN_TOPIC_OR_PARTITION:
             topic.hint = f"create it with rpk topic create {name}; {topic.hint}"
+        elif topic.name == "TOPIC_AUTHORIZATION_FAILED" and topic.code is not None:
+            # The lookup needs only describe, which write implies.
+            required_acls = client.required_acls(topic=("write", name))
+            raise broker_error(topic.code, f"cannot produce to topic {name}", required_acls=required_acls)
         raise topic
 
     @staticmethod

@@ -101,7 +101,11 @@ class ProduceSession:
             while self._producer.throttles:
                 self._pacer.throttled(self._producer.throttles.pop(), now_s)
             allowed = self._pacer.allowed_bytes(now_s)
-            chunk = source.read(0.0 if in_flight else _IDLE_S, allowed) if allowed else None
+            try:
+                chunk = source.read(0.0 if in_flight else _IDLE_S, allowed) if allowed else None
+            except RpkError as error:
+                self._reading_error = error
+                break
             if chunk is None:
                 # Without success reports, no event ends the poll early.
                 wait_s = min(max(self._pacer.waited_s(now_s) / 4, 0.001), _ACK_WAIT_S)

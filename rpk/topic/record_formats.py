@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from codecs import BOM_UTF8
 from typing import TYPE_CHECKING
 
 from rpk.out.byte_order_mark import marked_encoding
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
 VALUE_LAYOUT = r"%v\n"
 JSON_WORDS = ("json", "ndjson", "kcat")
 WORDS = (*JSON_WORDS, "value")
+_OPEN_JSON = rb'\s*(\[|(\[\s*)?\{(\s*"[^"\n]*"\s*:[^\n]*[,\[{])?)[ \t\r]*\n'
+"""A first line that opens a JSON document without closing it."""
 
 
 def reject_unknown_format(flag: str, text: str, names: tuple[str, ...] = WORDS) -> None:
@@ -55,7 +59,10 @@ def reader_for(
 
 
 class MarkWarningReader:
-    """Warns when input for a layout has a byte order mark or CR line endings. Records are bytes, so both are kept."""
+    """Warns when input for a layout has a byte order mark or CR line endings. Records are bytes, so both are kept.
+
+    Also warns when a JSON document would be split into lines.
+    """
 
     def __init__(self, reader: Reader, warn: Callable[[str], None], *, keeps_cr: bool) -> None:
         self._keeps_cr = keeps_cr
@@ -77,6 +84,11 @@ class MarkWarningReader:
             self._warn(
                 "the first line ends with a carriage return, which is produced with the record; "
                 f"to drop it, end the format with {ending}, as in -f '%v{ending}'"
+            )
+        if not self._has_begun and re.match(_OPEN_JSON, data[:4096].removeprefix(BOM_UTF8)):
+            self._warn(
+                "the input looks like JSON that spans several lines, but each line becomes a record; "
+                "put each document on one line with jq -c . FILE, or each item of an array with jq -c '.[]' FILE"
             )
         self._has_begun = True
         records = self._reader.feed(data)

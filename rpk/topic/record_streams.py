@@ -10,7 +10,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, TextIO
 
-from rpk.out.errors import output_lost
+from rpk.out.errors import OperationFailed, output_lost
 from rpk.out.output import Output
 from rpk.system.platform import IS_MACOS, wait_writable
 
@@ -23,6 +23,8 @@ GRACE_S = 2.0
 _PIPE_BYTES = 1 << 20
 _F_SETPIPE_SZ = 1031
 _POLL_S = 0.1
+_TERMINAL_LINE_BYTES = 1023 if IS_MACOS else 4095
+"""The longest line that a terminal in canonical mode holds. Linux silently drops the rest."""
 
 
 class InputStream:
@@ -33,11 +35,13 @@ class InputStream:
         self._wake_fd = wake_fd
         self.fd = -1
         self._is_file = True
+        self.is_terminal = False
         self._size_bytes = self._read_bytes = 0
         with contextlib.suppress(OSError, ValueError):
             # A stream without a descriptor is read like a file: it never waits.
             self.fd = stream.fileno()
             self._is_file = stat.S_ISREG(os.fstat(self.fd).st_mode)
+            self.is_terminal = os.isatty(self.fd)
             _widen_pipe(self.fd)
             if self._is_file:
                 self._size_bytes = os.fstat(self.fd).st_size - os.lseek(self.fd, 0, os.SEEK_CUR)
@@ -47,20 +51,36 @@ class InputStream:
         """How much of a file has been read, from 0 to 1; None for a pipe or a terminal."""
         return min(self._read_bytes / self._size_bytes, 1.0) if self._size_bytes > 0 else None
 
-    @property
-    def is_terminal(self) -> bool:
-        return self.fd >= 0 and os.isatty(self.fd)
-
     def read(self, wait_s: float | None, size_bytes: int = CHUNK_BYTES) -> bytes | None:
-        """Return the available bytes: b"" at end of input, or None on a signal or after `wait_s` (None: no timeout)."""
+        """Return the available bytes: b"" at end of input, or None on a signal or after `wait_s` (None: no timeout).
+
+        Raises OperationFailed for a line that the terminal may have truncated.
+        """
         if not self._is_file:
             ready, _, _ = select.select([self.fd, self._wake_fd], [], [], wait_s)
             if self.fd not in ready:
                 return None
+        if self.is_terminal:
+            return self._read_line()
         size_bytes = min(size_bytes, CHUNK_BYTES)
         chunk = os.read(self.fd, size_bytes) if self.fd >= 0 else self._buffer.read(size_bytes)
         self._read_bytes += len(chunk)
         return chunk
+
+    def _read_line(self) -> bytes:
+        import termios
+
+        line = os.read(self.fd, CHUNK_BYTES)
+        is_full = len(line.removesuffix(b"\n")) >= _TERMINAL_LINE_BYTES
+        if is_full and termios.tcgetattr(self.fd)[3] & termios.ICANON:
+            termios.tcflush(self.fd, termios.TCIFLUSH)  # otherwise the shell runs the rest of the paste
+            raise OperationFailed(
+                "the line is too long for the terminal, and was not produced",
+                cause=f"a terminal truncates lines at {_TERMINAL_LINE_BYTES} bytes",
+                hint="save the input in a file and redirect it, as in rpk topic produce TOPIC < FILE",
+                name="LINE_TOO_LONG",
+            )
+        return line
 
 
 class OutputStream:

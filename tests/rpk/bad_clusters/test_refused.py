@@ -75,7 +75,8 @@ def test_unauthorized_metadata_is_not_reported_as_unknown_topic(invoke):
         ):
             result = invoke(*argv, "-X", f"brokers={broker.address}")
             assert result.status == 4, (argv, result)
-            assert "User:ANONYMOUS may not describe topic secret" in result.stderr, (argv, result)
+            operation = "write" if "produce" in argv else "describe"
+            assert f"User:ANONYMOUS may not {operation} topic secret" in result.stderr, (argv, result)
 
 
 def test_broker_error_message_is_preserved(rpk):

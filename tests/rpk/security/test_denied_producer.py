@@ -73,3 +73,13 @@ def test_dry_run_reports_the_missing_write_permission():
     result = subprocess.run(command, input="one\n", capture_output=True, text=True, timeout=60, check=False)
     assert result.returncode == AuthError.exit_code, result.stderr
     assert "--operation write --topic orders" in result.stderr
+
+
+def test_old_records_need_no_permission_to_describe_configs(invoke, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setenv("RPK_USER", "admin")
+        line = "security acl create --allow-principal app --operation write --topic orders"
+        assert invoke(*line.split()).status == 0
+    command = ["rpk", "topic", "produce", "orders", "-f", r"%d %v\n"]
+    result = subprocess.run(command, input="1000 a\n", capture_output=True, text=True, timeout=60, check=True)
+    assert "older than the default retention" in result.stderr

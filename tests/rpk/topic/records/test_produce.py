@@ -5,9 +5,13 @@ import os
 import pty
 import re
 import signal
+import sys
+import termios
 import time
 
 import pytest
+
+from rpk.topic.record_formats import reader_for
 
 
 def test_each_input_line_is_produced_and_its_ack_printed(rpk, new_topic):
@@ -249,6 +253,40 @@ def test_terminal_input_shows_the_ctrl_d_hint(rpk, new_topic):
     os.close(controller)
     process.stdout.close()
     process.stderr.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the limit holds on Linux only")
+def test_a_line_that_the_terminal_truncated_is_not_produced(rpk, new_topic):
+    topic, (controller, terminal) = new_topic(), pty.openpty()
+    modes = termios.tcgetattr(terminal)
+    modes[3] &= ~termios.ECHO
+    termios.tcsetattr(terminal, termios.TCSANOW, modes)
+    with (
+        open(controller, "wb") as keyboard,
+        open(terminal, "rb") as stdin,
+        rpk.start("produce", topic, stdin=stdin) as process,
+    ):
+        keyboard.write(b"a" * 4094 + b"\n" + b"b" * 6000 + b"\n\x04")
+        keyboard.flush()
+        assert b"too long for the terminal" in process.communicate(timeout=60)[1]
+    assert process.returncode == 1
+    assert rpk.consume(topic, "-f", "%v") == b"a" * 4094
+
+
+@pytest.mark.parametrize(
+    ("data", "warns"),
+    [
+        (b'{\n  "a": 1\n}\n', True),
+        (b"[\r\n  1\r\n]\r\n", True),
+        (b'[{"a": 1,\n  "b": 2}]\n', True),
+        (b'{"a": [1]}\n{"a": 2}\n', False),
+        (b"[INFO] a,\nb\n", False),
+    ],
+)
+def test_json_that_spans_lines_gets_a_warning(data, warns):
+    warnings = []
+    reader_for("value", strict=False, warn=warnings.append).feed(data)
+    assert any("jq -c" in each for each in warnings) == warns
 
 
 def test_consume_feeds_produce_without_loss(rpk, new_topic):
