@@ -14,6 +14,7 @@ from engine.config.errors import InvalidProperty
 from engine.config.properties import kafka, logs, object_storage, services, system, tuning_hints
 from engine.config.property import ClusterProperty, PropertyValue
 from engine.config.raft_timing import ELECTION_TIMEOUT, HEARTBEAT_INTERVAL, RaftTiming
+from engine.config.storage_providers import AZURE, service_provider
 from engine.config.url_credentials import mask_setting, with_stored_credentials
 
 CLUSTER_PROPERTIES: Mapping[str, ClusterProperty] = MappingProxyType(
@@ -72,8 +73,8 @@ def coerce_property(name: str, raw: object) -> PropertyValue:
 
 def bucket_name(values: Mapping[str, object]) -> str | None:
     """Return the configured bucket (on Azure, the container), or None."""
-    is_azure = values.get("cloud_storage_azure_storage_account") is not None
-    name = str(values.get("cloud_storage_azure_container" if is_azure else "cloud_storage_bucket") or "")
+    provider = service_provider(values.get("cloud_storage_azure_storage_account"))
+    name = str(values.get(provider.bucket_property) or "")
     return (name if bucket_directory(name) else name.rstrip("/")) or None
 
 
@@ -99,12 +100,12 @@ BUCKET_PROPERTIES = (
 def _bucket_config_error(values: Mapping[str, object]) -> str | None:
     """Return a message naming the properties still needed to use the bucket, or None."""
     bucket = bucket_name(values)
+    provider = service_provider(values.get("cloud_storage_azure_storage_account"))
     if bucket is None:
-        return "object storage needs a bucket: set cloud_storage_bucket too"
-    is_azure = values.get("cloud_storage_azure_storage_account") is not None
+        return f"object storage needs a {provider.bucket_term}: set {provider.bucket_property} too"
     source = values.get("cloud_storage_credentials_source") or "config_file"
     has_keys = values.get("cloud_storage_access_key") and values.get("cloud_storage_secret_key")
-    if bucket_directory(bucket) is not None or is_azure or source != "config_file" or has_keys:
+    if bucket_directory(bucket) is not None or provider is AZURE or source != "config_file" or has_keys:
         return None
     return (
         f"the bucket {bucket} needs keys: set cloud_storage_access_key and cloud_storage_secret_key first, "

@@ -12,6 +12,7 @@ import msgspec
 
 from engine.base.worker import Worker, WorkerFailed
 from engine.config.properties.services import missing_package
+from engine.config.storage_providers import AZURE
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.settings import TableSettings
 
@@ -117,7 +118,7 @@ def environment(settings: TableSettings) -> dict[str, str]:
     sources = {store.credentials_source}
     if rest is not None and rest.sigv4 is not None:
         sources.add(rest.sigv4.credentials_source)
-    is_azure = store.azure_storage_account is not None
+    is_azure = store.provider is AZURE
     if sources != {"config_file"} or (is_azure and store.azure_shared_key is None):
         overridden = () if store.api_endpoint is None else ENDPOINTS
         variables |= {

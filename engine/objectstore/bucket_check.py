@@ -51,7 +51,8 @@ async def check_bucket(settings: StoreSettings, key: str, data: bytes) -> Bucket
     except ObjectMissing:
         where = settings.folder or settings.api_endpoint or "the server"
         return BucketFault(
-            BUCKET if settings.folder is None else FOLDER, f"{where} has no bucket {settings.bucket}"
+            BUCKET if settings.folder is None else FOLDER,
+            f"{where} has no {settings.provider.bucket_term} {settings.bucket}",
         )
     except StoreError as error:
         return BucketFault(FOLDER if settings.folder is not None else _classify(error), str(error))

@@ -26,6 +26,7 @@ from engine.base import platform
 from engine.base.rates import TokenBucket
 from engine.config.cluster_config import bucket_directory
 from engine.config.extras import how_to_install
+from engine.config.storage_providers import AZURE, DIRECTORY, S3, Provider, service_provider
 from engine.objectstore.errors import BucketUnusable, ConditionalWriteUnsupported, ObjectMissing, StoreError
 
 T = TypeVar("T")
@@ -96,13 +97,20 @@ class StoreSettings:
         return bucket_directory(self.bucket)
 
     @property
+    def provider(self) -> Provider:
+        """The kind of storage."""
+        return service_provider(self.azure_storage_account) if self.folder is None else DIRECTORY
+
+    @property
+    def is_path_style(self) -> bool:
+        """Whether URLs name the bucket (on Azure, the account) in the path instead of the host name."""
+        return self.provider.is_path_style(self.api_endpoint, self.url_style)
+
+    @property
     def root(self) -> str:
         """The URI prefix by which other programs address the bucket's objects."""
-        if self.folder is not None:
-            return f"file://{self.folder.rstrip('/')}/"
-        if self.azure_storage_account is not None:
-            return f"abfss://{self.bucket}@{self.azure_storage_account}.dfs.core.windows.net/"
-        return f"s3://{self.bucket}/"
+        bucket = self.bucket if self.folder is None else self.folder.rstrip("/")
+        return self.provider.root.format(bucket=bucket, account=self.azure_storage_account)
 
 
 def blob_endpoint(
@@ -281,7 +289,7 @@ class ObjectStore:
 
     @property
     def _is_s3(self) -> bool:
-        return self.settings.folder is None and self.settings.azure_storage_account is None
+        return self.settings.provider is S3
 
     @cached_property
     def _single_delete_store(self) -> object:
@@ -381,7 +389,7 @@ def _open(settings: StoreSettings, retries_max: int, *, bulk_delete: bool = True
         },
     }
     common = {"client_options": options, "retry_config": retries}
-    if settings.azure_storage_account is not None:
+    if settings.provider is AZURE:
         return _open_azure(settings, common)
     return _open_s3(settings, common, bulk_delete=bulk_delete)
 
@@ -394,7 +402,7 @@ def _open_s3(settings: StoreSettings, common: dict[str, Any], *, bulk_delete: bo
     from obstore.store import S3Store
 
     endpoint = settings.endpoint_url
-    virtual_host = settings.url_style == "virtual_host" or (settings.url_style is None and endpoint is None)
+    virtual_host = not settings.is_path_style
     config: dict[str, Any] = {
         "region": settings.region or "us-east-1",
         "virtual_hosted_style_request": virtual_host,
@@ -425,7 +433,7 @@ def _open_azure(settings: StoreSettings, common: dict[str, Any]) -> object:
     account, endpoint = settings.azure_storage_account, settings.endpoint_url
     config: dict[str, Any] = {"account_name": account}
     if endpoint is not None:
-        path = f"/{account}" if _is_emulator(settings.api_endpoint or "") else ""
+        path = f"/{account}" if settings.is_path_style else ""
         config.update(endpoint=endpoint + path, use_emulator=False)
     if settings.azure_sas_token is not None:
         token = {"sas_token": settings.azure_sas_token, "expires_at": None}
@@ -442,11 +450,6 @@ def _open_azure(settings: StoreSettings, common: dict[str, Any]) -> object:
         raise ValueError("cloud_storage_azure_shared_key is not base64") from None
     config.update(skip_signature=False, use_emulator=False)
     return AzureStore(settings.bucket, config=config, credential_provider=lambda: key, **common)
-
-
-def _is_emulator(host: str) -> bool:
-    """Return whether `host` is Azure's emulator, which takes the account in the path instead of the host name."""
-    return host == "localhost" or host.replace(".", "").isdigit()
 
 
 def _sync_file(folder: str, key: str) -> None:

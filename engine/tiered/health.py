@@ -169,11 +169,13 @@ class StorageHealth:
             int(node): report for node, report in zip(nodes, responses, strict=True) if report is not None
         }
         results: list[Mapping[str, object]] = []
+        settings = store_settings(self._config)
+        provider = {} if settings is None else {"provider": settings.provider.name}
         for kind in dict.fromkeys(report.fault for report in reports.values() if report.fault):
             if kind == KEYS and self._only_reads():
                 continue  # credentials that cannot even read raise read_replica_stale
             affected = {node: report for node, report in reports.items() if report.fault == kind}
-            results.append(_problem(kind, affected, next(iter(affected.values())).reason))
+            results.append({**_problem(kind, affected, next(iter(affected.values())).reason), **provider})
         store, own = self._bucket.store(), reports.get(self._controller.node_id)
         if store is not None and own is not None and not own.fault:
             with suppress(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from engine.config.storage_providers import PROVIDERS, S3
 from rpk.out.errors import RpkError
 from rpk.out.sizes import human_size
 
@@ -20,26 +21,24 @@ _FAULTS = {
         "on that host, mount the directory and make it writable by the broker's user",
     ),
     "keys": (
-        "the bucket rejected the credentials",
-        f"{_SET} cloud_storage_access_key KEY, and likewise cloud_storage_secret_key; the credentials need permission to read, write, list and "
-        "delete objects",
+        "the {bucket} rejected the credentials",
+        f"set {{keys}} with {_SET}; the credentials need permission to read, write, list and delete objects",
     ),
     "region": ("the bucket is in another region", f"{_SET} cloud_storage_region REGION"),
     "bucket": (
-        "the bucket does not exist",
-        f"create the bucket, or run {_SET} cloud_storage_bucket NAME",
+        "the {bucket} does not exist",
+        f"create the {{bucket}}, or run {_SET} {{bucket_property}} NAME",
     ),
     "clock": (
-        "the bucket rejects requests because of the broker's clock skew",
+        "the {bucket} rejects requests because of the broker's clock skew",
         "on that host: timedatectl set-ntp true",
     ),
     "unreachable": (
-        "the bucket cannot be reached",
-        "check cloud_storage_api_endpoint, _api_endpoint_port, _disable_tls, _trust_file and _url_style (rpk cluster config get), "
-        "and the firewall and DNS of that host",
+        "the {bucket} cannot be reached",
+        "check {endpoint} (rpk cluster config get), and the firewall and DNS of that host",
     ),
 }
-"""Problem kind → description and fix."""
+"""Problem kind → description and fix, as templates for the provider's terms and properties."""
 
 
 class StorageProblem(NamedTuple):
@@ -163,8 +162,18 @@ def describe_problem(problem: Json) -> StorageProblem:
             "fix the uploads; disk space is then freed automatically",
             is_fatal=True,
         )
-    action, fix = _FAULTS.get(
-        kind, (f"unrecognized tiered storage problem ({kind})", "upgrade rpk for details")
+    provider = PROVIDERS.get(problem.get("provider"), S3)  # earlier releases do not name it
+    action, fix = (
+        each.format(
+            kind=kind,
+            bucket=provider.bucket_term,
+            bucket_property=provider.bucket_property,
+            keys=" and ".join(provider.key_properties),
+            endpoint=", ".join(provider.endpoint_properties),
+        )
+        for each in _FAULTS.get(
+            kind, ("unrecognized tiered storage problem ({kind})", "upgrade rpk for details")
+        )
     )
     evidence = f"{reason}; {waiting} pending upload" if problem["waiting_bytes"] else reason
     return StorageProblem(f"{at}: {action}", evidence, fix, is_fatal=True)

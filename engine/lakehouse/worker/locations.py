@@ -8,12 +8,11 @@ import os
 import posixpath
 import re
 
+from engine.config.storage_providers import AZURE
 from engine.objectstore.store import StoreSettings
 
 # Not urlsplit: "?" and "#" are ordinary characters in these paths.
 _LOCATION = re.compile(r"(?:([A-Za-z][A-Za-z0-9+.-]*):(?://([^/]*))?)?(/.*)", re.DOTALL)
-_S3_SCHEMES = frozenset({"s3", "s3a", "s3n", "gs"})
-_AZURE_SCHEMES = frozenset({"abfs", "abfss", "wasb", "wasbs"})
 
 
 def object_key(location: str, store: StoreSettings) -> str:
@@ -44,15 +43,17 @@ def is_below(location: str, directory: str) -> bool:
 
 def _store_of(parts: re.Match[str]) -> tuple[str, str]:
     scheme, authority = (parts[1] or "file").lower(), parts[2] or ""
-    if scheme in _AZURE_SCHEMES:
+    if scheme in AZURE.schemes:
         return "abfs", authority.partition(".")[0]
     return ("s3" if scheme.startswith("s3") else scheme), authority
 
 
 def _is_bucket(scheme: str, authority: str, store: StoreSettings) -> bool:
-    if store.azure_storage_account is None:
-        return scheme in _S3_SCHEMES and authority == store.bucket
-    return scheme in _AZURE_SCHEMES and authority.startswith(f"{store.bucket}@{store.azure_storage_account}.")
+    if scheme not in store.provider.schemes:
+        return False
+    if store.provider is AZURE:
+        return authority.startswith(f"{store.bucket}@{store.azure_storage_account}.")
+    return authority == store.bucket
 
 
 def _below(folder: str, path: str) -> str | None:

@@ -9,6 +9,7 @@ from pyiceberg.catalog import Catalog, rest
 from pyiceberg.exceptions import ForbiddenError, UnauthorizedError
 from pyiceberg.io import PY_IO_IMPL
 
+from engine.config.storage_providers import AZURE
 from engine.config.url_credentials import mask_text
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.settings import NAMESPACE, RestCatalog
@@ -30,7 +31,7 @@ def connect(settings: RestCatalog, store: StoreSettings) -> Catalog:
             "prefix": settings.prefix,
             "warehouse": settings.warehouse,
             **_authentication(settings),
-            **(_s3_files(store) if store.azure_storage_account is None else _azure_files(store)),
+            **(_azure_files(store) if store.provider is AZURE else _s3_files(store)),
         }
         catalog = rest.RestCatalog(
             "rest", **{name: each for name, each in properties.items() if each is not None}
