@@ -1,5 +1,6 @@
 """Checks that a bucket is usable, and classifies the error if it is not."""
 
+import asyncio
 from typing import NamedTuple
 
 from engine.objectstore.errors import BucketUnusable, ObjectMissing, StoreError
@@ -15,7 +16,10 @@ SETTINGS, FOLDER, KEYS, REGION, BUCKET, CLOCK, UNREACHABLE = (
     "clock",
     "unreachable",
 )
-FAULTS = frozenset({SETTINGS, FOLDER, KEYS, REGION, BUCKET, CLOCK, UNREACHABLE})
+THROTTLED = "throttled"
+FAULTS = frozenset({SETTINGS, FOLDER, KEYS, REGION, BUCKET, CLOCK, UNREACHABLE, THROTTLED})
+THROTTLED_WAIT_S = 1.1
+"""Google Cloud Storage accepts one write per second to an object."""
 _BY_CODE = {
     **dict.fromkeys(("RequestTimeTooSkewed", "RequestExpired"), CLOCK),
     **dict.fromkeys(
@@ -25,8 +29,9 @@ _BY_CODE = {
         ("NoSuchBucket", "InvalidBucketName", "ContainerNotFound", "ContainerBeingDeleted"), BUCKET
     ),
     **dict.fromkeys(("AccessDenied", "ExpiredToken", "InvalidToken", "InvalidAuthenticationInfo"), KEYS),
+    **dict.fromkeys(("SlowDown", "ServerBusy"), THROTTLED),
 }
-_BY_STATUS = {301: REGION, 307: REGION, 401: KEYS, 403: KEYS}
+_BY_STATUS = {301: REGION, 307: REGION, 401: KEYS, 403: KEYS, 429: THROTTLED}
 
 
 class BucketFault(NamedTuple):
@@ -38,7 +43,15 @@ class BucketFault(NamedTuple):
 
 
 async def check_bucket(settings: StoreSettings, key: str, data: bytes) -> BucketFault | None:
-    """Write, read, list and delete an object without retries; return the fault, or None."""
+    """Write, read, list and delete an object; return the fault, or None. Only a throttled check is repeated, once."""
+    fault = await _check_once(settings, key, data)
+    if fault is None or fault.kind != THROTTLED:
+        return fault
+    await asyncio.sleep(THROTTLED_WAIT_S)
+    return await _check_once(settings, key, data)
+
+
+async def _check_once(settings: StoreSettings, key: str, data: bytes) -> BucketFault | None:
     try:
         store = ObjectStore(settings, retries=0)
         await store.put(key, data, timeout_s=TIMEOUT_S)

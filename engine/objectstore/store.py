@@ -21,6 +21,7 @@ from datetime import timedelta
 from functools import cached_property
 from http import HTTPStatus
 from typing import Any, NamedTuple, TypeVar
+from uuid import uuid4
 
 from engine.base import platform
 from engine.base.rates import TokenBucket
@@ -40,6 +41,9 @@ _NO_BULK_DELETE = (400, 405, 501)
 """The statuses of a store that does not support DeleteObjects. Google's returns 400."""
 _STATUS = re.compile(r"status code: (\d{3})\b")
 _RETRIES = 5
+_TRIAL_PREFIX = "conditional-write-trial."
+_TRIAL_INTERVAL_S = 300.0
+"""How long a store is taken to lack conditional writes before they are tried again."""
 _THREADS_MAX = 2
 """Library threads per process. The default, one per core, adds up on a host with many brokers."""
 _SERVER_ERROR = re.compile(r"<Code>(\w+)</Code>(?:\s*<Message>([^<]*)</Message>)?")
@@ -164,6 +168,8 @@ class ObjectStore:
         self._rate = rate
         self._retries = retries
         self._has_bulk_delete = True
+        self._has_conditional_writes = False
+        self._next_trial_s = float("-inf")
         self._slots = asyncio.Semaphore(settings.max_connections)
         # `put_parts` has separate slots, because its source may need a slot to read from the bucket.
         self._multipart_slots = asyncio.Semaphore(settings.max_connections)
@@ -182,8 +188,39 @@ class ObjectStore:
     async def create(self, key: str, data: bytes, *, timeout_s: float) -> bool:
         """Write an object unless it exists, and return whether it was written.
 
-        False may also mean that this request was retried after its first attempt had succeeded.
+        False may also mean that this request was retried after its first attempt had succeeded. Raises
+        `ConditionalWriteUnsupported` instead of overwriting.
         """
+        if self.settings.provider is not DIRECTORY:  # a file system without hard links says so
+            await self.require_conditional_writes(timeout_s=timeout_s)
+        return await self._create(key, data, timeout_s)
+
+    async def require_conditional_writes(self, *, timeout_s: float) -> None:
+        """Raise `ConditionalWriteUnsupported` unless the store refuses to create an object twice.
+
+        Some stores ignore the precondition and report success, so only a trial tells.
+        """
+        if not self._has_conditional_writes and time.monotonic() >= self._next_trial_s:
+            self._has_conditional_writes = await self._try_conditional_write(timeout_s)
+            self._next_trial_s = time.monotonic() + _TRIAL_INTERVAL_S
+        if not self._has_conditional_writes:
+            provider = self.settings.provider
+            raise ConditionalWriteUnsupported(
+                f"the {provider.bucket_term} {self.settings.bucket} does not support conditional writes ({provider.precondition})"
+            )
+
+    async def _try_conditional_write(self, timeout_s: float) -> bool:
+        key = f"{_TRIAL_PREFIX}{uuid4().hex}"
+        try:
+            await self._create(key, b"1", timeout_s)
+            return not await self._create(key, b"2", timeout_s)
+        except ConditionalWriteUnsupported:
+            return False
+        finally:
+            with suppress(StoreError):  # the bucket check reports a store that cannot delete
+                await self.delete([key], timeout_s=timeout_s)
+
+    async def _create(self, key: str, data: bytes, timeout_s: float) -> bool:
         async with self._request("create", key, timeout_s):
             try:
                 await self._library.put_async(self._store, key, data, mode="create", use_multipart=False)

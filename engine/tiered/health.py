@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from engine.controller.tables.topics import READ_REPLICA
 from engine.objectstore.bucket_check import KEYS, TIMEOUT_S, check_bucket
-from engine.objectstore.errors import ObjectMissing, StoreError
+from engine.objectstore.errors import ConditionalWriteUnsupported, ObjectMissing, StoreError
 from engine.objectstore.names import ManifestName
 from engine.objectstore.settings import store_settings
 from engine.rpc.errors import RpcError
@@ -36,6 +36,7 @@ CACHE_S = 3.0
 RPC_TIMEOUT_MS = 15_000
 BACKLOG_GRACE_S = 300.0
 """Segments are reported once they have waited this much longer than the manifest upload interval."""
+NO_CONDITIONAL_WRITES = "no_conditional_writes"
 LISTED_MAX = 100
 """Maximum number of partitions listed per problem."""
 
@@ -184,6 +185,7 @@ class StorageHealth:
                 if store.settings.folder is not None:
                     results += await self._check_shared_directory(store, reports)
                 results += await self._check_manifests(store)
+                results += await self._check_conditional_writes(store)
         waiting = {node: report for node, report in reports.items() if report.waiting}
         if waiting:
             partitions = [each for report in waiting.values() for each in report.waiting]
@@ -218,8 +220,9 @@ class StorageHealth:
                     "partitions": list(unwritten),
                 }
             )
+        can_commit = all(each["kind"] != NO_CONDITIONAL_WRITES for each in results)
         for node, report in reports.items():
-            for topic, reason in report.failed_tables:
+            for topic, reason in report.failed_tables if can_commit else ():
                 results.append(
                     {**_problem("failed_table", {}, reason), "nodes": [node], "partitions": [topic]}
                 )
@@ -263,6 +266,18 @@ class StorageHealth:
             if invisible
             else []
         )
+
+    async def _check_conditional_writes(self, store: "ObjectStore") -> list[Mapping[str, object]]:
+        """Report a bucket that cannot hold the Iceberg catalog that is configured in it."""
+        if not self._config.boolean("iceberg_enabled") or self._config.get("iceberg_catalog_type") == "rest":
+            return []
+        try:
+            await store.require_conditional_writes(timeout_s=TIMEOUT_S)
+        except ConditionalWriteUnsupported as error:
+            topics = self._controller.topics.values()
+            names = [each.name for each in topics if self._controller.topic_config(each).has_table]
+            return [{**_problem(NO_CONDITIONAL_WRITES, {}, str(error)), "partitions": names[:LISTED_MAX]}]
+        return []
 
     async def _check_manifests(self, store: "ObjectStore") -> list[Mapping[str, object]]:
         """Report partitions whose manifest is not in the bucket."""

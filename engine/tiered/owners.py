@@ -20,13 +20,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 from uuid import UUID
 
-from engine.objectstore.errors import (
-    ConditionalWriteUnsupported,
-    ManifestError,
-    ObjectMissing,
-    StoreError,
-    TakenOver,
-)
+from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError, TakenOver
+from engine.objectstore.exclusive import create_exclusively
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER, RemoteTopic
 from engine.objectstore.store import ObjectStore
 
@@ -181,10 +176,7 @@ async def _change(
 ) -> Owners:
     """Try to record an ownership change, and return the resulting history. Another cluster may have won the race."""
     key, data = _key(topic, history.changes + 1), _encode(owner, is_takeover=is_takeover)
-    try:
-        await store.create(key, data, timeout_s=TIMEOUT_S)
-    except ConditionalWriteUnsupported:  # the later of two simultaneous takeovers wins
-        await store.put(key, data, timeout_s=TIMEOUT_S)
+    await create_exclusively(store, key, data, timeout_s=TIMEOUT_S)
     return await read_ownership(store, topic, history)
 
 

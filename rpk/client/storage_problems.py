@@ -33,6 +33,10 @@ _FAULTS = {
         "the {bucket} rejects requests because of the broker's clock skew",
         "on that host: timedatectl set-ntp true",
     ),
+    "throttled": (
+        "the {bucket} is limiting the rate of requests",
+        "brokers retry; if it lasts, lower cloud_storage_max_connections or raise the store's limits",
+    ),
     "unreachable": (
         "the {bucket} cannot be reached",
         "check {endpoint} (rpk cluster config get), and the firewall and DNS of that host",
@@ -131,6 +135,15 @@ def describe_problem(problem: Json) -> StorageProblem:
             "fix the cause; the table then receives all records that the topic still retains",
             is_fatal=True,
         )
+    if kind == "no_conditional_writes":
+        topics = problem["partitions"]
+        return StorageProblem(
+            f"Iceberg tables cannot be written{f' for {_named(topics)}' if topics else ''}",
+            f"{reason}, so a commit could overwrite another writer's",
+            "use a REST catalog (iceberg_catalog_type=rest and iceberg_rest_catalog_endpoint), or a store with conditional "
+            "writes; tiered storage does not need them",
+            is_fatal=bool(topics),
+        )
     if kind == "off":
         return StorageProblem(
             f"tiered records of {_named(problem['partitions'])} are unavailable because tiered storage is disabled",
@@ -176,7 +189,7 @@ def describe_problem(problem: Json) -> StorageProblem:
         )
     )
     evidence = f"{reason}; {waiting} pending upload" if problem["waiting_bytes"] else reason
-    return StorageProblem(f"{at}: {action}", evidence, fix, is_fatal=True)
+    return StorageProblem(f"{at}: {action}", evidence, fix, is_fatal=kind != "throttled")
 
 
 def _brokers(nodes: list[int]) -> str:

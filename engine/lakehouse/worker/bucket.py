@@ -64,6 +64,10 @@ class Bucket(FileIO):  # type: ignore[misc]  # the library's types are not looke
         """Write an object unless it exists, and return whether it was written. Raises `StoreError`."""
         return self._run(self._store.create(self.key(location), data, timeout_s=TIMEOUT_S))
 
+    def require_conditional_writes(self) -> None:
+        """Raise `ConditionalWriteUnsupported` unless `create` excludes other writers. Raises `StoreError`."""
+        self._run(self._store.require_conditional_writes(timeout_s=TIMEOUT_S))
+
     def names(self, location: str) -> list[str]:
         """List the keys under `location`, relative to it. Raises `StoreError`."""
         return self._run(self._names(f"{self.key(location)}/"))

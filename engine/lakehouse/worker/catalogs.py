@@ -39,8 +39,11 @@ class TableCatalog:
         self._appenders: dict[str, Appender] = {}
         self._expiries: dict[str, Expiry] = {}
         self._location: str | None = None
+        self._bucket: Bucket | None = None
+        """The bucket, if it also holds the catalog."""
         if settings.rest is None:
-            self._catalog: Catalog = FileCatalog(Bucket(settings.store), settings.base_location)
+            self._bucket = Bucket(settings.store)
+            self._catalog: Catalog = FileCatalog(self._bucket, settings.base_location)
         else:
             self._catalog = connect(settings.rest, settings.store)
             if settings.rest.base_location is not None:
@@ -76,6 +79,11 @@ class TableCatalog:
             if reason := unknown_format_version(error):
                 raise TableError(reason) from error
             raise
+
+    def check_commits(self) -> None:
+        """Raise `StoreError` if no commit could succeed, so that no data files are written in vain."""
+        if self._bucket is not None:
+            self._bucket.require_conditional_writes()
 
     def appender(self, topic: str) -> Appender:
         """Return the table's shared `Appender`, which remembers an append whose outcome is unknown."""

@@ -168,6 +168,7 @@ class TopicTable:
         self._topic = topic
         self._topic_id = topic_id
         self._accepted_schemas: list[pa.Schema] = []
+        catalog.check_commits()
         self._appender = catalog.appender(topic)
         self._appender.settle()
         self._table = self._load_or_create()

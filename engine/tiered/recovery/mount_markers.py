@@ -10,6 +10,7 @@ import re
 from uuid import UUID
 
 from engine.objectstore.errors import ObjectMissing
+from engine.objectstore.exclusive import create_exclusively
 from engine.objectstore.names import NAMESPACE, RemoteTopic
 from engine.objectstore.store import ObjectStore
 
@@ -46,7 +47,7 @@ async def mark_mountable(store: ObjectStore, topic: RemoteTopic) -> None:
 
 async def claim(store: ObjectStore, topic: RemoteTopic, cluster: UUID) -> str | None:
     """Reserve the topic for this cluster; return why it cannot be mounted, or None. Idempotent. Raises `StoreError`."""
-    if not await store.create(_claim_key(topic), str(cluster).encode(), timeout_s=TIMEOUT_S):
+    if not await create_exclusively(store, _claim_key(topic), str(cluster).encode(), timeout_s=TIMEOUT_S):
         other = (await store.get(_claim_key(topic), timeout_s=TIMEOUT_S)).decode(errors="replace")
         if other != str(cluster):
             return f"the cluster {other} is mounting it"

@@ -20,8 +20,10 @@ from engine.lakehouse.worker.catalogs import TableCatalog
 from engine.lakehouse.worker.table import OffsetsChanged, TopicTable, drop_table
 from engine.lakehouse.worker.translation import SchemaText
 from engine.lakehouse.worker.writer import Writer
+from engine.objectstore.errors import ConditionalWriteUnsupported
 from engine.objectstore.store import StoreSettings
 from engine.wire.records import NewRecord, build_batch
+from tests.support.fakes.loopback_store import loopback_store
 from tests.support.fakes.rest_catalog import RestCatalogServer
 
 
@@ -357,3 +359,14 @@ def test_new_schemas_add_and_widen_columns(settings):
     assert {(row["redpanda"]["offset"], row["a"], row["b"], row["redpanda"]["data"]) for row in actual} == {
         (0, 1, None, None), (1, 2, None, 4), (3, 3, True, None)
     }  # fmt: skip
+
+
+def test_a_table_is_not_opened_for_writing_on_a_store_that_ignores_preconditions(settings):
+    with loopback_store() as server:
+        store = StoreSettings(bucket="b", access_key="k", secret_key="s", **server.settings)
+        settings = replace(settings, store=store)
+        TopicTable(TableCatalog(settings), "t", "id").append([rows(0, 5)], {0: 5})
+        server.has_conditional_writes, before = False, dict(server.objects)
+        with pytest.raises(ConditionalWriteUnsupported):
+            TopicTable(TableCatalog(settings), "t", "id").append([rows(5, 6)], {0: 6})
+        assert server.objects == before

@@ -39,13 +39,15 @@ def failing_store(bucket, status, code):
 @pytest.mark.parametrize(
     ("status", "code", "kind"),
     [
-        (503, "SlowDown", "unreachable"),
+        (503, "SlowDown", "throttled"),
+        (500, "InternalError", "unreachable"),
         (403, "SignatureDoesNotMatch", "keys"),
         (403, "RequestTimeTooSkewed", "clock"),
         (301, "PermanentRedirect", "region"),
     ],
 )
-def test_the_diagnosis_follows_the_response(bucket, status, code, kind):
+def test_the_diagnosis_follows_the_response(bucket, status, code, kind, monkeypatch):
+    monkeypatch.setattr("engine.objectstore.bucket_check.THROTTLED_WAIT_S", 0)
     with failing_store(bucket, status, code) as settings:
         assert asyncio.run(check_bucket(settings, "probe", b"x")).kind == kind
 
@@ -54,7 +56,7 @@ def test_the_diagnosis_follows_the_response(bucket, status, code, kind):
     ("status", "code", "expected"),
     [(501, "NotImplemented", ConditionalWriteUnsupported), (400, "InvalidRequest", StoreError)],
 )
-def test_only_an_unimplemented_condition_permits_an_overwrite(status, code, expected):
+def test_only_an_unimplemented_condition_counts_as_unsupported(status, code, expected):
     with failing_store("orders", status, code) as settings, pytest.raises(StoreError) as raised:
         asyncio.run(ObjectStore(settings, retries=0).create("owner.1", b"x", timeout_s=10))
     assert type(raised.value) is expected
