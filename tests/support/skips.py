@@ -17,7 +17,7 @@ ACCEPTED = re.compile(
             r"this host is tuned|systemd runs here|one clock source|no interrupt of this disk|this user may open",
             r"not on a disk|calls of this machine are not known|on Linux only|only Linux|other systems",
             # Programs that the project does not install.
-            r"\b(docker|podman)\b|\b(groff|strace|systemd-analyze|cargo) is not installed|mkfs\.ext4|azurite",
+            r"\b(docker|podman)\b|\b(groff|strace|systemd-analyze|cargo) is not installed|mkfs\.ext4",
             # Redpanda's transform SDK for Rust needs Debian's toolchain, which is large.
             r"rustc has no target",
             r"the hot tests run interpreted already",

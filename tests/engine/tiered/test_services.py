@@ -6,25 +6,27 @@ import hashlib
 import hmac
 import json
 import os
-import shutil
 import ssl
 import subprocess
 import threading
 import urllib.request
+from dataclasses import replace
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from engine.objectstore.bucket_check import BUCKET, KEYS, check_bucket
 from engine.objectstore.errors import ObjectMissing, StoreError
 from engine.objectstore.store import PART_BYTES, ObjectStore, StoreSettings
 from tests.support.data.authority import SERVER, Authority
+from tests.support.external.packages import node_modules
 from tests.support.external.s3 import MISSING, WEED, S3Server
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.soak
-AZURITE = shutil.which("azurite-blob")
+AZURITE = "azurite@3.35.0"
 ACCOUNT = "devstoreaccount1"
 ACCOUNT_KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 """The Azure emulator's well-known account."""
@@ -40,6 +42,8 @@ def exercise_store(settings):
     async def run():
         store = ObjectStore(settings)
         await store.put("a/b", b"0123", timeout_s=60)
+        assert not await store.create("a/b", b"other", timeout_s=60)
+        assert await store.get("a/b", timeout_s=60) == b"0123"
         await store.put_parts("a/c", parts(), timeout_s=60)
         assert await store.size("a/c", timeout_s=60) == 3 * PART_BYTES
         assert await store.get("a/c", start=PART_BYTES - 1, end=PART_BYTES + 1, timeout_s=60) == b"\0\1"
@@ -165,23 +169,30 @@ def _make_container(port, name):
         return False
 
 
-@pytest.mark.skipif(AZURITE is None, reason="Azure's emulator (azurite-blob) is not installed")
+@pytest.mark.timeout(600)
 def test_azure_supports_all_store_operations(tmp_path):
     (port,) = free_ports(1)
-    argv = [AZURITE, "--blobPort", str(port), "--location", tmp_path, "--skipApiVersionCheck", "--silent"]
+    program = node_modules("azurite", AZURITE) / "node_modules/.bin/azurite-blob"
+    argv = [program, "--blobPort", str(port), "--location", tmp_path, "--skipApiVersionCheck", "--silent"]
     process = subprocess.Popen([*argv, "--disableTelemetry"], env=os.environ, stdout=subprocess.DEVNULL)
     try:
         wait_until(lambda: _make_container(port, "records"), "the emulator responds")
-        exercise_store(
-            StoreSettings(
-                bucket="records",
-                api_endpoint="127.0.0.1",
-                api_endpoint_port=port,
-                disable_tls=True,
-                azure_storage_account=ACCOUNT,
-                azure_shared_key=ACCOUNT_KEY,
-            )
+        settings = StoreSettings(
+            bucket="records",
+            api_endpoint="127.0.0.1",
+            api_endpoint_port=port,
+            disable_tls=True,
+            azure_storage_account=ACCOUNT,
+            azure_shared_key=ACCOUNT_KEY,
         )
+        exercise_store(settings)
+        for changes, kind in (
+            ({}, None),
+            ({"azure_shared_key": "a2V5"}, KEYS),
+            ({"bucket": "absent"}, BUCKET),
+        ):
+            fault = asyncio.run(check_bucket(replace(settings, **changes), "probe", b"1"))
+            assert (fault and fault.kind) == kind
     finally:
         process.kill()
         process.wait()
