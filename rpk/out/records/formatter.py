@@ -130,11 +130,12 @@ class _Compiler:
         delimiters = [after[0]]
         if after[-1] in (b"\n", b"\r\n") and after[0] != b"\n" and not self.header:
             delimiters.append(b"\n")  # produce reads such a layout by line
+        checked = "field"
         for delimiter in delimiters:
-            # Searching for one byte as an integer is several times cheaper than a call or a substring search.
-            check = self.name(losses.delimiter_check(field, delimiter))
-            expression = f"({check}(field) if {delimiter[0]} in (field := {expression}) else field)"
-        return expression
+            checked = f"{self.name(losses.delimiter_check(field, delimiter))}({checked})"
+        # Searching for one byte as an integer is several times cheaper than a call or a substring search.
+        is_suspect = " or ".join(f"{delimiter[0]} in field" for delimiter in delimiters)
+        return f"({checked} if (field := {expression}) and ({is_suspect}) else field)"
 
     def _verb(self, verb: Verb) -> tuple[bytes, str]:
         letter, modifier = verb.letter, verb.modifier
@@ -170,9 +171,7 @@ class _Compiler:
         if self.losses is None:
             expression = f"({expression} or b'')"
         else:
-            expression = (
-                f"({expression} or {self.name(self.losses.blanks(self._field_name(letter)))}[{expression}])"
-            )
+            expression = f"((field := {expression}) or {self.name(self.losses.blanks(self._field_name(letter)))}[field])"
         name = modifier.name if modifier else ""
         if name == "hex":
             return f"{self.name(_hex)}({expression})"
