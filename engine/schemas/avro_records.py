@@ -184,8 +184,7 @@ def _json_types(schema: Schema) -> set[str]:
             return {each for branch in schema.schemas for each in _json_types(branch)}
         case "int" | "long":
             kind = time_kind(schema) if is_temporal(schema) else "integer"
-            # A number in a date column may count days from a spreadsheet's epoch instead of 1970.
-            return {kind} if kind == "date" else {kind, "integer"}
+            return {kind, "integer"}
         case "float" | "double":
             return {"number", "non-finite"}
         case "enum":

@@ -32,6 +32,8 @@ _NUMBER = re.compile(
 _FRACTION_OR_THOUSANDS = re.compile(r"[-+−]?[1-9]\d{0,2}[.,]\d{3}")
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _DAY_FIRST = re.compile(rf"(\d\d?)(?:\.(\d\d?)\.|[ -]({'|'.join(_MONTHS)})[ -])(\d{{4}})(?!\d)", re.ASCII)
+_SPREADSHEET_1970 = 25_569
+"""A spreadsheet's number for 1970-01-01. As Avro's count of days, it is in 2040."""
 _EXACT_FLOAT_MAX = 2**53
 _EXPECTED = {
     "integer": "an integer",
@@ -72,6 +74,10 @@ def _typed(text: str, types: Set[str], marks: set[str]) -> str:
     for kind in kinds:
         if time := parse_time(kind, _year_first(bare)):
             return _quoted(time.text(kind))
+    if "date" in types and bare.isdecimal() and int(bare[:20]) >= _SPREADSHEET_1970:
+        raise ValueError(
+            f"may be a spreadsheet's date, which counts from 1900; write it like {EXAMPLES['date']}"
+        )
     if ("number" in types or "integer" in types) and (number := _NUMBER.fullmatch(bare)):
         return _number(number, marks) if "number" in types else _integer(number, marks)
     if "non-finite" in types and bare.lower() in _NON_FINITE:

@@ -174,8 +174,11 @@ def test_avro_types_the_cells():
         typed_row(row | {"sum": "1,500"}, codec.column_types)
     for day in ("31.1.2026", "31-Jan-2026", "20260131", "2026-01-31 00:00:00"):
         assert typed_row({"day": day}, codec.column_types) == b'{"day":"2026-01-31"}'
-    for day in ("46053", "01/02/2026", "2026-01-31 10:00"):
-        with pytest.raises(ValueError, match="is not a date"):
+    assert typed_row({"day": "20484"}, codec.column_types) == b'{"day":20484}'
+    with pytest.raises(ValueError, match="may be a spreadsheet's date"):
+        typed_row({"day": "46053"}, codec.column_types)
+    for day in ("01/02/2026", "2026-01-31 10:00"):
+        with pytest.raises(ValueError, match=r"is not .*a date"):
             typed_row({"day": day}, codec.column_types)
 
 
