@@ -51,11 +51,12 @@ class Migration:
         )
 
     def records(self, at):
-        return sorted(
-            self.rpk(
-                r"topic consume TOPIC -o :end --read-committed -f %p,%o,%d,%k{hex},%v{hex}\n", at=at
-            ).splitlines()
+        layout = r"%p,%o,%d,%k{hex},%v{hex}\n"
+        result = self.invoke(
+            "topic", "consume", self.topic, "-o", ":end", "--read-committed", "-f", layout, "--profile", at
         )
+        assert result.status == 0, result.stderr
+        return sorted(result.stdout.splitlines())
 
     def produce(self, bootstrap, *values, partition=0, key=None):
         producer, results = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True}), []
