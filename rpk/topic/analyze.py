@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from rpk.client.kafka.model import TopicPartition
+    from rpk.client.records.batches import BatchHeader
     from rpk.config.run import Run
     from rpk.out.tables import View
     from rpk.topic.offsets import OffsetRange
@@ -148,11 +149,18 @@ def count(
         for fetched in read_batches(source, {key: each.offsets for key, each in bounds.items()}):
             deadline.check("reading the batches; try a shorter --time-range")
             for batch in fetched:
-                if times_ms is not None and batch.header.max_timestamp not in times_ms:
+                if times_ms is not None and not _overlaps(batch.header, times_ms):
                     continue
                 batches, size = totals[batch.key]
                 totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
     return totals
+
+
+def _overlaps(header: BatchHeader, times_ms: range) -> bool:
+    """Return whether the time from a batch's first record to its newest overlaps the range."""
+    # With LogAppendTime, the broker sets only the maximum, which applies to every record.
+    first_ms = header.max_timestamp if header.timestamp_type else header.first_timestamp
+    return max(first_ms, times_ms.start) <= min(header.max_timestamp, times_ms.stop - 1)
 
 
 def _rates(counted: Iterable[BatchTotals], seconds: float) -> dict[str, float]:

@@ -1,4 +1,5 @@
 import json
+import time
 
 import pytest
 from confluent_kafka import Producer
@@ -52,3 +53,26 @@ def test_section_flags_and_invalid_arguments(invoke, broker):
     assert analyze(invoke, broker, "nosuch").status == 5
     for wrong in ("end", "-1h", "x:y", "end:-1h"):
         assert analyze(invoke, broker, "orders", "-t", wrong).status == 2, wrong
+
+
+@pytest.mark.parametrize(("start_s", "end_s", "count"), [(10, 20, 1), (0, 5, 1), (-10, 0, 0), (31, 40, 0)])
+def test_batch_counts_if_its_timestamps_overlap_the_range(invoke, start_s, end_s, count):
+    first_s = int(time.time()) - 100
+    with KafkaBroker(topics=["spread"]) as broker:
+        producer = Producer(
+            {"bootstrap.servers": broker.bootstrap_servers, "linger.ms": 120_000, "batch.num.messages": 3}
+        )
+        errors = []
+        for later_s in (0, 15, 30):
+            producer.produce(
+                "spread",
+                b"x",
+                partition=0,
+                timestamp=(first_s + later_s) * 1000,
+                on_delivery=lambda error, _record: errors.append(error),
+            )
+        wait_until(lambda: producer.poll(0) or errors, "the batch is acknowledged")
+        producer.close()
+        times = f"{first_s + start_s}:{first_s + end_s}"
+        report = json.loads(analyze(invoke, broker, "spread", "-t", times, "--format", "json").stdout)
+    assert round(report["summary"]["batches_per_second"] * report["seconds"]) == count
