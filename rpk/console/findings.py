@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TypedDict
 
-from rpk.doctor.finding import Finding
+from rpk.cluster.health.finding import Finding
 
 _PARTITION = r"kafka/[\w.-]+/\d+"
 _PARTITION_LIST = re.compile(rf"({_PARTITION}(?:, {_PARTITION}){{3,}})( and \d+ more)?")

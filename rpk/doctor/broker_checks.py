@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.hosts import Hosts
+from rpk.cluster.health.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
+from rpk.cluster.health.cluster_checks import OUTAGE_EFFECTS
+from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.cluster.health.hints import NETWORK_FIX, broker_hint, permanent_loss_hint
 from rpk.config.settings import is_on_this_host, split_address
-from rpk.doctor.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
-from rpk.doctor.cluster_checks import OUTAGE_EFFECTS
-from rpk.doctor.finding import FATAL, WARNING, Finding, finding_of
 from rpk.doctor.probes import REFUSED, TIMEOUTS, Probes, has_timed_out
 
 if TYPE_CHECKING:

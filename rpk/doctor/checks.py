@@ -12,16 +12,16 @@ from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
+from rpk.cluster.health.causes import FAILED_SEED, UNRESPONSIVE, fold
+from rpk.cluster.health.cluster_checks import LEADERLESS, NAMED_MAX, cluster_findings
 from rpk.cluster.health.conditions import query_conditions
+from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.cluster.health.problems import join_names
 from rpk.cluster.health.requests import add_details
 from rpk.cluster.health.views import most_reliable_view
 from rpk.config.settings import Settings, Value, is_on_this_host
 from rpk.doctor import client_side
 from rpk.doctor.broker_checks import BrokerChecks
-from rpk.doctor.causes import FAILED_SEED, UNRESPONSIVE, fold
-from rpk.doctor.cluster_checks import LEADERLESS, NAMED_MAX, cluster_findings
-from rpk.doctor.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.doctor.probes import Probes, probe
 from rpk.doctor.topic_checks import topic_findings
 from rpk.out.errors import RpkError

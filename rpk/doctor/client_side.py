@@ -7,8 +7,8 @@ from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING
 
 from rpk.client.fan_out import fan_out
+from rpk.cluster.health.finding import Finding, finding_of
 from rpk.doctor import listeners, operation_checks, replication_checks, topic_settings
-from rpk.doctor.finding import Finding, finding_of
 from rpk.doctor.group_checks import group_findings
 from rpk.doctor.group_samples import sample_groups
 from rpk.doctor.http_checks import check_proxies, check_registry

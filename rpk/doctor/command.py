@@ -8,11 +8,11 @@ from typing import Annotated
 
 from typer import Option
 
+from rpk.cluster.health.finding import FATAL, Finding, finding_of, ranked, split_not_checked
 from rpk.config.address_sources import ADMIN
 from rpk.config.durations import parse_duration
 from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
-from rpk.doctor.finding import FATAL, Finding, finding_of, ranked, split_not_checked
 from rpk.doctor.history import history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import RpkError, Unhealthy

@@ -12,7 +12,7 @@ from shlex import quote
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.doctor.finding import WARNING, Finding
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.doctor.survey import capped, counted, named, named_partitions, not_checked
 from rpk.doctor.transaction_checks import transaction_kind
 from rpk.group import stalls

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from rpk.client.admin import Json
+    from rpk.cluster.health.finding import Finding
     from rpk.config.run import Run
-    from rpk.doctor.finding import Finding
 
 _CHECK = "earlier problems"
 _FIELDS = ("kind", "area", "severity", "summary", "cause", "fix", "since_ms", "until_ms")

@@ -10,10 +10,10 @@ from rpk.client.fan_out import fan_out
 from rpk.client.http.client import start_deadline
 from rpk.client.http.messages import NoResponse, Request
 from rpk.client.registry import RegistryClient
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.config.address_sources import REGISTRY, overriding
 from rpk.config.endpoints import Endpoint
 from rpk.config.settings import Settings, is_on_this_host
-from rpk.doctor.finding import WARNING, Finding
 from rpk.doctor.survey import error_text, named, not_checked
 from rpk.out.errors import AuthError, ConfigError, RpkError
 

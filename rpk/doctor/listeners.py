@@ -10,8 +10,8 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.connection import Connection
 from rpk.client.kafka.diagnose import advertised_error
+from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.config.settings import is_on_this_host
-from rpk.doctor.finding import FATAL, WARNING, Finding, finding_of
 from rpk.doctor.survey import Configs, counted, describe_configs, error_text, named_brokers
 from rpk.out.errors import RpkError
 

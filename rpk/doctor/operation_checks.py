@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from rpk.doctor.finding import WARNING, Finding
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.doctor.survey import counted, named_brokers, named_partitions
 from rpk.security.rollout import journal
 

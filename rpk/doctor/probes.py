@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.fan_out import THREADS_MAX
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.cluster.health.views import BrokerView, combine, most_reliable_view
-from rpk.doctor.finding import WARNING, Finding
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error, error_name
-from rpk.doctor.finding import FATAL, WARNING, Finding
+from rpk.cluster.health.finding import FATAL, WARNING, Finding
 from rpk.doctor.survey import Configs, counted, integer, named, named_brokers, named_partitions
 
 if TYPE_CHECKING:

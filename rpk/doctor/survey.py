@@ -12,7 +12,7 @@ from rpk.client.fan_out import fan_out
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import by_topic
-from rpk.doctor.finding import NOT_CHECKED, Finding
+from rpk.cluster.health.finding import NOT_CHECKED, Finding
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from rpk.client.kafka.errors import (
     granting_command,
     unknown_topic,
 )
-from rpk.doctor.finding import FATAL, WARNING, Finding, finding_of
+from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.groups import OFFSETS_TOPIC
-from rpk.doctor.finding import WARNING, Finding
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.doctor.survey import Configs, counted, integer, named, named_partitions
 
 if TYPE_CHECKING:

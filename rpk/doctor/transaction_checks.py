@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import LATEST, by_topic
 from rpk.client.kafka.transactions import Transaction
-from rpk.doctor.finding import FATAL, WARNING, Finding
+from rpk.cluster.health.finding import FATAL, WARNING, Finding
 from rpk.doctor.survey import PARTITIONS_MAX, capped, counted, merged, named_partitions
 
 if TYPE_CHECKING:

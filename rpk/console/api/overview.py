@@ -19,6 +19,7 @@ from rpk.client.kafka import client as kafka
 from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.model import LATEST
 from rpk.client.members import call_members, members
+from rpk.cluster.health.finding import split_not_checked
 from rpk.cluster.host_lookup import look_up_hosts
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
@@ -26,7 +27,6 @@ from rpk.console.api.topics import ConfigList, describe_configs, is_internal
 from rpk.console.call import POLL_S, Call, Int32, Params, result_or_raise
 from rpk.console.findings import FindingRow, finding_row
 from rpk.doctor.checks import Clients, diagnose
-from rpk.doctor.finding import split_not_checked
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import AuthError, RpkError
 

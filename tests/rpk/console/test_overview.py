@@ -7,13 +7,13 @@ import pytest
 
 from rpk.client.hosts import Host, Hosts
 from rpk.client.same_cluster import require_same_cluster
+from rpk.cluster.health.finding import WARNING, Finding
 from rpk.config.run import Options, Run
 from rpk.config.settings import Settings, Value
 from rpk.console.api import overview, security, topics
 from rpk.console.call import Call, Params
 from rpk.console.findings import finding_row, without_flags
 from rpk.doctor import checks
-from rpk.doctor.finding import WARNING, Finding
 from rpk.out.errors import RpkError
 from tests.support.data.sample_records import create_topic, produce
 from tests.support.fakes.kafka import FakeBroker

@@ -1,8 +1,8 @@
 """Folding of health findings and conditions under their causes."""
 
-from rpk.doctor.causes import fold
-from rpk.doctor.cluster_checks import cluster_findings
-from rpk.doctor.finding import FATAL, WARNING, Finding
+from rpk.cluster.health.causes import fold
+from rpk.cluster.health.cluster_checks import cluster_findings
+from rpk.cluster.health.finding import FATAL, WARNING, Finding
 
 
 def diagnosis(*conditions, **problems):

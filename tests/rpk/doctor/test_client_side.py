@@ -7,10 +7,10 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from rpk.cluster.health.finding import FATAL, NOT_CHECKED
 from rpk.config.settings import Settings, Value
 from rpk.doctor import client_side, group_samples, transaction_checks
 from rpk.doctor.checks import Clients
-from rpk.doctor.finding import FATAL, NOT_CHECKED
 from rpk.doctor.http_checks import proxy_problem
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.external import apache_kafka

@@ -5,8 +5,8 @@ import pytest
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import Broker, Metadata, Partition, Topic
 from rpk.client.kafka.transactions import Transaction
+from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING
 from rpk.doctor import operation_checks, topic_settings
-from rpk.doctor.finding import FATAL, NOT_CHECKED, WARNING
 from rpk.doctor.group_checks import GroupHistory, GroupMember, GroupSample, Retention, group_findings
 from rpk.doctor.http_checks import registry_findings
 from rpk.doctor.listeners import Probe, listener_findings

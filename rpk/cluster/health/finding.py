@@ -1,4 +1,4 @@
-"""The result type of `rpk doctor`."""
+"""The result type of `rpk doctor` and `rpk cluster health`."""
 
 from __future__ import annotations
 

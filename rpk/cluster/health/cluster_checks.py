@@ -9,7 +9,9 @@ from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health import hints
+from rpk.cluster.health.causes import CUT_OFF, UNRESPONSIVE
 from rpk.cluster.health.conditions import describe_condition, one_per_host, subject_brokers
+from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding
 from rpk.cluster.health.problems import (
     counted,
     describe_slow_disk,
@@ -19,8 +21,6 @@ from rpk.cluster.health.problems import (
 )
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import STALLED_MS
-from rpk.doctor.causes import CUT_OFF, UNRESPONSIVE
-from rpk.doctor.finding import FATAL, NOT_CHECKED, WARNING, Finding
 
 DISK_FREE_MIN = 0.1
 """The fraction of free space below which a disk is reported."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from rpk.doctor.finding import FATAL, NOT_CHECKED, Finding
+from rpk.cluster.health.finding import FATAL, NOT_CHECKED, Finding
 
 UNRESPONSIVE = "unresponsive_broker"
 """The kind of a finding about a broker that is up, but does not serve this host."""
