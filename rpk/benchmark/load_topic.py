@@ -10,7 +10,13 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.kafka.model import LATEST
 from rpk.client.kafka.topics import NewTopic
-from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError
+from rpk.out.errors import (
+    AuthError,
+    OperationFailed,
+    RpkError,
+    TransientError,
+    result_or_raise,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -89,12 +95,7 @@ class LoadTopic:
         """Return the end offset of each partition."""
         with connect(self._run) as client:
             results = client.offsets.list({(self.name, index): LATEST for index in range(self.partitions)})
-        offsets = {}
-        for (_, index), result in results.items():
-            if isinstance(result, RpkError):
-                raise result
-            offsets[index] = result.offset
-        return offsets
+        return {index: result_or_raise(each).offset for (_, index), each in results.items()}
 
     def remove(self) -> None:
         """Delete the topic if this run created it, unless another topic has taken its name since."""

@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from rpk.client.admin import SILENT
 from rpk.client.fan_out import fan_out
 from rpk.config.settings import split_address
-from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError
+from rpk.out.errors import (
+    NotFound,
+    OperationFailed,
+    RpkError,
+    TransientError,
+    results_or_raise,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -53,11 +59,9 @@ def members(client: AdminClient, *, probe_down_brokers: bool = True) -> list[Mem
         for broker in listed
         if broker["node_id"] not in addresses_by_id and (probe_down_brokers or broker.get("is_alive", True))
     }
-    for node_id, probed in fan_out(
-        unknown, lambda node: _probe_address(client, unknown[node], hosts[node], ports)
+    for node_id, probed in results_or_raise(
+        fan_out(unknown, lambda node: _probe_address(client, unknown[node], hosts[node], ports))
     ).items():
-        if isinstance(probed, RpkError):
-            raise probed
         if probed:
             addresses_by_id[node_id] = probed
     return [

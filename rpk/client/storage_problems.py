@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from engine.config.storage_providers import PROVIDERS, S3
 from rpk.out.errors import RpkError
 from rpk.out.sizes import human_size
+from rpk.out.wording import counted, listed, plural
 
 if TYPE_CHECKING:
     from rpk.client.admin import AdminClient, Json
@@ -90,7 +91,7 @@ def describe_problem(problem: Json) -> StorageProblem:
         count = len(problem["partitions"])
         since = f" for up to {problem['waiting_s'] // 60} min" if problem["waiting_s"] >= 60 else ""
         return StorageProblem(
-            f"{waiting} in {count} partition{'s' if count > 1 else ''} pending upload{since}",
+            f"{waiting} in {counted(count, 'partition')} pending upload{since}",
             f"{_named(problem['partitions'])}{f': {reason}' if reason else ''}",
             "the data stays on the brokers' disks until uploads succeed"
             if reason
@@ -163,7 +164,7 @@ def describe_problem(problem: Json) -> StorageProblem:
         records, table = problem["records"], problem["table"]
         outcome = f"the records are in the table {table}" if table else "the records were dropped"
         return StorageProblem(
-            f"{records} record{'s' if records > 1 else ''} of topic {_named(problem['partitions'])} did not match the schema of its Iceberg table",
+            f"{counted(records, 'record')} of topic {_named(problem['partitions'])} did not match the schema of its Iceberg table",
             f"most recent: {reason}",
             f"{outcome}; fix the producer or the schema",
             is_fatal=False,
@@ -193,9 +194,8 @@ def describe_problem(problem: Json) -> StorageProblem:
 
 
 def _brokers(nodes: list[int]) -> str:
-    return f"broker{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}"
+    return f"{plural(len(nodes), 'broker')} {', '.join(map(str, nodes))}"
 
 
 def _named(partitions: list[str]) -> str:
-    more = len(partitions) - NAMED_MAX
-    return ", ".join(partitions[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
+    return listed(partitions, NAMED_MAX)

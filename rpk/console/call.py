@@ -5,12 +5,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Annotated, Any, NamedTuple, TypeVar
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
 from rpk.config.run import Run
 from rpk.out.errors import AuthError, RpkError
+from rpk.out.wording import plural
 
 POLL_S = 4.0
 """Timeout of requests that the page polls. With a broker down, a partial response is better than a late one."""
@@ -21,8 +22,6 @@ Names = Annotated[tuple[Name, ...], msgspec.Meta(max_length=100)]
 Int32 = Annotated[int, msgspec.Meta(ge=0, lt=1 << 31)]
 Offset = Annotated[str, msgspec.Meta(pattern="^[0-9]{1,18}$")]
 """An offset as a string, because JavaScript rounds integers above 2^53."""
-
-T = TypeVar("T")
 
 
 class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -97,13 +96,6 @@ class Plan:
     """Text that the user must type to confirm a change that destroys data."""
 
 
-def result_or_raise(result: T | RpkError) -> T:
-    """Return one item's result from a batch request, or raise its error."""
-    if isinstance(result, RpkError):
-        raise result
-    return result
-
-
 def error_json(error: RpkError) -> Mapping[str, str | None]:
     """Convert an error to the JSON form that the page displays."""
     return {"name": error.name, "message": error.message, "cause": error.cause, "hint": error.hint}
@@ -116,4 +108,4 @@ def as_json_string(number: int | None) -> str | None:
 
 def pluralize(count: int, noun: str) -> str:
     """Return `1 record` or `2,000 records`."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+    return f"{count:,} {plural(count, noun)}"

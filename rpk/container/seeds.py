@@ -16,6 +16,7 @@ from rpk.config.passwords import new_password
 from rpk.config.topic_text import parse_topic
 from rpk.container import node_file
 from rpk.out.errors import RpkError, UsageError
+from rpk.out.wording import counted
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -107,7 +108,7 @@ def check_replicas(source: Source | None, brokers: int) -> None:
     for name, each in source.desired.topics.items() if source else ():
         if (each.replicas or 0) > brokers:
             raise UsageError(
-                f"topic {name} needs {each.replicas} replicas, but the local cluster has {brokers} broker{'' if brokers == 1 else 's'}",
+                f"topic {name} needs {each.replicas} replicas, but the local cluster has {counted(brokers, 'broker')}",
                 hint=f"use fewer replicas, or start a new cluster with -n {each.replicas}",
             )
 

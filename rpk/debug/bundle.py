@@ -23,7 +23,7 @@ from rpk.config.settings import is_on_this_host
 from rpk.config.sizes import parse_size
 from rpk.debug import cluster, host
 from rpk.debug.scrub import Scrubber, without_transform_secrets
-from rpk.out.errors import OperationFailed, RpkError, UsageError
+from rpk.out.errors import OperationFailed, RpkError, UsageError, results_or_raise
 from rpk.out.output import yaml_text
 from rpk.out.tables import Text
 from rpk.system import files, paths
@@ -284,9 +284,7 @@ class _Bundle:
                 self.response(f"admin/{name}.json", shown)
             break
         reports = fan_out(addresses, lambda address: list(cluster.reports(run, address, per_broker=True)))
-        for address, responses in reports.items():
-            if isinstance(responses, RpkError):
-                raise responses
+        for address, responses in results_or_raise(reports).items():
             for name, response in responses:
                 self.response(f"admin/{name}_{_file_name(address)}.json", response)
         return addresses

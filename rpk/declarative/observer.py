@@ -27,7 +27,7 @@ from rpk.declarative.source import ACL_FLAGS, ACL_LISTS
 from rpk.declarative.state import Desired, Observed, Subject, Topic, Transform, User
 from rpk.declarative.subject_names import context_of
 from rpk.declarative.topic_steps import CREATE_ONLY
-from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
+from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, result_or_raise, results_or_raise
 from rpk.wasm.deployed import list_transforms
 
 REQUEST_S = 60.0
@@ -164,8 +164,7 @@ class Observer:
                     configs = topic.error or described[topic.name]
                     if isinstance(configs, NotFound):
                         continue  # deleted meanwhile
-                    if isinstance(configs, RpkError):
-                        raise configs
+                    configs = result_or_raise(configs)
                     values = {each.name: each.value for each in configs if each.value is not None}
                     # The metadata of a partition that is moving lists both its old and its new replicas.
                     factor = values.pop("replication.factor", None)
@@ -275,9 +274,7 @@ class Observer:
                 names.update(each.resource_name for each in response.config_resources)
             for batch in batches(name for name in sorted(names) if self._is_relevant("groups", name)):
                 client.renew(self._run.timeout_s(REQUEST_S))
-                for name, configs in client.configs.describe(GROUP, batch).items():
-                    if isinstance(configs, RpkError):
-                        raise configs
+                for name, configs in results_or_raise(client.configs.describe(GROUP, batch)).items():
                     if own := {
                         each.name: each.value
                         for each in configs

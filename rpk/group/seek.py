@@ -17,7 +17,14 @@ from rpk.config.moments import POSITION_SYNONYMS, parse_time
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
 from rpk.group.lag import position
-from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, UsageError
+from rpk.out.errors import (
+    AuthError,
+    NotFound,
+    OperationFailed,
+    RpkError,
+    UsageError,
+    result_or_raise,
+)
 from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import ADDED, REMOVED, Column
 
@@ -262,22 +269,14 @@ def offsets_by_time(
 
 def offsets_at(client: KafkaClient, keys: list[TopicPartition], timestamp: int) -> dict[TopicPartition, int]:
     """Return the partitions' offsets at a timestamp, EARLIEST or LATEST. Raises the first error."""
-    resolved: dict[TopicPartition, int] = {}
-    for key, item in (client.offsets.list(dict.fromkeys(keys, timestamp)) if keys else {}).items():
-        if isinstance(item, RpkError):
-            raise item
-        resolved[key] = item.offset
-    return resolved
+    listed = client.offsets.list(dict.fromkeys(keys, timestamp)) if keys else {}
+    return {key: result_or_raise(each).offset for key, each in listed.items()}
 
 
 def offsets_of_group(client: KafkaClient, group: str) -> dict[TopicPartition, int]:
     """Return the committed offsets of another group."""
-    resolved: dict[TopicPartition, int] = {}
     client.groups.describe([group])  # so that the client recognizes a share group
-    for key, item in client.groups.offsets(group).items():
-        if isinstance(item, RpkError):
-            raise item
-        resolved[key] = item.offset
+    resolved = {key: result_or_raise(each).offset for key, each in client.groups.offsets(group).items()}
     if not resolved:
         raise NotFound(f"group {group} has no committed offsets")
     return resolved

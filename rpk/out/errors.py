@@ -8,7 +8,11 @@ from __future__ import annotations
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
+    from typing import TypeVar
+
+    K = TypeVar("K")
+    T = TypeVar("T")
 
 
 class RpkError(Exception):
@@ -143,3 +147,15 @@ EXIT_CODES: Sequence[tuple[int, str]] = (
     (143, "terminated (SIGTERM)"),
 )
 """The meaning of each exit status, for `rpk help exit-codes` and rpk-exit-codes(7)."""
+
+
+def result_or_raise(result: T | RpkError) -> T:
+    """Return one item's result from a batch request, or raise its error."""
+    if isinstance(result, RpkError):
+        raise result
+    return result
+
+
+def results_or_raise(results: Mapping[K, T | RpkError]) -> dict[K, T]:
+    """Return the results of a batch request, or raise its first error."""
+    return {key: result_or_raise(each) for key, each in results.items()}

@@ -10,6 +10,7 @@ from typer import Option
 from rpk.config.run import current
 from rpk.out.errors import Unhealthy
 from rpk.out.tables import Column, Table, Text
+from rpk.out.wording import counted
 from rpk.tune.session import Session, TuneFlags, open_session
 
 if TYPE_CHECKING:
@@ -64,7 +65,7 @@ def command(
         noun = "fatal finding" if fatal else "warning"
         first, *others = fatal or bad
         raise Unhealthy(
-            f"{len(others) + 1} {noun}{'s' if others else ''}: {first.finding}",
+            f"{counted(len(others) + 1, noun)}: {first.finding}",
             cause=first.current,
             hint=first.fix,
         )

@@ -9,7 +9,7 @@ from rpk.client.admin import AdminClient, Json
 from rpk.client.connected import Row, clients_of
 from rpk.client.fan_out import fan_out
 from rpk.client.members import Member, members
-from rpk.out.errors import NotFound, RpkError
+from rpk.out.errors import NotFound, RpkError, result_or_raise
 
 OFF, OPTIONAL, REQUIRED, MIXED = "off", "optional", "required", "mixed"
 """The states of TLS or authentication on a listener. MIXED means that a broker's listeners differ."""
@@ -57,9 +57,7 @@ def read_security_state(client: AdminClient) -> tuple[Row, list[Row], list[Row]]
     clients: list[Row] = []
     kafka_login = str(state["kafka_login"])
     for result in fan_out(cluster_members, lambda member: broker_state(client, member, kafka_login)).values():
-        if isinstance(result, RpkError):
-            raise result
-        broker, its_clients = result
+        broker, its_clients = result_or_raise(result)
         brokers.append(broker)
         clients += its_clients
     return state, brokers, clients

@@ -18,7 +18,7 @@ from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.client.records.ranges import read_batches
 from rpk.client.records.raw_records import RawRecord
 from rpk.config.run import Run
-from rpk.out.errors import RpkError
+from rpk.out.errors import result_or_raise
 
 _OPTIONS = ConsumerOptions(read_committed=True, fetch_max_bytes=8 << 20, fetch_max_partition_bytes=2 << 20)
 _CHUNK_RECORDS = 10_000
@@ -87,11 +87,7 @@ def extents(client: KafkaClient, topic: Topic) -> dict[int, Extent]:
 
     def offsets(time: int, *, committed: bool = False) -> Iterator[int]:
         listed = client.offsets.list(dict.fromkeys(keys, time), read_committed=committed)
-        for key in keys:
-            item = listed[key]
-            if isinstance(item, RpkError):
-                raise item
-            yield item.offset
+        return (result_or_raise(listed[key]).offset for key in keys)
 
     # In this order, a transaction that is open at the end offset shows as a stable offset below it.
     starts, ends, stables = (

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_properties import ON_WRITE_TRANSFORM
 from rpk.client.kafka.configs import TOPIC
-from rpk.out.errors import RpkError
+from rpk.out.errors import result_or_raise
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
@@ -25,9 +25,7 @@ class OnWrite(NamedTuple):
 def on_write_transform(client: KafkaClient, topic: str) -> OnWrite | None:
     """Return the topic's on-write transform, or None if its broker reports none. Raises RpkError."""
     described = client.configs.describe(TOPIC, [topic], keys=[ON_WRITE_TRANSFORM])[topic]
-    if isinstance(described, RpkError):
-        raise described
-    for config in described:
+    for config in result_or_raise(described):
         if config.name == ON_WRITE_TRANSFORM and config.value:
             deployment, _, name = config.value.partition(":")
             return OnWrite(name, deployment)

@@ -12,7 +12,7 @@ from rpk.client.kafka.config_changes import pairs
 from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS
 from rpk.config.known_names import topic_settings
 from rpk.config.run import current
-from rpk.out.errors import RpkError
+from rpk.out.errors import RpkError, result_or_raise
 from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import ADDED, Column
 from rpk.topic.selection import without_repeats
@@ -148,9 +148,7 @@ def differences(client: KafkaClient, requested: NewTopic) -> list[dict[str, str]
         from rpk.client.kafka.configs import TOPIC
 
         described = client.configs.describe(TOPIC, [requested.name]).get(requested.name, [])
-        if isinstance(described, RpkError):
-            raise described
-        values = {config.name: config.value for config in described}
+        values = {config.name: config.value for config in result_or_raise(described)}
         for key, value in requested.configs.items():
             if values.get(key) != value:
                 drift.append({"key": key, "wanted": value, "current": str(values.get(key))})

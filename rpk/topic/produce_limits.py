@@ -14,7 +14,7 @@ from engine.model.topic_config import SCHEMA_CHECKS
 from engine.model.topic_name import INTERNAL_TOPICS
 from rpk.client.kafka.configs import TOPIC, Config
 from rpk.client.kafka.topic_permissions import require_permission
-from rpk.out.errors import AuthError, OperationFailed, RpkError
+from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
@@ -29,9 +29,7 @@ _UNLIMITED = (1 << 63) - 1
 def topic_configs(client: KafkaClient, name: str) -> dict[str, Config]:
     """Return the effective configs of a topic. Raises RpkError."""
     described = client.configs.describe(TOPIC, [name])[name]
-    if isinstance(described, RpkError):
-        raise described
-    return {config.name: config for config in described}
+    return {config.name: config for config in result_or_raise(described)}
 
 
 def batch_bytes(records: Sequence[OutgoingRecord], codec: str) -> int:

@@ -14,7 +14,7 @@ from rpk.config.lists import comma_separated
 from rpk.config.moments import parse_time_prefix
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
-from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
+from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError, result_or_raise
 from rpk.out.output import ITEM_FIELDS, ItemResult, results_table
 from rpk.out.tables import ADDED, REMOVED, Column
 from rpk.topic.offsets import Position, parse_offset_range
@@ -205,12 +205,9 @@ def resolve(client: KafkaClient, keys: list[TopicPartition], position: Position)
         return dict.fromkeys(keys, -1)
     if position.kind == "offset":
         return dict.fromkeys(keys, position.number)
-    resolved: dict[TopicPartition, int] = {}
-    for key, result in client.offsets.list(dict.fromkeys(keys, position.number)).items():
-        if isinstance(result, RpkError):
-            raise result
-        resolved[key] = result.offset  # -1: no record is newer, so all are deleted
-    return resolved
+    listed = client.offsets.list(dict.fromkeys(keys, position.number))
+    # An offset of -1 means that no record is newer, so all are deleted.
+    return {key: result_or_raise(each).offset for key, each in listed.items()}
 
 
 def numbers(texts: list[str]) -> list[int]:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import ClassVar, Generic, Self, TypeVar
 
+from rpk.out.wording import counted
 from rpk.tune.facts.files import FileText
 from rpk.tune.irq.masks import format_mask, parse_mask
 
@@ -141,7 +142,7 @@ class WriteFile(PathChange[FileText | None]):
         if other is not None and other.text.split() != value.text.split():
             return _difference(value.text, other.text)
         lines = value.text.count("\n")
-        return f"{lines} line{'' if lines == 1 else 's'}, mode {value.mode:04o}"
+        return f"{counted(lines, 'line')}, mode {value.mode:04o}"
 
 
 def _difference(text: str, other: str) -> str:

@@ -21,7 +21,7 @@ from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
 from rpk.client.records.raw_records import RawRecord, raw_records
-from rpk.out.errors import OperationFailed, RpkError, TransientError
+from rpk.out.errors import OperationFailed, RpkError, TransientError, result_or_raise
 
 if TYPE_CHECKING:
     from rpk.client.kafka.protocol import Message
@@ -114,12 +114,7 @@ class BatchConsumer:
         listed = self._client.offsets.list(
             dict.fromkeys(partitions, timestamp_ms), read_committed=self._options.read_committed
         )
-        offsets = {}
-        for key, item in listed.items():
-            if isinstance(item, RpkError):
-                raise item
-            offsets[key] = item.offset
-        return offsets
+        return {key: result_or_raise(each).offset for key, each in listed.items()}
 
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Replace the assignment with these partitions and start offsets."""

@@ -15,7 +15,7 @@ from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records.consumer import Message, RecordConsumer, records_deleted
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
 from rpk.config.run import Run
-from rpk.out.errors import OperationFailed, RpkError, TransientError
+from rpk.out.errors import OperationFailed, RpkError, TransientError, result_or_raise
 
 SESSION_TIMEOUT_S = 45.0
 POLL_INTERVAL_S = 300.0
@@ -180,9 +180,7 @@ class GroupConsumer(RecordConsumer):
         """Compare with the high watermark: a read-committed consumer lists only the last stable offset."""
         with connect(self._run) as client:
             end = client.offsets.list({key: LATEST})[key]
-        if isinstance(end, RpkError):
-            raise end
-        return offset > end.offset
+        return offset > result_or_raise(end).offset
 
     def _out_of_range(self, key: TopicPartition, offset: int) -> None:
         """Fail the next fetch, so that the records before the gap are delivered and committed first."""

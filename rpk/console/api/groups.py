@@ -24,14 +24,13 @@ from rpk.console.call import (
     Step,
     as_json_string,
     pluralize,
-    result_or_raise,
 )
 from rpk.console.findings import without_flags
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position
 from rpk.group.offset_delete import predict_errors
 from rpk.group.seek import check_empty, offsets_at, offsets_by_time, out_of_range, timestamp_of
-from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
+from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError, result_or_raise
 
 SAMPLING_S = 6.0
 GroupId = Annotated[str, msgspec.Meta(max_length=4096)]

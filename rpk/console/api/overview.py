@@ -24,11 +24,11 @@ from rpk.cluster.host_lookup import look_up_hosts
 from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.console.api.topics import ConfigList, describe_configs, is_internal
-from rpk.console.call import POLL_S, Call, Int32, Params, result_or_raise
+from rpk.console.call import POLL_S, Call, Int32, Params
 from rpk.console.findings import FindingRow, finding_row
 from rpk.doctor.checks import Clients, diagnose
 from rpk.doctor.local_cluster import find_local_cluster
-from rpk.out.errors import AuthError, RpkError
+from rpk.out.errors import AuthError, RpkError, result_or_raise
 
 PROBE_S = 2
 _TIMEOUT_ERRORS = ("TIMED_OUT", "DIAL_TIMED_OUT")

@@ -14,8 +14,8 @@ from rpk.client.registry_acls import REGISTRY, SUBJECT, is_registry_acl
 from rpk.client.users import Users
 from rpk.config.passwords import new_password
 from rpk.console.api.overview import probe_registry
-from rpk.console.call import Call, Json, Name, Params, Plan, Step, pluralize, result_or_raise
-from rpk.out.errors import NotFound, OperationFailed, UsageError
+from rpk.console.call import Call, Json, Name, Params, Plan, Step, pluralize
+from rpk.out.errors import NotFound, OperationFailed, UsageError, result_or_raise
 from rpk.security.acl_explanation import explanation
 from rpk.security.acl_selection import label, principal_text
 from rpk.security.acl_subsystems import Subsystems

@@ -28,9 +28,9 @@ from rpk.console.call import (
     Plan,
     Step,
     pluralize,
-    result_or_raise,
 )
-from rpk.out.errors import AuthError, OperationFailed, RpkError
+from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
+from rpk.out.wording import listed
 from rpk.topic.trim_prefix import missing_response
 from rpk.wasm.deployed import list_transforms
 
@@ -247,9 +247,11 @@ def _reader_warnings(call: Call, topic: str) -> list[str]:
         names = groups.reading(call, topic)
     except RpkError as error:
         return [f"The consumer groups of {topic} could not be listed: {error.message}."]
-    more = f" and {len(names) - GROUPS_NAMED_MAX:,} more" if len(names) > GROUPS_NAMED_MAX else ""
-    listed = ", ".join(names[:GROUPS_NAMED_MAX]) + more
-    return [f"It is read by {pluralize(len(names), 'consumer group')}: {listed}."] if names else []
+    return (
+        [f"It is read by {pluralize(len(names), 'consumer group')}: {listed(names, GROUPS_NAMED_MAX)}."]
+        if names
+        else []
+    )
 
 
 def empty(call: Call, params: TopicParams) -> Plan:

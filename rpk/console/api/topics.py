@@ -12,9 +12,9 @@ from rpk.client.kafka.configs import TOPIC, Config
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic, TopicPartition
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.finding import FATAL, WARNING, Finding
-from rpk.console.call import POLL_S, Call, Name, Names, Params, as_json_string, result_or_raise
+from rpk.console.call import POLL_S, Call, Name, Names, Params, as_json_string
 from rpk.console.findings import FindingRow, finding_row
-from rpk.out.errors import RpkError
+from rpk.out.errors import RpkError, result_or_raise
 from rpk.topic.describe_storage import tiered
 
 

@@ -16,7 +16,7 @@ from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.config.run import Run
 from rpk.config.settings import Sasl, Settings, Tls, Value
-from rpk.out.errors import AuthError, OperationFailed, RpkError
+from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
 from rpk.security.rollout.journal import Journal
 from rpk.system.python import module_command
 
@@ -100,12 +100,7 @@ class RolloutClients:
 
     def on_all(self, call: Callable[[int], V]) -> list[V]:
         """Call `call` concurrently with each broker's id. Once all have ended, raise the first error, if any."""
-        results = []
-        for result in fan_out(self.nodes, call).values():
-            if isinstance(result, RpkError):
-                raise result
-            results.append(result)
-        return results
+        return [result_or_raise(each) for each in fan_out(self.nodes, call).values()]
 
     def cluster(self, extra_addresses: Sequence[str] = ()) -> AdminClient:
         """Return an Admin API client for cluster-wide requests. `extra_addresses`: addresses that the journal may lack."""

@@ -7,6 +7,7 @@ from functools import partial
 from itertools import groupby
 
 from rpk.client.fan_out import fan_out
+from rpk.out.wording import and_more
 from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.certificates import (
     AcceptRpcTls,
@@ -77,7 +78,7 @@ def apply_steps(
         if left[0].rejects_insecure_clients and not is_checked:
             check_unmigrated()
             is_checked = True
-        report(f"step {number} of {len(stages)}: {left[0].description(access)}{_others(left)}")
+        report(f"step {number} of {len(stages)}: {left[0].description(access)}{and_more(left)}")
         journal.begin({step.name: step.before(access) for step in left if journal.before(step.name) is None})
         _run(
             left,
@@ -91,10 +92,6 @@ def apply_steps(
 def _stages(steps: list[Step]) -> list[list[Step]]:
     """Group the steps that differ only in their broker."""
     return [list(stage) for _, stage in groupby(steps, type)]
-
-
-def _others(stage: list[Step]) -> str:
-    return f" (and {len(stage) - 1} more)" if len(stage) > 1 else ""
 
 
 def _run(stage: list[Step], action: Callable[[Step], None], record: Callable[..., None]) -> None:
@@ -126,7 +123,7 @@ def roll_back(
             check_migrated()
             is_checked = True
         if stage in reported:
-            description = stage[-1].undo_description(access) + _others(stage)
+            description = stage[-1].undo_description(access) + and_more(stage)
             report(f"step {reported.index(stage) + 1} of {len(reported)}: {description}")
         journal.mark(*(step.name for step in stage), done=False)
         _run(stage, lambda step: step.undo(access, journal.before(step.name) or {}), journal.forget)

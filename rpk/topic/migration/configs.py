@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from rpk.client.kafka.configs import SET, TOPIC, Change
-from rpk.out.errors import OperationFailed, RpkError
+from rpk.out.errors import OperationFailed, results_or_raise
 from rpk.out.wording import listed
 from rpk.topic import copy_configs
 
@@ -125,12 +125,8 @@ def reconcile(
 
 
 def _describe(client: KafkaClient, names: Sequence[str]) -> dict[str, Configs]:
-    described: dict[str, Configs] = {}
-    for topic, configs in (client.configs.describe(TOPIC, names) if names else {}).items():
-        if isinstance(configs, RpkError):
-            raise configs
-        described[topic] = {each.name: each for each in configs}
-    return described
+    described = results_or_raise(client.configs.describe(TOPIC, names) if names else {})
+    return {topic: {each.name: each for each in configs} for topic, configs in described.items()}
 
 
 def check_losses(found: Iterable[Difference]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.out.errors import RpkError
+from rpk.out.errors import result_or_raise, results_or_raise
 from rpk.topic.migration.importer import raise_first
 
 if TYPE_CHECKING:
@@ -35,15 +35,10 @@ def read_groups(client: KafkaClient, topics: Collection[str]) -> Groups:
     described = client.groups.describe([each.name for each in listed if each.protocol_type != "share"])
     raise_first(each.error for each in described)
     offsets: dict[str, dict[TopicPartition, Committed]] = {}
-    for name, committed in client.groups.offsets_of(described).items():
-        if isinstance(committed, RpkError):
-            raise committed
-        for key, each in committed.items():
-            if key[0] in topics:
-                if isinstance(each, RpkError):
-                    raise each
-                if each.offset >= 0:
-                    offsets.setdefault(name, {})[key] = each
+    for name, committed in results_or_raise(client.groups.offsets_of(described)).items():
+        for key, result in committed.items():
+            if key[0] in topics and (each := result_or_raise(result)).offset >= 0:
+                offsets.setdefault(name, {})[key] = each
     reading = {
         group.name
         for group in described

@@ -12,7 +12,7 @@ from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.kafka.model import EARLIEST, LATEST
-from rpk.out.errors import OperationFailed, RpkError, UsageError
+from rpk.out.errors import OperationFailed, RpkError, UsageError, results_or_raise
 from rpk.topic.copy_destination import Destination
 from rpk.topic.copy_reader import Extent
 from rpk.topic.produce_limits import topic_configs
@@ -40,11 +40,9 @@ def belongs_to_brokers(topic: Topic) -> bool:
 def import_sources(client: KafkaClient, names: Sequence[str]) -> dict[str, str]:
     """Return the `import.source` of those topics that are being imported. Raises RpkError."""
     sources: dict[str, str] = {}
-    for name, configs in (
+    for name, configs in results_or_raise(
         client.configs.describe(TOPIC, names, keys=[IMPORT_SOURCE]) if names else {}
     ).items():
-        if isinstance(configs, RpkError):
-            raise configs
         sources.update((name, each.value) for each in configs if each.name == IMPORT_SOURCE and each.value)
     return sources
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from rpk.out.wording import and_more
 from rpk.tune.checks.row import Row, boolean
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.irq.irqbalance_file import banned
@@ -55,11 +56,10 @@ def _settings(
     current = None
     if wrong:
         _, owner, attribute = wrong[0].path.rsplit("/", 2)
-        more = f" (and {len(wrong) - 1} more)" if len(wrong) > 1 else ""
         subject = (
             f"IRQ {owner}: affinity mask" if attribute == "smp_affinity" else f"{nic} {owner}: {attribute}"
         )
-        current = f"{subject} is {wrong[0].current}, expected {wrong[0].desired}{more}"
+        current = f"{subject} is {wrong[0].current}, expected {wrong[0].desired}{and_more(wrong)}"
     return boolean(
         name,
         condition,
