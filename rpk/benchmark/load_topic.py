@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from typing import TYPE_CHECKING
 
@@ -17,6 +16,7 @@ from rpk.out.errors import (
     TransientError,
     result_or_raise,
 )
+from rpk.system.polling import Polling
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -67,29 +67,27 @@ class LoadTopic:
 
     def wait_for_leaders(self, stopped: Callable[[], bool]) -> None:
         """Wait until every partition has a leader and, if the plan asks for it, leaders are spread evenly."""
-        deadline_s = time.monotonic() + self._run.timeout_s(_LEADERS_S)
         with connect(self._run) as client, self._run.waiting(f"the leaders of topic {self.name}"):
-            while not stopped():
+            for _ in Polling(self._run.timeout_s(_LEADERS_S), _RETRY_S):
                 client.renew(self._run.timeout_s())
                 topic = client.metadata([self.name]).topic(self.name)
                 if topic is not None and isinstance(topic.error, AuthError):
                     raise topic.error
                 leaders = _leader_counts(topic)
-                if leaders and (not self._plan.wait_balanced or max(leaders) - min(leaders) <= 1):
+                if stopped() or (
+                    leaders and (not self._plan.wait_balanced or max(leaders) - min(leaders) <= 1)
+                ):
                     return
-                if time.monotonic() > deadline_s:
-                    if not leaders:
-                        raise TransientError(
-                            f"topic {self.name} has partitions without a leader",
-                            hint="check for down brokers with rpk cluster health",
-                            name="LEADER_NOT_AVAILABLE",
-                        )
-                    self._run.out.warning(
-                        f"brokers lead between {min(leaders)} and {max(leaders)} partitions of topic "
-                        f"{self.name}, so the load is uneven"
-                    )
-                    return
-                time.sleep(_RETRY_S)
+        if not leaders:
+            raise TransientError(
+                f"topic {self.name} has partitions without a leader",
+                hint="check for down brokers with rpk cluster health",
+                name="LEADER_NOT_AVAILABLE",
+            )
+        self._run.out.warning(
+            f"brokers lead between {min(leaders)} and {max(leaders)} partitions of topic "
+            f"{self.name}, so the load is uneven"
+        )
 
     def end_offsets(self) -> dict[int, int]:
         """Return the end offset of each partition."""

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-import time
 from typing import TYPE_CHECKING
 
 from rpk.client import admin
 from rpk.client.hosts import id_ranges
 from rpk.cluster.partitions import move_progress
 from rpk.out.errors import NotFound, OperationFailed, TransientError
+from rpk.system.polling import Polling
 
 if TYPE_CHECKING:
     from rpk.client.admin import AdminClient, Json
@@ -53,22 +53,21 @@ def wait_until_removed(
     Raises TransientError after `limit_s`, or --timeout if that is 0, or after `stalled_s` without progress. `follow` is the
     command that the error recommends.
     """
-    begin = time.monotonic()
+    polling = Polling(limit_s or math.inf, pause_s, lambda: not limit_s and run.is_out_of_time(pause_s))
     with move_progress.showing_progress(run, f"moving replicas off {target.name}") as progress:
-        while True:
+        for _ in polling:
             with admin.connect(run) as client:
                 status = decommission_status(client, target)
             if status["finished"]:
                 return
             progress.update(status.get("partitions") or (), status.get("replicas_left", 0))
-            is_late = time.monotonic() - begin + pause_s > limit_s if limit_s else run.is_out_of_time(pause_s)
-            if is_late or progress.idle_s > stalled_s:
-                progress.explain()
-                raise TransientError(
-                    f"{target.name} is still being decommissioned",
-                    hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",
-                )
-            time.sleep(pause_s)
+            if progress.idle_s > stalled_s:
+                break
+        progress.explain()
+        raise TransientError(
+            f"{target.name} is still being decommissioned",
+            hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",
+        )
 
 
 def _require_removed(client: AdminClient, target: Target) -> None:

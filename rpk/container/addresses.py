@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import random
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Any
@@ -13,6 +12,7 @@ from rpk.config.lists import comma_separated
 from rpk.container.cluster import Ports
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.system.platform import is_locked_by_another
+from rpk.system.polling import wait_until
 from rpk.system.ports import check_free
 
 HOST = "127.0.0.1"
@@ -35,9 +35,7 @@ def port_lock() -> Iterator[None]:
     After 30 s, or if the lock cannot be created, continue without it.
     """
     with ExitStack() as held:
-        deadline_s = time.monotonic() + LOCK_WAIT_S
-        while is_locked_by_another(LOCK_NAME, held) and time.monotonic() < deadline_s:
-            time.sleep(0.02)
+        wait_until(lambda: not is_locked_by_another(LOCK_NAME, held), LOCK_WAIT_S, 0.02)
         yield
 
 

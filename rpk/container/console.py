@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
@@ -23,6 +22,7 @@ from rpk.container.brokers import brokers, with_bytecode_cache
 from rpk.container.cluster import Cluster
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.system import files, process
+from rpk.system.polling import Polling
 from rpk.system.python import module_command
 
 START_S = 60.0
@@ -134,17 +134,16 @@ def _variables(cluster: Cluster, login: Settings) -> dict[str, str]:
 
 
 def _await_link(identity: process.Identity, log: str) -> str:
-    deadline_s = time.monotonic() + START_S
-    while True:
+    for _ in Polling(START_S, POLL_S):
         is_running = process.is_running(identity)
         lines = (files.read_text(log) or "").split("\n")[:-1]
         printed: dict[str, str] = next((json.loads(line) for line in lines if line.startswith("{")), {})
         if "url" in printed:
             return str(printed["url"])
-        if not is_running or time.monotonic() > deadline_s:
-            raise OperationFailed(
-                "the cluster is running, but the console did not start",
-                cause=printed.get("message"),
-                hint=f"see {log}; --console-port selects another port",
-            )
-        time.sleep(POLL_S)
+        if not is_running:
+            break
+    raise OperationFailed(
+        "the cluster is running, but the console did not start",
+        cause=printed.get("message"),
+        hint=f"see {log}; --console-port selects another port",
+    )

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import shutil
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
@@ -22,6 +21,7 @@ from rpk.container.addresses import HOST
 from rpk.container.cluster import DEFAULT_NAME, Cluster
 from rpk.out.errors import TransientError
 from rpk.system import files, paths
+from rpk.system.polling import Polling
 
 LOCK_TIMEOUT_S = 30.0
 
@@ -208,21 +208,19 @@ def _editing(environment: Mapping[str, str]) -> Iterator[RpkYaml]:
     except OSError as error:
         raise files.refused("write", directory, error) from error
     try:
-        deadline = time.monotonic() + LOCK_TIMEOUT_S
-        while True:
+        for _ in Polling(LOCK_TIMEOUT_S, 0.02):
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
-                if time.monotonic() > deadline:
-                    raise TransientError(
-                        f"another rpk process is changing the profiles in {directory}",
-                        hint="wait for it to finish, then retry",
-                    ) from None
-                time.sleep(0.02)
                 continue
             except OSError:
                 """NFS cannot lock a directory; the file is still replaced atomically."""
             break
+        else:
+            raise TransientError(
+                f"another rpk process is changing the profiles in {directory}",
+                hint="wait for it to finish, then retry",
+            )
         yield load(environment)
     finally:
         os.close(descriptor)

@@ -22,6 +22,7 @@ from rpk.declarative.steps import CREATE, UPDATE, Plan, Refusal, Step
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.security.acl_questions import allows_without_acls
 from rpk.system import files, paths
+from rpk.system.polling import Polling
 
 SETTLE_S, SETTLE_POLL_S = 20.0, 0.5
 """How long and how often to poll after an apply. Brokers apply a change shortly after the controller
@@ -248,16 +249,16 @@ class Session:
 
     def _finished_concurrently(self, conflicts: Sequence[Step], later: Sequence[Step]) -> list[Step]:
         """Wait up to `CONFLICT_S` for the objects of `conflicts` to match, and return all finished steps."""
-        deadline_s, expected = time.monotonic() + CONFLICT_S, set(map(_identity, conflicts))
-        while True:
+        expected = set(map(_identity, conflicts))
+        for _ in Polling(CONFLICT_S, SETTLE_POLL_S):
             try:
                 finished = self._finished([*conflicts, *later])
             except RpkError as error:
                 self._run.debug(error.message)
                 return []  # the conflicts are reported as failures
-            if expected <= set(map(_identity, finished)) or time.monotonic() >= deadline_s:
-                return finished
-            time.sleep(SETTLE_POLL_S)
+            if expected <= set(map(_identity, finished)):
+                break
+        return finished
 
     def _observe(self, kinds: set[str] | None = None) -> Observer:
         source, desired = self._source, self._source.desired

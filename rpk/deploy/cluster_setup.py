@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import copy
 import subprocess
-import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -12,7 +11,9 @@ from typing import Any, TypeVar
 from engine.security.authority import CertifiedKey
 from rpk.client import admin
 from rpk.client.admin import AdminClient
+from rpk.client.deadline import Deadline
 from rpk.client.members import reachable_hosts
+from rpk.client.retries import retry
 from rpk.config.endpoints import join_host_port
 from rpk.config.keys import KEYS
 from rpk.config.run import Run
@@ -26,6 +27,7 @@ from rpk.security.rollout.access import RolloutClients, with_values
 from rpk.security.rollout.certificates import save_authority
 from rpk.security.rollout.logins import adopt_initial_authentication
 from rpk.security.rotate_password import rotate
+from rpk.system.polling import wait_until
 from rpk.system.program import program
 
 T = TypeVar("T")
@@ -232,12 +234,8 @@ class ClusterSetup:
         for broker in self._admin().brokers.all():
             if broker["node_id"] in node_ids and broker["membership_status"] == "active":
                 self._admin().brokers.decommission(broker["node_id"])
-        deadline_s = time.monotonic() + DECOMMISSION_S
-        while (
-            left := [node for node in node_ids if not self._is_removed(node)]
-        ) and time.monotonic() < deadline_s:
-            time.sleep(POLL_S)
-        return left
+        wait_until(lambda: all(map(self._is_removed, node_ids)), DECOMMISSION_S, POLL_S)
+        return [node for node in node_ids if not self._is_removed(node)]
 
     def _is_removed(self, node_id: int) -> bool:
         try:
@@ -332,11 +330,9 @@ def _tls_values(ca_file: str) -> dict[str, str]:
 
 def _retry(attempt: Callable[[], T], expected: tuple[type[RpkError], ...]) -> T:
     """Repeat `attempt` for up to `SETTLE_S` while it raises an error that a starting cluster is expected to cause."""
-    deadline_s = time.monotonic() + SETTLE_S
-    while True:
-        try:
-            return attempt()
-        except expected:
-            if time.monotonic() >= deadline_s:
-                raise
-        time.sleep(POLL_S)
+    return retry(
+        attempt,
+        "waiting for the cluster",
+        Deadline(SETTLE_S),
+        should_retry=lambda error: isinstance(error, expected),
+    )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Annotated, TypeAlias
@@ -19,6 +18,7 @@ from rpk.config.run import Run
 from rpk.deploy import inventory, servers
 from rpk.deploy.servers import Server, run_on_all
 from rpk.out.errors import NotFound, RpkError, Unhealthy
+from rpk.system.polling import Polling
 from rpk.system.remote import Local, Remote, remotes
 
 Hosts: TypeAlias = Annotated[
@@ -111,8 +111,7 @@ def restart_command(program: str) -> str:
 
 def wait_healthy(run: Run, expected: int, limit_s: float) -> Json:
     """Wait until the cluster is healthy and return its overview; raise Unhealthy on timeout."""
-    deadline_s = time.monotonic() + limit_s
-    while True:
+    for _ in Polling(limit_s, POLL_S, run.is_out_of_time):
         try:
             overview = fetch_overview(run, expected)
             if overview["is_healthy"]:
@@ -120,6 +119,4 @@ def wait_healthy(run: Run, expected: int, limit_s: float) -> Json:
             reasons, hint = describe_reasons(overview), main_hint(overview)
         except RpkError as error:
             reasons, hint = error.message, error.hint
-        if time.monotonic() >= deadline_s or run.is_out_of_time():
-            raise Unhealthy("the cluster is not healthy", cause=reasons, hint=hint)
-        time.sleep(POLL_S)
+    raise Unhealthy("the cluster is not healthy", cause=reasons, hint=hint)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import Annotated
 
@@ -16,6 +15,7 @@ from rpk.out.tables import ADDED, UNCHANGED, Column, Table, Text
 from rpk.security.rollout import begin, clients, journal, recovery
 from rpk.security.rollout.access import RolloutClients
 from rpk.security.rollout.plan import apply_steps, steps_of
+from rpk.system.polling import Polling
 
 EXAMPLES = (
     ("rpk security enable --dry-run", "list the steps and how each is reverted"),
@@ -145,18 +145,15 @@ def _wait(
     list_clients: Callable[[], list[dict[str, object]]], wait_s: float, run: Run
 ) -> list[dict[str, object]]:
     """Poll for clients until none is active or `wait_s` has passed, and return the last result."""
-    deadline = time.monotonic() + wait_s
-    is_announced = False
-    while True:
+    for attempt, _ in enumerate(Polling(wait_s, POLL_S)):
         unmigrated = list_clients()
-        if time.monotonic() >= deadline or not any(clients.is_active(each) for each in unmigrated):
-            return unmigrated
-        if not is_announced:
+        if not any(clients.is_active(each) for each in unmigrated):
+            break
+        if wait_s and not attempt:
             run.out.notice(
                 "waiting for clients to use TLS and authentication; rpk security status lists them"
             )
-            is_announced = True
-        time.sleep(min(POLL_S, max(deadline - time.monotonic(), 0)))
+    return unmigrated
 
 
 def _report(run: Run, access: RolloutClients, done: int) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
 from typing import Annotated
 
 from typer import Argument
@@ -14,6 +13,7 @@ from rpk.config.run import Run, current
 from rpk.out.errors import ConfigError, TransientError, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.system import files, paths
+from rpk.system.polling import wait_until
 
 EXAMPLES = (
     ("sudo rpk security reset-admin", "on a broker's host: print a new password for admin"),
@@ -49,10 +49,8 @@ def command(
     password = new_password()
     path = os.path.join(directory, FILE)
     files.write_for_owner(path, _request(user, password))
-    deadline = time.monotonic() + run.timeout_s(WAIT_S)
     with run.waiting("the broker"):
-        while os.path.exists(path) and time.monotonic() < deadline:
-            time.sleep(POLL_S)
+        wait_until(lambda: not os.path.exists(path), run.timeout_s(WAIT_S), POLL_S)
     if files.remove(path):
         raise TransientError(
             "the broker did not apply the new password; the old one is still valid",

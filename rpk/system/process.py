@@ -9,11 +9,11 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-import time
 from collections.abc import Mapping, Sequence
 
 from rpk.out.errors import OperationFailed
 from rpk.system.platform import IS_MACOS
+from rpk.system.polling import Polling
 
 POLL_S = 0.01
 
@@ -125,15 +125,12 @@ def send_signal(identity: Identity, number: int) -> bool:
 
 def wait_for_exit(identity: Identity, timeout_s: float) -> bool:
     """Wait for the process to exit. Return False if it is still running after `timeout_s`."""
-    deadline_s = time.monotonic() + timeout_s
-    while True:
+    for _ in Polling(timeout_s, POLL_S):
         with contextlib.suppress(ChildProcessError):
             os.waitpid(identity.pid, os.WNOHANG)  # reap it if it is ours
         if not is_running(identity):
             return True
-        if time.monotonic() >= deadline_s:
-            return False
-        time.sleep(POLL_S)
+    return False
 
 
 def terminate(identity: Identity, *, grace_s: float) -> bool:

@@ -10,6 +10,7 @@ from rpk.config.config_values import property_value
 from rpk.config.keys import suggestion
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.out.tables import ADDED, REMOVED, Column, Table, Text
+from rpk.system.polling import wait_until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
@@ -129,15 +130,11 @@ def apply_and_report(
 
 def _check_bucket_access(run: Run, client: AdminClient, version: int) -> None:
     """Warn about problems that block access to object storage after a change."""
-    import time
-
     from rpk.client.storage_problems import describe_problem, storage_problems
 
-    until_s = time.monotonic() + CONFIG_WAIT_S
-    while time.monotonic() < until_s and any(
-        row["config_version"] < version for row in client.config.status()
-    ):
-        time.sleep(0.1)
+    wait_until(
+        lambda: all(row["config_version"] >= version for row in client.config.status()), CONFIG_WAIT_S, 0.1
+    )
     for problem in map(describe_problem, storage_problems(client)):
         if problem.is_fatal:
             run.out.warning(f"{problem}; {problem.fix}")

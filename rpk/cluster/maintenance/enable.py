@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Annotated
 
 from typer import Option
@@ -13,6 +12,7 @@ from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, Target, find_host
 from rpk.config.run import Run, current
 from rpk.out.errors import TransientError
 from rpk.out.output import DONE_FIELDS
+from rpk.system.polling import Polling
 
 EXAMPLES = (
     ("rpk cluster maintenance enable 1", "before maintenance work on the host"),
@@ -45,8 +45,8 @@ def command(
 
 def _wait_until_drained(run: Run, target: Target) -> None:
     """Raise TransientError at --timeout or, without one, after `STALLED_S` without progress."""
-    seen, progressed_s = set(), time.monotonic()
-    while True:
+    seen, polling = set(), Polling(run.timeout_s(STALLED_S), POLL_S, run.is_out_of_time)
+    for _ in polling:
         with admin.connect(run) as client:
             status = host_status([each for each in client.brokers.all() if each["node_id"] in target.nodes])
         if status.get("finished"):
@@ -55,11 +55,9 @@ def _wait_until_drained(run: Run, target: Target) -> None:
             left := (status.get("partitions"), status.get("eligible"), status.get("transferring"))
         ) not in seen:
             seen.add(left)
-            progressed_s = time.monotonic()
-        if run.is_out_of_time() or time.monotonic() - progressed_s > run.timeout_s(STALLED_S):
-            raise TransientError(
-                f"{target.name} is in maintenance mode, but still leads partitions",
-                hint="check progress with rpk cluster maintenance status",
-                name="TIMED_OUT",
-            )
-        time.sleep(POLL_S)
+            polling.restart()
+    raise TransientError(
+        f"{target.name} is in maintenance mode, but still leads partitions",
+        hint="check progress with rpk cluster maintenance status",
+        name="TIMED_OUT",
+    )

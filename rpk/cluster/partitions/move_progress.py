@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -12,6 +13,7 @@ from rpk.cluster.partitions.blockers import query_blockers
 from rpk.config.run import Run
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
+from rpk.system.polling import Polling
 
 if TYPE_CHECKING:
     from rpk.client.admin_api.responses import Move, PartitionKey
@@ -103,12 +105,12 @@ def wait(run: Run, targets: Mapping[PartitionKey, Sequence[int]]) -> dict[Partit
     """Wait until each partition is on its target brokers, or until `--timeout`. Return the errors of the
     unfinished ones.
     """
-    deadline_s = None if run.options.timeout is None else time.monotonic() + run.timeout_s()
+    polling = Polling(math.inf if run.options.timeout is None else run.timeout_s(), POLL_S)
     listed_s = dict.fromkeys(targets, time.monotonic())
     errors: dict[PartitionKey, RpkError] = {}
     moving: set[PartitionKey] = set()
     with showing_progress(run, "moving partitions") as progress:
-        while listed_s:
+        for _ in polling if listed_s else ():
             with admin.connect(run) as client:
                 # Read the replicas before the moves, because they list the target brokers as soon as a move starts.
                 replicas = {
@@ -130,9 +132,7 @@ def wait(run: Run, targets: Mapping[PartitionKey, Sequence[int]]) -> dict[Partit
                         f"the move was canceled or replaced; the replicas are on {replicas[key]}",
                         name="CANCELED",
                     )
-            if deadline_s is not None and time.monotonic() + POLL_S >= deadline_s:
+            if not listed_s:
                 break
-            if listed_s:
-                time.sleep(POLL_S)
     late = TransientError("still moving", hint="check progress with rpk cluster partitions move-status")
     return {**errors, **dict.fromkeys(listed_s, late)}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from typing import Annotated
 
@@ -16,6 +15,7 @@ from rpk.cluster.partitions.list import parse_numbers
 from rpk.config.run import Run, current
 from rpk.out.errors import NotFound, OperationFailed, TransientError, UsageError
 from rpk.out.tables import Column, Table, Text
+from rpk.system.polling import Polling
 
 DESTRUCTIVE = True
 EXAMPLES = (
@@ -109,8 +109,7 @@ def command(
 
 def _wait_for_leaders(run: Run, client: AdminClient, dead: list[int]) -> None:
     """Wait until every partition has a leader. Raise at the deadline, or once the rest needs other brokers."""
-    deadline_s = time.monotonic() + run.timeout_s(LEADERS_WAIT_S)
-    while True:
+    for _ in Polling(run.timeout_s(LEADERS_WAIT_S), POLL_S):
         overview = client.cluster.health()
         names = list(overview.get("leaderless_partitions") or ())
         count = overview.get("leaderless_count", len(names))
@@ -127,12 +126,10 @@ def _wait_for_leaders(run: Run, client: AdminClient, dead: list[int]) -> None:
                 cause=f"they also need broker(s) {', '.join(str(node) for node in down if node not in dead)}",
                 hint=f"start them or, if they are permanently lost, run {recovery_command(overview)}",
             )
-        if time.monotonic() + POLL_S >= deadline_s:
-            hint = "their election needs every surviving replica: rpk doctor shows which one is unavailable"
-            if any(each["reason"] == "lost_majority" for each in overview.get("unusable_partitions") or ()):
-                hint += f"; to give up further brokers or lost logs, run {recovery_command(overview)}"
-            raise TransientError(problem, hint=hint)
-        time.sleep(POLL_S)
+    hint = "their election needs every surviving replica: rpk doctor shows which one is unavailable"
+    if any(each["reason"] == "lost_majority" for each in overview.get("unusable_partitions") or ()):
+        hint += f"; to give up further brokers or lost logs, run {recovery_command(overview)}"
+    raise TransientError(problem, hint=hint)
 
 
 def _is_removed(client: AdminClient, node: int) -> bool:

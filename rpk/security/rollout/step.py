@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from engine.config.list_edits import ListEdit, as_whole_values
 from rpk.out.errors import TransientError
 from rpk.security.rollout.access import RolloutClients
+from rpk.system.polling import wait_until
 
 PreviousState = dict[str, Any]
 """The JSON state that a step needs in order to be reverted."""
@@ -69,16 +69,13 @@ def set_properties(access: RolloutClients, values: Mapping[str, Any], *edits: Li
     upsert = {name: value for name, value in values.items() if value is not None}
     remove = [name for name, value in values.items() if value is None and now[name] is not None]
     access.cluster().config.alter(upsert, remove, edits)
-    deadline = time.monotonic() + access.run.timeout_s(SETTLE_S)
 
     def wait_for(node: int) -> None:
-        while not _has(access, node, values, edits):
-            if time.monotonic() >= deadline:
-                raise TransientError(
-                    f"broker {node} has not applied the new cluster properties",
-                    hint="rpk cluster config status shows which version each broker has",
-                )
-            time.sleep(POLL_S)
+        if not wait_until(lambda: _has(access, node, values, edits), access.run.timeout_s(SETTLE_S), POLL_S):
+            raise TransientError(
+                f"broker {node} has not applied the new cluster properties",
+                hint="rpk cluster config status shows which version each broker has",
+            )
 
     access.on_all(wait_for)
 
