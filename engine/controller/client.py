@@ -1,4 +1,4 @@
-"""The controller's commands, one method each.
+"""Submits the controller's commands: `execute` takes any of them, and some have a method that adds to it.
 
 A command is routed to the controller leader (`leader_route`), where a single task executes it (`writer`). The method returns once
 this broker has applied the result. Every method may raise `ControllerError`; `CommandRefused` means that the command was rejected.
@@ -19,17 +19,12 @@ from engine.controller.decisions.cluster_config import without_edits
 from engine.controller.decisions.commands import (
     UNSET,
     AclOutcome,
-    AdvanceMount,
     AllocateProducerIds,
-    AlterGroupConfigs,
-    AlterQuotas,
     AlterTopicConfigs,
     AlterUsers,
     ArchiveChange,
     ArchivePartitions,
-    BeginRestore,
     ChangeRole,
-    ChangeTransform,
     Command,
     CreateAcls,
     CreatePartitions,
@@ -38,28 +33,16 @@ from engine.controller.decisions.commands import (
     DeleteAcls,
     DeleteRole,
     DeleteTopics,
-    DeleteTransform,
-    DeployTransform,
-    DisablePartitions,
     EditClusterConfig,
-    EndRestoreItems,
     FinishMove,
-    FinishPurge,
     ForceRecovery,
     MoveOutcome,
     MoveReplicas,
     NewPartitions,
     NewTopic,
-    QuotaChange,
-    QuotaOutcome,
-    RemoveBroker,
     ReplicaMove,
     RoleOutcome,
     SetClusterConfig,
-    SetClusterVersion,
-    SetDecommission,
-    SetMaintenance,
-    StartMount,
     TopicConfigChanges,
     TopicOutcome,
     UserChange,
@@ -77,7 +60,6 @@ from engine.controller.leader_route import TIMEOUT_MS_DEFAULT, LeaderRoute
 from engine.controller.queries import ControllerQueries
 from engine.controller.record_log import RecordLog
 from engine.controller.submissions import Submission, record_submission
-from engine.controller.tables.mounts import MountChanged, MountedTopic
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
 from engine.controller.tables.versions import LIST_EDITS, MIN_INSYNC_DEFAULT
@@ -222,17 +204,6 @@ class ControllerClient(ControllerQueries):
         command = AlterTopicConfigs(topics=tuple(topics), validate_only=validate_only)
         return (await self._submit(command, timeout_ms)).topics
 
-    async def alter_group_configs(
-        self,
-        groups: Sequence[TopicConfigChanges],
-        *,
-        validate_only: bool = False,
-        timeout_ms: int = TIMEOUT_MS_DEFAULT,
-    ) -> list[TopicOutcome]:
-        """Change group configs and return one outcome per group, in order."""
-        command = AlterGroupConfigs(groups=tuple(groups), validate_only=validate_only)
-        return (await self._execute(command, timeout_ms)).topics
-
     async def set_cluster_config(
         self,
         upserts: Mapping[str, Json],
@@ -259,58 +230,34 @@ class ControllerClient(ControllerQueries):
             command = EditClusterConfig(upserts=command.upserts, removes=command.removes, edits=tuple(edits))
             if not self.state.features.has(LIST_EDITS):
                 command = without_edits(command, self.state.config.values)
-        return (await self._execute(command, timeout_ms)).version
+        return (await self.execute(command, timeout_ms)).version
 
     async def alter_users(
         self, changes: Sequence[UserChange], *, timeout_ms: int = TIMEOUT_MS_DEFAULT
     ) -> list[UserOutcome]:
         """Create, update or delete users and return one outcome per user."""
         command = AlterUsers(changes=tuple(changes), secret=secrets.token_bytes(LOGIN_SECRET_BYTES))
-        return (await self._execute(command, timeout_ms)).users
+        return (await self.execute(command, timeout_ms)).users
 
     async def create_acls(
         self, acls: Sequence[Acl], *, timeout_ms: int = TIMEOUT_MS_DEFAULT
     ) -> list[AclOutcome]:
         """Create ACLs and return one outcome per ACL, in order."""
-        return (await self._execute(CreateAcls(acls=tuple(acls)), timeout_ms)).acls
+        return (await self.execute(CreateAcls(acls=tuple(acls)), timeout_ms)).acls
 
     async def delete_acls(
         self, filters: Sequence[AclFilter], *, timeout_ms: int = TIMEOUT_MS_DEFAULT
     ) -> list[AclOutcome]:
         """Delete matching ACLs and return one outcome per filter, in order."""
-        return (await self._execute(DeleteAcls(filters=tuple(filters)), timeout_ms)).acls
+        return (await self.execute(DeleteAcls(filters=tuple(filters)), timeout_ms)).acls
 
     async def change_role(
         self, command: CreateRole | DeleteRole | ChangeRole, *, timeout_ms: int = TIMEOUT_MS_DEFAULT
     ) -> RoleOutcome:
         """Create, change or delete a role."""
-        outcome = (await self._execute(command, timeout_ms)).role
+        outcome = (await self.execute(command, timeout_ms)).role
         invariant(outcome is not None, "the decision of a role command lacks its outcome")
         return outcome or RoleOutcome()
-
-    async def alter_quotas(
-        self,
-        changes: Sequence[QuotaChange],
-        *,
-        validate_only: bool = False,
-        timeout_ms: int = TIMEOUT_MS_DEFAULT,
-    ) -> list[QuotaOutcome]:
-        """Change client quotas and return one outcome per change, in order."""
-        command = AlterQuotas(changes=tuple(changes), validate_only=validate_only)
-        return (await self._execute(command, timeout_ms)).quotas
-
-    async def change_transform(
-        self,
-        command: DeployTransform | ChangeTransform | DeleteTransform,
-        *,
-        timeout_ms: int = TIMEOUT_MS_DEFAULT,
-    ) -> None:
-        """Deploy, change or delete a data transform."""
-        await self._execute(command, timeout_ms)
-
-    async def set_cluster_version(self, version: int, *, timeout_ms: int = TIMEOUT_MS_DEFAULT) -> None:
-        """Activate the next cluster version."""
-        await self._execute(SetClusterVersion(version=version), timeout_ms)
 
     async def allocate_producer_ids(
         self, count: int = PRODUCER_ID_BLOCK, *, timeout_ms: int = TIMEOUT_MS_DEFAULT
@@ -334,22 +281,6 @@ class ControllerClient(ControllerQueries):
             raise ControllerTimeout(
                 "cannot allocate producer ids: the controller did not answer in time"
             ) from None
-
-    async def set_maintenance(
-        self, node_id: int, *, enabled: bool, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> None:
-        """Enable or disable a broker's maintenance mode."""
-        await self._execute(SetMaintenance(node_id=node_id, enabled=enabled), timeout_ms)
-
-    async def set_decommission(
-        self, node_id: int, *, enabled: bool, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> None:
-        """Start or cancel a decommission."""
-        await self._execute(SetDecommission(node_id=node_id, enabled=enabled), timeout_ms)
-
-    async def remove_broker(self, node_id: int, *, timeout_ms: int = TIMEOUT_MS_DEFAULT) -> None:
-        """Remove a decommissioned broker from the cluster."""
-        await self._execute(RemoveBroker(node_id=node_id), timeout_ms)
 
     async def move_replicas(
         self, moves: Sequence[ReplicaMove], *, timeout_ms: int = TIMEOUT_MS_DEFAULT
@@ -383,61 +314,6 @@ class ControllerClient(ControllerQueries):
             return -1
         return self.leaders.get(metadata.partitions[index].log_id).term
 
-    async def disable_partitions(
-        self, topic: str, partition: int | None, *, disabled: bool, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> None:
-        """Disable or enable one partition, or the whole topic if `partition` is None."""
-        command = DisablePartitions(topic=topic, partition=partition, disabled=disabled)
-        await self._execute(command, timeout_ms)
-
-    async def archive_partitions(
-        self, changes: Sequence[ArchiveChange], *, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> None:
-        """Record uploads to object storage. `PartitionMetadata.archive` then shows which changes were accepted."""
-        await self._execute(ArchivePartitions(changes=tuple(changes)), timeout_ms)
-
-    async def finish_purge(self, topic_id: UUID, *, timeout_ms: int = TIMEOUT_MS_DEFAULT) -> None:
-        """Record that all objects of a deleted topic are gone from object storage."""
-        await self._execute(FinishPurge(topic_id=topic_id), timeout_ms)
-
-    async def start_mount(
-        self, topics: Sequence[MountedTopic], *, leaves: bool, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> int:
-        """Start mounting topics from object storage, and return the mount id. If `leaves` is true, the topics
-        leave the cluster instead: they are unmounted.
-        """
-        return (await self._execute(StartMount(topics=tuple(topics), leaves=leaves), timeout_ms)).first_id
-
-    async def advance_mount(
-        self,
-        mount: MountChanged,
-        state: str,
-        *,
-        ends: Sequence[tuple[UUID, int, int]] = (),
-        created: Sequence[NewTopic] = (),
-        error: str = "",
-        timeout_ms: int = TIMEOUT_MS_DEFAULT,
-    ) -> None:
-        """Move a mount or unmount to `state`. For an unmount, `ends` lists (topic id, partition, offset up to
-        which it must be uploaded before the topic is deleted). For a mount, `created` lists the topics to
-        create.
-        """
-        command = AdvanceMount(
-            mount_id=mount.mount_id,
-            before=mount.state,
-            state=state,
-            ends=tuple(ends),
-            created=tuple(created),
-            error=error,
-        )
-        await self._execute(command, timeout_ms)
-
-    async def change_restore(
-        self, command: BeginRestore | EndRestoreItems, *, timeout_ms: int = TIMEOUT_MS_DEFAULT
-    ) -> None:
-        """Store a restore plan (`BeginRestore`), or the outcomes of its executed steps (`EndRestoreItems`)."""
-        await self._execute(command, timeout_ms)
-
     async def raise_archive_start(self, topic_id: UUID, partition: int, log_id: int, offset: int) -> None:
         """Advance the start offset of the partition's log in object storage to `offset`. Records below it count
         as deleted, whether or not they were uploaded.
@@ -459,7 +335,9 @@ class ControllerClient(ControllerQueries):
                 replaces=archive.manifest,
                 archive=later,
             )
-            await self.archive_partitions([change])  # ignored if the manifest changed meanwhile
+            await self.execute(
+                ArchivePartitions(changes=(change,))
+            )  # ignored if the manifest changed meanwhile
         raise ControllerTimeout("cannot update the start offset: the partition's manifest keeps changing")
 
     async def finish_move(
@@ -477,7 +355,8 @@ class ControllerClient(ControllerQueries):
         )
         await self._submit(command, timeout_ms)
 
-    async def _execute(self, command: Command, timeout_ms: int) -> Decision:
+    async def execute(self, command: Command, timeout_ms: int = TIMEOUT_MS_DEFAULT) -> Decision:
+        """Submit a command and return its decision. Raises `CommandRefused` if it was rejected as a whole."""
         decision = await self._submit(command, timeout_ms)
         if decision.refusal is not None:
             raise CommandRefused(decision.refusal, unknown=decision.unknown)

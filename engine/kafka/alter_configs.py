@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from engine.controller.decisions.commands import TopicConfigChanges
+from engine.controller.decisions.commands import AlterGroupConfigs, TopicConfigChanges
 from engine.controller.errors import CommandRefused, ControllerError
 from engine.kafka.broker_defaults import alter_brokers
 from engine.kafka.config_entries import BROKER, GROUP, TOPIC
@@ -58,7 +58,8 @@ async def _alter_group(
     services: "Services", changes: TopicConfigChanges, *, validate_only: bool
 ) -> tuple[ErrorCode, str | None]:
     try:
-        (outcome,) = await services.controller.alter_group_configs([changes], validate_only=validate_only)
+        command = AlterGroupConfigs(groups=(changes,), validate_only=validate_only)
+        (outcome,) = (await services.controller.execute(command)).topics
     except CommandRefused as refused:
         return ErrorCode.UNSUPPORTED_VERSION, str(refused)
     except ControllerError as error:

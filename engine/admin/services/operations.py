@@ -22,7 +22,13 @@ from engine.controller import conditions
 from engine.controller.balancer.autobalancer import Autobalancer
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.plans import plan_moves
-from engine.controller.decisions.commands import MoveOutcome, ReplicaMove
+from engine.controller.decisions.commands import (
+    DisablePartitions,
+    MoveOutcome,
+    ReplicaMove,
+    SetDecommission,
+    SetMaintenance,
+)
 from engine.controller.decisions.force_recovery import lost_majority, recovery_command, with_down_shards
 from engine.controller.local_partitions import ControllerLog
 from engine.controller.members.gossip import Gossip
@@ -128,7 +134,7 @@ class ClusterOperations:
     async def set_decommission(self, node_id: int, *, enabled: bool) -> None:
         """Decommission a broker, or recommission it and cancel the moves off it."""
         self._require_controller()
-        await self.controller.set_decommission(node_id, enabled=enabled, timeout_ms=TIMEOUT_MS)
+        await self._switch(SetDecommission, node_id, enabled=enabled)
         if not enabled:
             await self._cancel_moves_off({node_id})
 
@@ -140,10 +146,14 @@ class ClusterOperations:
         unchanged = {each.node_id for each in shards if each.draining == enabled}
         if enabled and len(unchanged) < len(nodes):
             await check_decommission(self.controller.state, shards)
-        switch = partial(self.controller.set_decommission, timeout_ms=TIMEOUT_MS)
-        await switch_all(switch, nodes, enabled=enabled, unchanged=unchanged)
+        await switch_all(partial(self._switch, SetDecommission), nodes, enabled=enabled, unchanged=unchanged)
         if not enabled:
             await self._cancel_moves_off(set(nodes))
+
+    async def _switch(
+        self, kind: type[SetDecommission | SetMaintenance], node_id: int, *, enabled: bool
+    ) -> None:
+        await self.controller.execute(kind(node_id=node_id, enabled=enabled), TIMEOUT_MS)
 
     def _require_controller(self) -> None:
         """Raise `ChangeRefused` if the controller has no majority: no other advice could be followed then."""
@@ -158,7 +168,7 @@ class ClusterOperations:
         broker = self.controller.brokers.get(NodeId(node_id))
         shards = [] if broker is None else self._shards(broker.host_key)
         await switch_all(
-            partial(self.controller.set_maintenance, timeout_ms=TIMEOUT_MS),
+            partial(self._switch, SetMaintenance),
             [node_id, *(each.node_id for each in shards if each.node_id != node_id)],
             enabled=enabled,
             unchanged={each.node_id for each in shards if each.maintenance == enabled},
@@ -209,7 +219,9 @@ class ClusterOperations:
 
     async def set_disabled(self, topic: str, partition: int | None, *, disabled: bool) -> None:
         """Disable or enable a partition, or with None all partitions of the topic."""
-        await self.controller.disable_partitions(topic, partition, disabled=disabled, timeout_ms=TIMEOUT_MS)
+        await self.controller.execute(
+            DisablePartitions(topic=topic, partition=partition, disabled=disabled), TIMEOUT_MS
+        )
 
     async def rebalance(self) -> None:
         """Ask the controller leader to spread replicas evenly."""

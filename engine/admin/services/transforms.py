@@ -267,7 +267,7 @@ class TransformService:
 
     async def apply(self, command: DeployTransform | ChangeTransform | DeleteTransform) -> None:
         """Submit a command to the controller."""
-        await self._controller.change_transform(command, timeout_ms=TIMEOUT_MS)
+        await self._controller.execute(command, timeout_ms=TIMEOUT_MS)
 
     async def _remove_code(self, location: CodePlace) -> None:
         try:

@@ -22,7 +22,7 @@ from engine.controller.balancer.plans import (
     plan_preferred_leaders,
     single_replica_topics,
 )
-from engine.controller.decisions.commands import ReplicaMove
+from engine.controller.decisions.commands import RemoveBroker, ReplicaMove, SetClusterVersion
 from engine.controller.decisions.limits import Limits
 from engine.controller.errors import ControllerError
 from engine.controller.members.gossip import Gossip
@@ -221,7 +221,7 @@ class LeaderTasks:
             return
         if self._properties().get("features_auto_enable") is False:
             return
-        await self._controller.set_cluster_version(version)
+        await self._controller.execute(SetClusterVersion(version=version))
         logger.info("cluster version %d is active: all brokers support it", version)
 
     async def _balance(self, alive: frozenset[int]) -> None:
@@ -309,7 +309,7 @@ class LeaderTasks:
         logger.info("broker %d has no replicas left: removing it from the cluster", node_id)
         self._removed_at = asyncio.get_running_loop().time()
         try:
-            await self._controller.remove_broker(node_id)
+            await self._controller.execute(RemoveBroker(node_id=node_id))
         except ControllerError as error:
             logger.info("cannot remove broker %d yet: %s", node_id, error)
 

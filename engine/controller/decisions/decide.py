@@ -1,45 +1,14 @@
 """The pure function `decide`, which computes a command's records and response from the cluster state."""
 
+from collections.abc import Callable
+from typing import Any
+
+from engine.controller.decisions import commands
 from engine.controller.decisions.acls import decide_create, decide_delete
 from engine.controller.decisions.alter_topic_configs import decide_alter_topic_configs
 from engine.controller.decisions.archive_partitions import decide_archive, decide_purged
 from engine.controller.decisions.cluster_config import decide_cluster_config
-from engine.controller.decisions.commands import (
-    AdvanceMount,
-    AllocateProducerIds,
-    AlterGroupConfigs,
-    AlterQuotas,
-    AlterTopicConfigs,
-    AlterUsers,
-    ArchivePartitions,
-    BeginRestore,
-    ChangeRole,
-    ChangeTransform,
-    Command,
-    CreateAcls,
-    CreatePartitions,
-    CreateRole,
-    CreateTopics,
-    DeleteAcls,
-    DeleteRole,
-    DeleteTopics,
-    DeleteTransform,
-    DeployTransform,
-    DisablePartitions,
-    EndRestoreItems,
-    FinishMove,
-    FinishPurge,
-    ForceRecovery,
-    MoveReplicas,
-    RegisterBroker,
-    RemoveBroker,
-    SetClusterConfig,
-    SetClusterVersion,
-    SetDecommission,
-    SetFeatureLevel,
-    SetMaintenance,
-    StartMount,
-)
+from engine.controller.decisions.commands import AllocateProducerIds, Command, TopicOutcome
 from engine.controller.decisions.create_partitions import decide_create_partitions
 from engine.controller.decisions.create_topics import decide_create_topics
 from engine.controller.decisions.decision import Decision
@@ -64,12 +33,15 @@ from engine.controller.decisions.transforms import decide_change, decide_delete_
 from engine.controller.decisions.users import decide_users
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.producers import PRODUCER_ID_MAX, ProducerIdsAllocated
+from engine.controller.tables.records import Record
 from engine.controller.tables.state import CODEC, ClusterState
+
+_Decide = Callable[[ClusterState, Any, Limits], Decision]
 
 
 def decide(state: ClusterState, command: Command, limits: Limits) -> Decision:
     """Decide one command against the state. Nothing changes until the records are replayed."""
-    return check_cluster_version(state, _decided(state, command, limits))
+    return check_cluster_version(state, DECISIONS[type(command)](state, command, limits))
 
 
 def check_cluster_version(state: ClusterState, decision: Decision) -> Decision:
@@ -88,75 +60,6 @@ def check_cluster_version(state: ClusterState, decision: Decision) -> Decision:
     return decision
 
 
-def _decided(state: ClusterState, command: Command, limits: Limits) -> Decision:  # noqa: C901 - an arm a command
-    match command:
-        case CreateTopics():
-            outcomes, records = decide_create_topics(state, command, limits)
-        case DeleteTopics():
-            outcomes, records = decide_delete_topics(state, command, limits)
-        case CreatePartitions():
-            outcomes, records = decide_create_partitions(state, command, limits)
-        case AlterTopicConfigs():
-            outcomes, records = decide_alter_topic_configs(state, command, limits)
-        case SetClusterConfig():
-            return decide_cluster_config(state, command)
-        case AllocateProducerIds():
-            return _allocate_producer_ids(state, command)
-        case RegisterBroker():
-            return decide_register(state, command)
-        case SetMaintenance():
-            return decide_maintenance(state, command)
-        case SetDecommission():
-            return decide_decommission(state, command)
-        case RemoveBroker():
-            return decide_remove_broker(state, command)
-        case MoveReplicas():
-            return decide_moves(state, command)
-        case FinishMove():
-            return decide_finish_move(state, command)
-        case DisablePartitions():
-            return decide_disable(state, command)
-        case ForceRecovery():
-            return decide_force(state, command)
-        case ArchivePartitions():
-            return decide_archive(state, command)
-        case FinishPurge():
-            return decide_purged(state, command)
-        case StartMount():
-            return decide_start_mount(state, command, limits)
-        case AdvanceMount():
-            return decide_advance_mount(state, command, limits)
-        case BeginRestore():
-            return decide_begin_restore(state, command)
-        case EndRestoreItems():
-            return decide_end_restore_items(state, command)
-        case AlterUsers():
-            return decide_users(state, command)
-        case CreateAcls():
-            return decide_create(state, command)
-        case DeleteAcls():
-            return decide_delete(state, command)
-        case CreateRole():
-            return decide_create_role(state, command)
-        case DeleteRole():
-            return decide_delete_role(state, command)
-        case ChangeRole():
-            return decide_change_role(state, command)
-        case AlterQuotas():
-            return decide_quotas(state, command)
-        case AlterGroupConfigs():
-            return decide_group_configs(state, command)
-        case DeployTransform():
-            return decide_deploy(state, command, limits)
-        case ChangeTransform():
-            return decide_change(state, command)
-        case DeleteTransform():
-            return decide_delete_transform(state, command)
-        case SetFeatureLevel() | SetClusterVersion():
-            return decide_feature(state, command)
-    return Decision(records=records, topics=outcomes)
-
-
 def _allocate_producer_ids(state: ClusterState, command: AllocateProducerIds) -> Decision:
     first = state.producers.next_producer_id
     end = first + command.count
@@ -164,3 +67,56 @@ def _allocate_producer_ids(state: ClusterState, command: AllocateProducerIds) ->
         return Decision(records=[], topics=[], refusal="all producer ids are used up")
     record = ProducerIdsAllocated(node_id=command.node_id, next_producer_id=end)
     return Decision(records=[record], topics=[], first_id=first)
+
+
+def _per_topic(
+    function: Callable[[ClusterState, Any, Limits], tuple[list[TopicOutcome], list[Record]]],
+) -> _Decide:
+    def decided(state: ClusterState, command: Command, limits: Limits) -> Decision:
+        outcomes, records = function(state, command, limits)
+        return Decision(records=records, topics=outcomes)
+
+    return decided
+
+
+def _unlimited(function: Callable[[ClusterState, Any], Decision]) -> _Decide:
+    return lambda state, command, _limits: function(state, command)
+
+
+DECISIONS: dict[type[Command], _Decide] = {
+    commands.CreateTopics: _per_topic(decide_create_topics),
+    commands.DeleteTopics: _per_topic(decide_delete_topics),
+    commands.CreatePartitions: _per_topic(decide_create_partitions),
+    commands.AlterTopicConfigs: _per_topic(decide_alter_topic_configs),
+    commands.StartMount: decide_start_mount,
+    commands.AdvanceMount: decide_advance_mount,
+    commands.DeployTransform: decide_deploy,
+    commands.SetClusterConfig: _unlimited(decide_cluster_config),
+    commands.EditClusterConfig: _unlimited(decide_cluster_config),
+    commands.AllocateProducerIds: _unlimited(_allocate_producer_ids),
+    commands.RegisterBroker: _unlimited(decide_register),
+    commands.SetMaintenance: _unlimited(decide_maintenance),
+    commands.SetDecommission: _unlimited(decide_decommission),
+    commands.RemoveBroker: _unlimited(decide_remove_broker),
+    commands.MoveReplicas: _unlimited(decide_moves),
+    commands.FinishMove: _unlimited(decide_finish_move),
+    commands.DisablePartitions: _unlimited(decide_disable),
+    commands.ForceRecovery: _unlimited(decide_force),
+    commands.ArchivePartitions: _unlimited(decide_archive),
+    commands.FinishPurge: _unlimited(decide_purged),
+    commands.BeginRestore: _unlimited(decide_begin_restore),
+    commands.EndRestoreItems: _unlimited(decide_end_restore_items),
+    commands.AlterUsers: _unlimited(decide_users),
+    commands.CreateAcls: _unlimited(decide_create),
+    commands.DeleteAcls: _unlimited(decide_delete),
+    commands.CreateRole: _unlimited(decide_create_role),
+    commands.DeleteRole: _unlimited(decide_delete_role),
+    commands.ChangeRole: _unlimited(decide_change_role),
+    commands.AlterQuotas: _unlimited(decide_quotas),
+    commands.AlterGroupConfigs: _unlimited(decide_group_configs),
+    commands.ChangeTransform: _unlimited(decide_change),
+    commands.DeleteTransform: _unlimited(decide_delete_transform),
+    commands.SetFeatureLevel: _unlimited(decide_feature),
+    commands.SetClusterVersion: _unlimited(decide_feature),
+}
+"""The function that decides each class of command."""

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.controller.decisions.commands import QuotaChange, QuotaOutcome
+from engine.controller.decisions.commands import AlterQuotas, QuotaChange, QuotaOutcome
 from engine.controller.errors import ControllerError
 from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
@@ -27,9 +27,8 @@ async def handle(request: "AlterClientQuotasRequest", context: "RequestContext")
         for entry in request.entries
     ]
     try:
-        outcomes = await context.services.controller.alter_quotas(
-            changes, validate_only=request.validate_only
-        )
+        command = AlterQuotas(changes=tuple(changes), validate_only=request.validate_only)
+        outcomes = (await context.services.controller.execute(command)).quotas
     except ControllerError as error:
         outcomes = [QuotaOutcome(error=error.code, message=str(error)) for _ in changes]
     return {

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.tasks import TaskSet
 from engine.config.cluster_config import bucket_name
-from engine.controller.decisions.commands import ArchiveChange
+from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
 from engine.controller.errors import ControllerError
 from engine.controller.tables.topics import Archive
 from engine.objectstore.cache import CacheLimits, ObjectCache
@@ -239,7 +239,7 @@ class ReadService:
                 change = ArchiveChange(
                     topic_id=topic.topic_id, partition=index, log_id=log.log_id, replaces="", archive=archive
                 )
-                await self._controller.archive_partitions([change])
+                await self._controller.execute(ArchivePartitions(changes=(change,)))
         if not partition.leads and not partition.failed:
             partition.leads = True
             if partition.on_leadership is not None:

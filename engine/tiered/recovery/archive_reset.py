@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING
 
 from engine.base.errors import ChangeRefused
-from engine.controller.decisions.commands import ArchiveChange
+from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
 from engine.controller.errors import ControllerError
 from engine.controller.tables.topics import READ_REPLICA, Archive
 from engine.controller.tables.versions import COMPACTED_ARCHIVES
@@ -51,7 +51,9 @@ class LostArchives:
                     400, f"{name[:300]} needs no reset: its manifest is in the bucket, or it never had one"
                 )
         try:
-            await self._controller.archive_partitions([changes[name] for name in dict.fromkeys(names)])
+            await self._controller.execute(
+                ArchivePartitions(changes=tuple(changes[name] for name in dict.fromkeys(names)))
+            )
         except ControllerError as error:
             raise ChangeRefused(503, str(error)) from error
 

@@ -120,7 +120,7 @@ class ClusterRestore:
         begin = BeginRestore(
             restore_id=uuid4(), source=source.cluster, copied_ms=source.copied_ms, items=tuple(items)
         )
-        await controller.change_restore(begin, timeout_ms=TIMEOUT_MS)
+        await controller.execute(begin, timeout_ms=TIMEOUT_MS)
         logger.info("restoring cluster %s: %d items", source.cluster, len(items))
         return RestoreReport(begin.restore_id, source.cluster, source.copied_ms, items)
 

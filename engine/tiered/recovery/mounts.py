@@ -19,7 +19,7 @@ from uuid import uuid4
 from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused, OperatingError
 from engine.base.tasks import TaskSet
-from engine.controller.decisions.commands import UNSET, NewTopic
+from engine.controller.decisions.commands import UNSET, AdvanceMount, NewTopic, StartMount
 from engine.controller.errors import CommandRefused, ControllerError
 from engine.controller.tables.mounts import (
     CANCELING,
@@ -129,7 +129,7 @@ class MountService:
 
     async def _begin(self, topics: Sequence[MountedTopic], *, leaves: bool) -> int:
         try:
-            return await self._controller.start_mount(topics, leaves=leaves)
+            return (await self._controller.execute(StartMount(topics=tuple(topics), leaves=leaves))).first_id
         except CommandRefused as error:
             raise ChangeRefused(404 if error.unknown else 400, str(error)) from error
         except ControllerError as error:
@@ -238,13 +238,15 @@ class MountService:
         created: Sequence[NewTopic] = (),
         error: str = "",
     ) -> None:
-        await self._controller.advance_mount(
-            mount,
-            state,
-            ends=[(topic.topic_id, index, end) for topic, index, end in ends],
-            created=created,
+        command = AdvanceMount(
+            mount_id=mount.mount_id,
+            before=mount.state,
+            state=state,
+            ends=tuple((topic.topic_id, index, end) for topic, index, end in ends),
+            created=tuple(created),
             error=error,
         )
+        await self._controller.execute(command)
         if not is_dry_run():
             logger.info("mount %d is %s%s", mount.mount_id, state, f": {error}" if error else "")
 

@@ -8,6 +8,7 @@ from uuid import UUID
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.config.cluster_config import ClusterConfig
+from engine.controller.decisions.commands import FinishPurge
 from engine.controller.runtime import Controller
 from engine.objectstore.errors import TakenOver, TieredError
 from engine.objectstore.names import RemoteTopic
@@ -70,7 +71,7 @@ class TopicPurger:
                     done = f"{count} objects were deleted"
                 except TakenOver as error:
                     done = f"its objects were kept: {error}"
-            await self._controller.finish_purge(topic_id)
+            await self._controller.execute(FinishPurge(topic_id=topic_id))
         except OperatingError as error:
             self._due_s[topic_id] = asyncio.get_running_loop().time() + RETRY_S
             if isinstance(error, TieredError):

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from engine.base.errors import ChangeRefused
-from engine.controller.decisions.commands import ArchiveChange
+from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
 from engine.controller.tables.topics import Archive, PartitionMetadata, TopicMetadata
 from engine.objectstore.errors import StoreError
 from engine.objectstore.names import RemoteTopic
@@ -230,7 +230,7 @@ class UploadService:
     async def _record_all(self) -> None:
         await asyncio.sleep(BATCH_DELAY_S)
         changes, self._changes, self._recording = self._changes, [], None
-        await self._controller.archive_partitions(changes)
+        await self._controller.execute(ArchivePartitions(changes=tuple(changes)))
 
 
 def topic_manifest(remote: RemoteTopic, topic: TopicMetadata) -> TopicManifest:

@@ -95,7 +95,7 @@ async def deploy_on_write(controller: Controller, items: Sequence[RestoreItem]) 
         if not transform.on_write or controller.state.transforms.on_write(transform.input_topic):
             continue
         try:
-            await controller.change_transform(DeployTransform(transform=transform))
+            await controller.execute(DeployTransform(transform=transform))
         except CommandRefused as refusal:
             failed.append(item.ended(FAILED, str(refusal)))
             if topic := controller.state.restore.items.get((TOPIC, transform.input_topic)):
@@ -132,7 +132,7 @@ async def restore_transforms(
         else:
             await offsets.reset(_corrected_offsets(transform, topic, offsets))
             try:
-                await controller.change_transform(DeployTransform(transform=transform))
+                await controller.execute(DeployTransform(transform=transform))
                 results.append(item.ended(RESTORED))
             except CommandRefused as refusal:
                 results.append(item.ended(FAILED, str(refusal)))

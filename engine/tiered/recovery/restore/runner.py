@@ -190,7 +190,7 @@ class Runner:
     async def _record(self, plan: RestoreBegun, results: Sequence[RestoreItem]) -> None:
         if results:
             command = EndRestoreItems(restore_id=plan.restore_id, items=tuple(results))
-            await self._controller.change_restore(command)
+            await self._controller.execute(command)
         for item in results:
             if item.state == FAILED:
                 logger.error("%s %s was not restored: %s", item.kind, item.name, item.detail)

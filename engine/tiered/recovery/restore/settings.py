@@ -7,6 +7,8 @@ import json
 from collections.abc import Sequence
 
 from engine.controller.decisions.commands import (
+    AlterGroupConfigs,
+    AlterQuotas,
     ChangeRole,
     ConfigChange,
     ConfigOperation,
@@ -71,7 +73,7 @@ async def restore_quotas(controller: Controller, items: Sequence[RestoreItem]) -
         for item in items
         for entity, limits in state_of(item).quotas.index.limits.items()
     ]
-    outcomes = await controller.alter_quotas(changes)
+    outcomes = (await controller.execute(AlterQuotas(changes=tuple(changes)))).quotas
     return [
         result(item, outcome.error, outcome.message) for item, outcome in zip(items, outcomes, strict=True)
     ]
@@ -89,7 +91,7 @@ async def restore_group_configs(controller: Controller, items: Sequence[RestoreI
         )
         for item in items
     ]
-    outcomes = await controller.alter_group_configs(changes)
+    outcomes = (await controller.execute(AlterGroupConfigs(groups=tuple(changes)))).topics
     return [
         result(item, outcome.error, outcome.message) for item, outcome in zip(items, outcomes, strict=True)
     ]

@@ -8,7 +8,7 @@ import pytest
 
 from engine.admin.services.operations import ClusterOperations
 from engine.base.errors import ChangeRefused
-from engine.controller.decisions.commands import CreateTopics, NewTopic, SetDecommission, SetMaintenance
+from engine.controller.decisions.commands import CreateTopics, NewTopic, SetDecommission
 from engine.controller.decisions.decide import decide
 from engine.controller.decisions.limits import Limits
 from engine.controller.errors import CommandRefused, ControllerTimeout
@@ -38,7 +38,7 @@ class Controller:
             **{each.name: None for each in fields(ClusterOperations)} | {"controller": self}
         )
 
-    def execute(self, command):
+    async def execute(self, command, _timeout_ms=0):
         if self.fails(command):
             raise ControllerTimeout("no controller")
         decision = decide(self.state, command, Limits())
@@ -47,12 +47,6 @@ class Controller:
         for record in decision.records:
             self.state.replay(record)
             self.written.append(record)
-
-    async def set_maintenance(self, node_id, *, enabled, timeout_ms):
-        self.execute(SetMaintenance(node_id=node_id, enabled=enabled))
-
-    async def set_decommission(self, node_id, *, enabled, timeout_ms):
-        self.execute(SetDecommission(node_id=node_id, enabled=enabled))
 
     def nodes(self, state):
         return [node for node, broker in self.brokers.items() if getattr(broker, state)]
@@ -83,9 +77,8 @@ def test_host_is_decommissioned_and_recommissioned():
 
 def test_nothing_is_written_for_a_host_that_cannot_leave():
     cluster = Controller(1, 1, 4)
-    cluster.execute(
-        CreateTopics(topics=(NewTopic(name="t", topic_id=UUID(int=7), partitions=1, replication_factor=3),))
-    )
+    topic = NewTopic(name="t", topic_id=UUID(int=7), partitions=1, replication_factor=3)
+    asyncio.run(cluster.execute(CreateTopics(topics=(topic,))))
     cluster.written.clear()
     with pytest.raises(CommandRefused, match="cannot leave"):
         cluster.decommission(2)
@@ -94,7 +87,7 @@ def test_nothing_is_written_for_a_host_that_cannot_leave():
 
 def test_failure_restores_the_previous_state():
     cluster = Controller(4, 1)
-    cluster.execute(SetDecommission(node_id=1, enabled=True))
+    asyncio.run(cluster.execute(SetDecommission(node_id=1, enabled=True)))
     cluster.fails = lambda command: command.node_id == 2 and command.enabled
     with pytest.raises(ControllerTimeout):
         cluster.decommission(0)

@@ -1,6 +1,7 @@
 """Property tests of `decide`: for any command sequence, replaying the log or a snapshot reproduces the state."""
 
 import contextlib
+from typing import get_args
 from uuid import UUID
 
 import pytest
@@ -18,6 +19,7 @@ from engine.controller.decisions.commands import (
     ArchivePartitions,
     ChangeRole,
     ChangeTransform,
+    Command,
     ConfigChange,
     CreateAcls,
     CreatePartitions,
@@ -48,7 +50,7 @@ from engine.controller.decisions.commands import (
     TopicConfigChanges,
     UserChange,
 )
-from engine.controller.decisions.decide import decide
+from engine.controller.decisions.decide import DECISIONS, decide
 from engine.controller.decisions.limits import Limits
 from engine.controller.errors import UnknownRecord
 from engine.controller.tables.brokers import Endpoint, ShardPlace
@@ -458,3 +460,7 @@ def test_arbitrary_bytes_decode_or_raise_unknown_record(value, kind):
 def test_out_of_order_snapshot_part_is_rejected():
     with pytest.raises(UnknownRecord, match="part 1"):
         ClusterState().replay(parts_of([], CODEC)[0].__class__(index=1, count=2, entries=()))
+
+
+def test_every_command_has_a_decision():
+    assert set(DECISIONS) == set(get_args(Command))
