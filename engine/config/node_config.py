@@ -23,7 +23,8 @@ from engine.config.proxy_config import PROXY_PORT, ProxyConfig, read_client, war
 from engine.config.registry_config import AUTHENTICATION_METHODS as REGISTRY_METHODS
 from engine.config.registry_config import REGISTRY_PORT, RegistryConfig, read_replication_factor
 from engine.config.section import Section, Warnings
-from engine.config.yaml_file import Plain, boolean_of, read_yaml_mapping
+from engine.config.yaml_file import boolean_of, read_yaml_mapping
+from engine.config.yaml_values import Plain
 
 KAFKA_PORT = 9092
 ADMIN_PORT = 9644

@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from copy import deepcopy
 
 from engine.config.errors import ConfigError
-from engine.config.yaml_file import Plain, parse_yaml
+from engine.config.yaml_file import parse_yaml
+from engine.config.yaml_values import Plain
 
 _SOURCE = "--set"
 _STEP = re.compile(r"([A-Za-z_][A-Za-z0-9_]*)((?:\[\d{1,2}\])*)", re.ASCII)

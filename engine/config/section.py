@@ -8,7 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from engine.config.errors import ConfigError, ConflictingKeys
-from engine.config.yaml_file import Plain, boolean_of, integer_of
+from engine.config.yaml_file import boolean_of, integer_of
+from engine.config.yaml_values import Plain
 
 
 @dataclass(slots=True, kw_only=True)

@@ -1,86 +1,17 @@
-"""Parsing of untrusted YAML into plain values, with limits on size, depth and node count.
-
-The result contains only mappings with string keys, lists, strings, numbers, booleans and null. A scalar
-becomes a number or boolean only if it is in canonical form: `0123`, `no` and dates stay strings, to be
-converted according to their key's type. Every use of an alias counts towards the node limit, which stops
-alias bombs.
-"""
+"""Reads the broker's YAML files, and converts their scalars. `yaml_values` has the parser."""
 
 import contextlib
 import re
 from pathlib import Path
-from typing import TypeAlias
 
 import yaml
 
 from engine.config.errors import ConfigError
 from engine.config.text_file import decode_text
+from engine.config.yaml_values import LimitExceeded, Limits, Plain, load
 
 FILE_BYTES_MAX = 1_048_576
-NODES_MAX = 20_000
-DEPTH_MAX = 32
-_PLAIN_TAGS = frozenset(f"tag:yaml.org,2002:{kind}" for kind in ("bool", "int", "float"))
-_NULL_TAG = "tag:yaml.org,2002:null"
-_CANONICAL = re.compile(r"true|false|-?[0-9][-+.e0-9]*")
-
-Plain: TypeAlias = "dict[str, Plain] | list[Plain] | str | int | float | bool | None"
-
-
-class _InvalidDocument(Exception):
-    """The document exceeds a limit or has an invalid key."""
-
-
-class _Reader:
-    """A converter from YAML nodes to plain values that enforces the limits."""
-
-    def __init__(self, loader: yaml.SafeLoader) -> None:
-        self._loader = loader
-        self._nodes = 0
-
-    def value(self, node: yaml.Node, depth: int = 0) -> Plain:
-        self._nodes += 1
-        if self._nodes > NODES_MAX:
-            raise _InvalidDocument(f"the file has more than {NODES_MAX} values")
-        if depth > DEPTH_MAX:
-            raise _InvalidDocument(f"the file is nested deeper than {DEPTH_MAX} levels")
-        if isinstance(node, yaml.MappingNode):
-            return self._mapping(node, depth)
-        if isinstance(node, yaml.SequenceNode):
-            return [self.value(item, depth + 1) for item in node.value]
-        if node.tag == _NULL_TAG:
-            return None
-        if node.tag in _PLAIN_TAGS and _CANONICAL.fullmatch(node.value):
-            plain: Plain = self._loader.construct_object(node)
-            if str(plain).lower() == node.value:
-                return plain
-        return str(node.value)
-
-    def _mapping(self, node: yaml.MappingNode, depth: int) -> dict[str, Plain]:
-        mapping: dict[str, Plain] = {}
-        for key_node, value_node in node.value:
-            if not isinstance(key_node, yaml.ScalarNode):
-                raise _InvalidDocument(f"line {key_node.start_mark.line + 1}: a key must be a string")
-            key = str(key_node.value)
-            value = self.value(value_node, depth + 1)
-            if mapping.setdefault(key, value) != value:
-                line = key_node.start_mark.line + 1
-                raise _InvalidDocument(f"line {line}: duplicate key {key[:80]!r} with different values")
-        return mapping
-
-
-def _scan(text: str) -> None:
-    """Check the nesting depth before the recursive construction of nodes."""
-    depth = 0
-    for event in yaml.parse(text, Loader=_LOADER):
-        if isinstance(event, yaml.CollectionStartEvent):
-            depth += 1
-            if depth > DEPTH_MAX:
-                raise _InvalidDocument(f"the file is nested deeper than {DEPTH_MAX} levels")
-        elif isinstance(event, yaml.CollectionEndEvent):
-            depth -= 1
-
-
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+LIMITS = Limits(values=40_000, depth=32, allows_tags=True)
 
 
 def parse_yaml(text: str, *, file: str) -> Plain:
@@ -88,22 +19,15 @@ def parse_yaml(text: str, *, file: str) -> Plain:
     if len(text) > FILE_BYTES_MAX:
         raise ConfigError(file, "", f"the file is larger than {FILE_BYTES_MAX} bytes", "check the path")
     try:
-        _scan(text)
-        loader = _LOADER(text)
-        try:
-            node = loader.get_single_node()
-            return None if node is None else _Reader(loader).value(node)
-        finally:
-            loader.dispose()
+        return load(text, LIMITS)
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         line = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
-        raise ConfigError(file, "", f"{line}not valid YAML: {error.problem}", "correct the file") from None
-    except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
+        problem = error.problem if isinstance(error, LimitExceeded) else f"not valid YAML: {error.problem}"
+        raise ConfigError(file, "", f"{line}{problem}", "correct the file") from None
+    except (yaml.YAMLError, ValueError) as error:
         reason = str(error).split("\n", 1)[0][:200]
         raise ConfigError(file, "", f"not valid YAML: {reason}", "correct the file") from None
-    except _InvalidDocument as error:
-        raise ConfigError(file, "", str(error), "correct the file") from None
 
 
 def boolean_of(value: object) -> bool | None:

@@ -1,27 +1,22 @@
 """Reading and writing of YAML, with errors that name the file and line.
 
-Scalars keep their original text. One becomes a number or boolean only if it round-trips exactly (`12`, `1.5`,
-`true`). `01234567`, `no`, `1.10`, `24:00:00` and dates stay text, which `scalars` converts to the type of
-their key.
+`engine.config.yaml_values` has the parser. `scalars` converts the text that it keeps to the type of its key.
 """
 
 from __future__ import annotations
 
 import re
-from functools import cache
 from typing import TYPE_CHECKING
 
-from rpk.config.scalars import as_text
 from rpk.out.errors import ConfigError
 from rpk.system import files
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from typing import Any
 
-    import yaml
 
-_TAG = "tag:yaml.org,2002:"
+VALUES_MAX = 2_000_000
+DEPTH_MAX = 64
 
 
 def read_mapping(path: str) -> dict[str, Any] | None:
@@ -40,8 +35,13 @@ def parse(text: str, path: str, *, hint: str = "correct that line") -> object:
     """Parse a YAML or JSON document. Raises ConfigError with `path`, the line and the cause."""
     import yaml
 
+    from engine.config.yaml_values import LimitExceeded
+
     try:
         return load(text)
+    except LimitExceeded as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        raise ConfigError(f"{path}:{line}: {error.problem}", hint="simplify the file, or split it") from error
     except (yaml.YAMLError, ValueError) as error:
         raise syntax_error(error, text, path, hint) from error
 
@@ -66,27 +66,25 @@ def syntax_error(error: Exception, text: str, path: str, hint: str) -> ConfigErr
 
 
 def load(text: str) -> object:
-    """Parse a document, keeping keys as text. Raises yaml.YAMLError or ValueError if it is invalid or repeats a key."""
+    """Parse a document. Raises yaml.YAMLError or ValueError if it is invalid or exceeds a limit."""
+    from engine.config import yaml_values
+
+    return yaml_values.load(_join_surrogates(text), yaml_values.Limits(VALUES_MAX, DEPTH_MAX))
+
+
+def _compose(text: str) -> Any:  # noqa: ANN401 - a node of any kind
     import yaml
 
-    try:
-        return yaml.load(_join_surrogates(text), Loader=_loader())
-    except RecursionError:
-        raise ValueError("lists and mappings are nested too deeply") from None
+    from engine.config.yaml_values import LOADER
 
-
-def events(text: str) -> Iterator[yaml.Event]:
-    """Yield the parser's events, in which aliases are not expanded. Raises yaml.YAMLError or ValueError."""
-    import yaml
-
-    yield from yaml.parse(_join_surrogates(text), Loader=_loader())
+    return yaml.compose(_join_surrogates(text), Loader=LOADER)
 
 
 def locate(text: str, path: str, *steps: str | int) -> str:
     """Return `path:line` of the value at `steps` in valid YAML, or of its closest existing ancestor."""
     import yaml
 
-    node = yaml.compose(_join_surrogates(text), Loader=_loader())
+    node = _compose(text)
     line = 0
     for step in steps:
         if isinstance(node, yaml.MappingNode):
@@ -103,9 +101,7 @@ def locate(text: str, path: str, *steps: str | int) -> str:
 
 def item_lines(text: str) -> list[int]:
     """Return the line of each item of a valid document that is a list."""
-    import yaml
-
-    root = yaml.compose(_join_surrogates(text), Loader=_loader())
+    root = _compose(text)
     return [item.start_mark.line + 1 for item in root.value] if root is not None else []
 
 
@@ -118,47 +114,6 @@ def _join_surrogates(text: str) -> str:
         return bytes.fromhex(escape[1] + escape[2]).decode("utf-16-be") if escape[1] else escape[0]
 
     return re.sub(r"\\\\|\\u((?i:d[89ab][0-9a-f]{2}))\\u((?i:d[c-f][0-9a-f]{2}))", joined, text)
-
-
-@cache
-def _loader() -> type[yaml.SafeLoader]:
-    import yaml
-
-    base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-
-    class Loader(base):  # type: ignore[misc]  # one of two
-        def construct_document(self, node: yaml.Node) -> object:
-            self.deep_construct = True  # makes an alias inside its own anchor an error instead of a cycle
-            return super().construct_document(node)
-
-        def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:  # noqa: FBT001, FBT002 - as in yaml
-            seen = set()
-            for key in (key for key, _ in node.value if isinstance(key, yaml.ScalarNode)):
-                if key.value in seen:
-                    raise yaml.constructor.ConstructorError(
-                        None, None, f"duplicate key {key.value}", key.start_mark
-                    )
-                seen.add(key.value)
-            self.flatten_mapping(node)
-            for key, _ in node.value:
-                if isinstance(key, yaml.ScalarNode):
-                    key.tag = f"{_TAG}str"
-            constructed: dict[Any, Any] = super().construct_mapping(node, deep)
-            return constructed
-
-        def construct_as_written(self, node: yaml.ScalarNode) -> object:
-            try:
-                value = base.yaml_constructors[node.tag](self, node)
-            except (ValueError, KeyError, IndexError):
-                return node.value
-            return value if as_text(value) == node.value else node.value
-
-    for kind in ("bool", "int", "float"):
-        Loader.add_constructor(_TAG + kind, Loader.construct_as_written)
-    for kind in ("timestamp", "value", "merge"):  # dates, `=` and `<<`
-        Loader.add_constructor(_TAG + kind, Loader.construct_yaml_str)
-    loader: type[yaml.SafeLoader] = Loader
-    return loader
 
 
 def dump(data: object) -> str:

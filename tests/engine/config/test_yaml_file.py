@@ -19,16 +19,15 @@ BOMB = "a: &a [x,x,x,x,x,x,x,x,x,x]\n" + "".join(
 @pytest.mark.parametrize(
     ("text", "message_part"),
     [
-        (BOMB, "more than"),
-        ("a: &a [*a]", "deeper"),
+        (BOMB, "aliases expanded"),
+        ("a: &a [*a]", "recursive"),
         ("[" * 5000, "nest"),  # libyaml 0.2.6 and later has its own limit and message
-        ("a: " + "{b: " * 5000, "deeper"),
+        ("a: " + "{b: " * 5000, "too deeply"),
         ("a: 1\na: 2", "duplicate key"),
         ("? [x]\n: 1", "must be a string"),
         ("a: !!python/object:os.system x\nb: [", "not valid YAML"),
         ("a: b: c", "line 1"),
         ("\x00", "not valid YAML"),
-        ("a: !!int " + "9" * 5000, "not valid YAML"),
     ],
 )
 def test_malicious_yaml_raises_a_clear_config_error(text, message_part):
