@@ -60,7 +60,8 @@ def option_row(leaf: Leaf, option: TyperOption) -> tuple[str, str]:
     """Return the names and the help of a flag."""
     names = ", ".join(sorted((*option.opts, *option.secondary_opts), key=lambda name: name.startswith("--")))
     if not option.is_flag and not option.count:
-        names += f" {option.metavar or type_name(leaf, option).removesuffix(' range').upper()}"
+        value = option.metavar or type_name(leaf, option).removesuffix(" range").upper()
+        names += f"[={value}]" if leaf.implied_values.keys() & option.opts else f" {value}"
     text = option.help or ""
     default = option.default
     if (
