@@ -1,12 +1,15 @@
 """The brokers of the cluster."""
 
+from dataclasses import asdict
+
 from starlette.requests import Request
 
 from engine.admin.errors import ApiError
 from engine.admin.query import number
 from engine.admin.routing import Routes
-from engine.admin.services.state import BrokerView, ClusterView, DrainView
+from engine.admin.services.state import BrokerView, ClusterView
 from engine.base.version import VERSION
+from engine.controller.members.gossip import DrainReport
 
 API_LEVEL = "v24.3.1"
 """The supported Admin API level; tools compare it as a semantic version."""
@@ -14,9 +17,9 @@ API_LEVEL = "v24.3.1"
 routes = Routes()
 
 
-def maintenance_status(drain: DrainView) -> dict[str, object]:
+def maintenance_status(drain: DrainReport) -> dict[str, object]:
     """Format a broker's MaintenanceStatus."""
-    return drain._asdict() if drain.draining else {"draining": False}
+    return asdict(drain) if drain.draining else {"draining": False}
 
 
 def broker_id(request: Request) -> int:

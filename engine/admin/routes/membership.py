@@ -9,7 +9,8 @@ from engine.admin.routes.brokers import broker_id, find_broker, local_shards, ma
 from engine.admin.routes.partition_moves import cancellations_json, move_json
 from engine.admin.routing import Routes
 from engine.admin.services.operations import ClusterOperations, DecommissionView, MoveView
-from engine.admin.services.state import ClusterView, DrainView
+from engine.admin.services.state import ClusterView
+from engine.controller.members.gossip import DrainReport
 
 routes = Routes()
 
@@ -94,7 +95,7 @@ async def own_maintenance(state: ClusterView) -> object:
     """Report this host's maintenance status."""
     shards = local_shards(state)
     live = [each.drain for each in shards if each.alive]
-    total = DrainView(
+    total = DrainReport(
         draining=any(each.drain.draining for each in shards),
         finished=all(each.drain.draining for each in shards) and all(each.finished for each in live),
         errors=any(each.errors for each in live),

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
 from uuid import UUID
@@ -12,7 +12,7 @@ from engine.config.list_edits import ListEdit
 from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
 from engine.controller.balancer.plans import single_replica_topics
-from engine.controller.members.gossip import Gossip, Report
+from engine.controller.members.gossip import DrainReport, Gossip, Report
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import Broker
 from engine.controller.tables.records import as_json
@@ -26,18 +26,6 @@ KAFKA_NAMESPACE = "kafka"
 CONTROLLER_PARTITION = ("redpanda", "controller", 0)
 TIMEOUT_MS = 5_000
 """Timeout of controller commands. It is shorter than those of tools, so that they receive the failure's reason."""
-
-
-class DrainView(NamedTuple):
-    """The progress of a broker in maintenance mode in transferring its leaderships."""
-
-    draining: bool = False
-    finished: bool = False
-    errors: bool = False
-    partitions: int = 0
-    eligible: int = 0
-    transferring: int = 0
-    failed: int = 0
 
 
 class DiskView(NamedTuple):
@@ -72,7 +60,7 @@ class BrokerView(NamedTuple):
     """The hosts of its advertised Kafka listeners."""
     leaving: bool = False
     """Whether the broker is being decommissioned."""
-    drain: DrainView = DrainView()
+    drain: DrainReport = DrainReport()
     version: str | None = None
     """The engine's version; None: the same as this broker's."""
     disk: DiskView | None = None
@@ -217,7 +205,7 @@ class ClusterView:
             relayed=self.controller.is_relayed(node_id),
             recovery_mode=report.recovery_mode,
             leaving=broker.draining,
-            drain=DrainView(**asdict(report.drain))._replace(draining=broker.maintenance),
+            drain=replace(report.drain, draining=broker.maintenance),
             version=report.version or None,
             disk=disk if report.disk_path else None,
             high_disk_usage=report.under_pressure,

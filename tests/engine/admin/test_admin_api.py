@@ -17,12 +17,12 @@ from engine.admin.services.internals import (
 )
 from engine.admin.services.state import (
     BrokerView,
-    DrainView,
     ShardView,
 )
 from engine.base.errors import ChangeRefused
 from engine.config.list_edits import ListEdit
 from engine.controller.errors import CommandRefused, ControllerBusy, ControllerTimeout, ControllerUnavailable
+from engine.controller.members.gossip import DrainReport
 from engine.http import protocol as protocol_module
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
@@ -55,7 +55,7 @@ def test_decommission_and_maintenance_routes(api):
             alive=False,
             recovery_mode=False,
             leaving=True,
-            drain=DrainView(draining=True, finished=True, partitions=4),
+            drain=DrainReport(draining=True, finished=True, partitions=4),
         )
     )
     assert api.call("PUT", "/v1/brokers/2/decommission") == (200, "")
