@@ -140,9 +140,20 @@ def report_os_error(error: OSError, doing: str) -> None:
 
 def report_cause(error: BaseException | None, doing: str) -> bool:
     """Report the `OSError` that `error` is or was raised from. Return False if that reveals no condition."""
+    cause = _os_cause(error)
+    if cause is None or os_condition(cause) is None:
+        return False
+    report_os_error(cause, doing)
+    return True
+
+
+def errno_name(error: BaseException | None) -> str | None:
+    """Return the errno, such as EMFILE, of the `OSError` that `error` is or was raised from."""
+    cause = _os_cause(error)
+    return None if cause is None else errno.errorcode.get(cause.errno or 0)
+
+
+def _os_cause(error: BaseException | None) -> OSError | None:
     while error is not None and not isinstance(error, OSError):
         error = error.__cause__
-    if error is None or os_condition(error) is None:
-        return False
-    report_os_error(error, doing)
-    return True
+    return error

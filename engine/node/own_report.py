@@ -23,6 +23,7 @@ def own_report(local: LocalParts) -> Report:
     """Return a report of the current configuration and storage state."""
     directory, storage, cluster_config = local.config.data_directory, local.storage, local.cluster_config
     disk = disk_view(directory)
+    failures = storage.failures()[:DAMAGED_MAX]
     return Report(
         version=VERSION,
         cores=1,
@@ -37,7 +38,8 @@ def own_report(local: LocalParts) -> Report:
         records_gone=[f"{name}: {offsets}" for name, offsets in storage.lost.records_gone.items()][
             :DAMAGED_MAX
         ],
-        failed=storage.failures()[:DAMAGED_MAX],
+        failed=[each.text for each in failures],
+        failed_fields=[(each.partition, each.errno) for each in failures],
         set_aside=sorted(log.name for log in storage.set_aside.logs)[:DAMAGED_MAX],
         clock_jump_s=local.clock.jump_ms // 1000,
         certificates=local.tls.expiry_warnings(),

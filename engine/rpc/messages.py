@@ -259,6 +259,8 @@ class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The node id and the version seen, for the forwarded gossip that the receiver accepted."""
     receiver: int = -1
     """The receiver's own incarnation, if it accepts forwarded gossip from the sender."""
+    unreached_errno: str | None = None
+    """The errno of `unreached`, such as EMFILE; empty if it has none. Earlier releases do not send it."""
 
 
 class TransferLeadership(NamedTuple):
@@ -413,6 +415,8 @@ class ActiveCondition(Struct, frozen=True):
     idle_s: int
     count: int
     explains: list[str]
+    subject_node: int | None = None
+    """The broker that the subject names, or -1. Earlier releases do not send it."""
 
 
 class ConditionPeriod(Struct, frozen=True):

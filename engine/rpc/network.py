@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Coroutine
 from dataclasses import replace
 from typing import Any, Protocol
 
+from engine.base.os_conditions import errno_name
 from engine.base.tasks import TaskSet
 from engine.rpc.config import RpcConfig
 from engine.rpc.errors import HelloRefused, PeerUnknown
@@ -315,6 +316,11 @@ class RpcNetwork:
         if self._shared.loop.time() - peer.down_since < seconds or node_id in self._shared.cut:
             return None
         return f"{peer.host}:{peer.port}: {str(peer.refused).removeprefix(f'{peer}: ')}"
+
+    def connect_errno(self, node_id: int) -> str:
+        """Return the errno of the error that `unreachable` describes, such as EMFILE; empty if it has none."""
+        peer = self._peers.get(node_id)
+        return (peer and errno_name(peer.refused)) or ""
 
     def tls_fault_of(self, node_id: int) -> str | None:
         """Return why either side rejects the other's certificate, or None."""

@@ -283,7 +283,9 @@ class Peer:
             if self._link is not None:
                 self._abandon_handshake(self._link, reason)
             else:
-                self._failed(PeerUnreachable(f"{self}: {reason}"))
+                unreachable = PeerUnreachable(f"{self}: {reason}")
+                unreachable.__cause__ = error.with_traceback(None)
+                self._failed(unreachable)
         finally:
             self._connecting = None
 

@@ -1,8 +1,18 @@
 """Storage errors. All derive from `StorageError`, an `OperatingError`."""
 
-from typing import Self
+from typing import NamedTuple, Self
 
 from engine.base.errors import OperatingError
+
+
+class DiskFailure(NamedTuple):
+    """A lasting failure, for the broker's health report."""
+
+    text: str
+    partition: str | None
+    """topic/number; None if it concerns the whole data directory."""
+    errno: str | None
+    """ENOENT also stands for files that were replaced."""
 
 
 class StorageError(OperatingError):

@@ -17,7 +17,7 @@ from engine.base.agenda import ChangeFeed
 from engine.base.clock import Clock, stamp_ms
 from engine.base.errors import invariant
 from engine.base.intervals import until_turn_s
-from engine.base.os_conditions import report_cause
+from engine.base.os_conditions import errno_name, report_cause
 from engine.base.pace import paced
 from engine.metrics.histogram import LatencyHistogram
 from engine.model.ids import TopicPartition
@@ -34,7 +34,7 @@ from engine.storage.context import StorageContext
 from engine.storage.directory_lock import DirectoryLock
 from engine.storage.disk import Disk, HostDisk
 from engine.storage.epochs import EpochCache
-from engine.storage.errors import StorageError, StorageFailed, StorageFull
+from engine.storage.errors import DiskFailure, StorageError, StorageFailed, StorageFull
 from engine.storage.file_watch import FileWatch, status_of
 from engine.storage.flush import FlushResult
 from engine.storage.flusher import Flusher
@@ -587,16 +587,23 @@ class Storage:
         """Whether clients' records are rejected for lack of disk space."""
         return self.space.full
 
-    def failures(self) -> list[str]:
-        """Directories and partitions on which the disk failed since the start, with the reason."""
-        failures = [str(log.failed) for log in self._failed]
+    def failures(self) -> list[DiskFailure]:
+        """Directories and partitions on which the disk failed since the start."""
+        failures = [
+            DiskFailure(
+                str(log.failed),
+                str(log.partition),
+                "ENOENT" if log in self.watch.missing else errno_name(log.failed),
+            )
+            for log in self._failed
+        ]
         if self.space.failure is not None:
-            failures.append(str(self.space.failure))
+            failures.append(DiskFailure(str(self.space.failure), None, "ENOENT"))
         elif self.space.read_only:
-            failures.append(f"{self.directory}: the file system is read-only")
-        elif self.checkpointer.error is not None:
-            failures.append(f"{self.directory}: {self.checkpointer.error}")
-        return sorted(failures)
+            failures.append(DiskFailure(f"{self.directory}: the file system is read-only", None, "EROFS"))
+        elif (error := self.checkpointer.error) is not None:
+            failures.append(DiskFailure(f"{self.directory}: {error}", None, errno_name(error)))
+        return sorted(failures, key=lambda each: each.text)
 
     def _log_missing(self, log: Log, why: str) -> None:
         error = StorageFailed(f"{log.partition}: {why}")

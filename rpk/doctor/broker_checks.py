@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from engine.model import health_entries
 from rpk.client.hosts import Hosts
 from rpk.cluster.health.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
 from rpk.cluster.health.cluster_checks import OUTAGE_EFFECTS
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.cluster.health.hints import NETWORK_FIX, broker_hint, permanent_loss_hint
+from rpk.cluster.health.views import entries
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.doctor.probes import REFUSED, TIMEOUTS, Probes, has_timed_out
 
@@ -147,8 +149,7 @@ class BrokerChecks:
         return "stopped" if errors and process is None else "unreachable"
 
     def _refusals(self, nodes: Sequence[int]) -> list[str]:
-        prefixes = tuple(f"node {node}:" for node in nodes)
-        return [each for each in self._overview.get("refused_nodes") or () if each.startswith(prefixes)]
+        return [each.text for each in entries(self._overview, health_entries.REFUSED) if each.node in nodes]
 
     def _down_finding(self, state: str, nodes: list[int], failures: Sequence[_Failure]) -> Finding:
         subject = self._hosts.subject(nodes)

@@ -7,13 +7,25 @@ from engine.admin.listings import Listings
 from engine.admin.routing import Routes
 from engine.admin.services.partition_health import PartitionHealth, Reason
 from engine.admin.services.slow_disks import SlowDisks
-from engine.admin.services.state import CONTROLLER_PARTITION, KAFKA_NAMESPACE, BrokerView, ClusterView
+from engine.admin.services.state import CONTROLLER_PARTITION, BrokerView, ClusterView
 from engine.config.cluster_config import ClusterConfig
+from engine.model.health_entries import (
+    CERTIFICATE,
+    DAMAGED,
+    DISK_FAILURE,
+    KINDS,
+    REFILLING,
+    REFUSED,
+    UNVERIFIED,
+    Entry,
+)
 
 LISTED_MAX = 128
 """Partitions listed in a health overview; the counts are not limited."""
 UNUSABLE_MAX = 10_000
 """Unusable partitions listed for each reason."""
+_OF_ANY_BROKER = (REFUSED, CERTIFICATE)
+"""The kinds of entries that are listed in full, and also for brokers that are down."""
 
 routes = Routes()
 
@@ -29,6 +41,15 @@ def _hosts(brokers: Sequence[BrokerView]) -> list[dict[str, object]]:
         {"host": name, "host_id": uuid, "address": addresses[nodes[0]], "nodes": nodes}
         for (name, uuid), nodes in hosts.items()
     ]
+
+
+def _entries(brokers: Sequence[BrokerView]) -> dict[str, list[Entry]]:
+    by_kind: dict[str, list[Entry]] = {kind: [] for kind in KINDS}
+    for broker in brokers:
+        for each in broker.entries:
+            if broker.alive or each.kind in _OF_ANY_BROKER:
+                by_kind[each.kind].append(each)
+    return by_kind
 
 
 @routes.add("GET", "/v1/cluster/health_overview")
@@ -51,14 +72,13 @@ async def health_overview(state: ClusterView, config: ClusterConfig, listings: L
         unusable.setdefault(reason, []).append("/".join(map(str, CONTROLLER_PARTITION)))
     single_replica_topics = state.single_replica_topics()
     alive = [broker for broker in brokers if broker.alive]
-    damaged = [
-        f"{KAFKA_NAMESPACE}/{name} on node {broker.node_id}" for broker in alive for name in broker.damaged
-    ]
-    refilling = [f"{name} on node {broker.node_id}" for broker in alive for name in broker.refilling]
-    unverified = [f"{name} on node {broker.node_id}" for broker in alive for name in broker.unverified]
+    entries = _entries(brokers)
+    texts = {kind: [each.text for each in own] for kind, own in entries.items()}
+    damaged, refilling, unverified, failed = (
+        texts[each] for each in (DAMAGED, REFILLING, UNVERIFIED, DISK_FAILURE)
+    )
     stalled = [each for broker in alive for each in broker.stalled]
     lost_records = [f"{each} on node {broker.node_id}" for broker in alive for each in broker.records_gone]
-    failed = [f"node {broker.node_id}: {each}" for broker in alive for each in broker.failed]
     set_aside = [f"{each} on node {broker.node_id}" for broker in alive for each in broker.set_aside]
     unreachable = [
         {
@@ -93,7 +113,7 @@ async def health_overview(state: ClusterView, config: ClusterConfig, listings: L
         **({"hosts": _hosts(brokers)} if any(broker.shard for broker in brokers) else {}),
         "nodes_down": down,
         "unreachable_nodes": unreachable,
-        "refused_nodes": [f"node {broker.node_id}: {broker.refused}" for broker in brokers if broker.refused],
+        "refused_nodes": texts[REFUSED],
         "nodes_in_recovery_mode": recovering,
         "high_disk_usage_nodes": sorted(full),
         "leaderless_partitions": leaderless[:LISTED_MAX],
@@ -118,11 +138,14 @@ async def health_overview(state: ClusterView, config: ClusterConfig, listings: L
         "disk_failures": failed[:LISTED_MAX],
         "set_aside_logs": set_aside[:LISTED_MAX],
         "set_aside_count": len(set_aside),
-        "certificate_problems": [
-            f"node {broker.node_id}: {each}" for broker in brokers for each in broker.certificates
-        ],
+        "certificate_problems": texts[CERTIFICATE],
         "clock_jumps": {str(broker.node_id): broker.clock_jump_s for broker in alive if broker.clock_jump_s},
         "bytes_in_cloud_storage": -1,
+        "entries": [
+            each._asdict()
+            for kind, own in entries.items()
+            for each in (own if kind in _OF_ANY_BROKER else own[:LISTED_MAX])
+        ],
     }
 
 

@@ -119,6 +119,7 @@ def describe(condition: conditions.Condition, overrides: object) -> ActiveCondit
         idle_s=0 if kind.expires_s is None else int(condition.idle_s),  # it holds until it is cleared
         count=1 if is_state else condition.occurrences,
         explains=list(kind.explains),
+        subject_node=int(condition.subject) if kind.is_about_broker and condition.subject.isdecimal() else -1,
     )
 
 

@@ -5,6 +5,7 @@ from enum import StrEnum
 from functools import cache, partial
 
 from engine.admin.services.state import BrokerView, PartitionView
+from engine.model.health_entries import DAMAGED, DISK_FAILURE, REFILLING, UNVERIFIED
 from engine.model.ids import NodeId
 from engine.model.topic_name import INTERNAL_TOPICS
 from engine.raft.integrity import Integrity
@@ -90,15 +91,15 @@ class _Replicas:
         self._down = {broker.node_id for broker in brokers} - {broker.node_id for broker in alive}
         self._full = set(full)
         self._min_insync = min_insync
-        # A failure of a log reads "topic/partition: reason", in every release.
-        self._failed = {(each.partition(": ")[0], node.node_id) for node in alive for each in node.failed}
-        self._damaged = {(name, node.node_id) for node in alive for name in node.damaged}
-        self._refilling = {
-            (each.partition("/")[2], node.node_id) for node in alive for each in node.refilling
-        }
-        self._unverified = {
-            (each.partition("/")[2], node.node_id) for node in alive for each in node.unverified
-        }
+        self._failed, self._damaged, self._refilling, self._unverified = (
+            {
+                (each.partition, broker.node_id)
+                for broker in alive
+                for each in broker.entries
+                if each.kind == kind
+            }
+            for kind in (DISK_FAILURE, DAMAGED, REFILLING, UNVERIFIED)
+        )
         self._all_healthy = not (self._down or self._full or self._failed or self._damaged or self._refilling)
 
     def reason(self, item: PartitionView) -> Reason | None:
@@ -114,7 +115,7 @@ class _Replicas:
         return reason
 
     def _reason_among(self, item: PartitionView, voters: set[int]) -> Reason | None:
-        name = f"{item.topic}/{item.partition}"
+        name = f"{item.namespace}/{item.topic}/{item.partition}"
         quorum = majority(len(voters))
         failed = {node for node in voters if (name, node) in self._failed}
         up = voters - self._down - failed

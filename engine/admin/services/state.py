@@ -18,6 +18,16 @@ from engine.controller.tables.brokers import Broker
 from engine.controller.tables.records import as_json
 from engine.controller.tables.topics import PartitionMetadata, TopicMetadata
 from engine.controller.tables.versions import VersionRange
+from engine.model.health_entries import (
+    CERTIFICATE,
+    DAMAGED,
+    DISK_FAILURE,
+    REFILLING,
+    REFUSED,
+    UNVERIFIED,
+    Entry,
+    parse_entry,
+)
 from engine.model.topic_config import TopicConfig
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.rpc.network import RpcNetwork
@@ -66,20 +76,12 @@ class BrokerView(NamedTuple):
     disk: DiskView | None = None
     """The disk usage that the broker last reported."""
     high_disk_usage: bool = False
-    damaged: tuple[str, ...] = ()
-    """Partitions (topic/number) with corrupt data that is not repaired yet."""
-    failed: tuple[str, ...] = ()
-    """Directories and partitions with disk errors, and the reason."""
-    refilling: tuple[str, ...] = ()
-    """Partitions whose log this broker lost and has not yet copied from other replicas."""
+    entries: tuple[Entry, ...] = ()
+    """Its damaged and incomplete replicas, disk failures, certificate problems and refused handshake."""
     records_gone: tuple[str, ...] = ()
     """Partitions that permanently lost records at this broker's start, with the offsets."""
     set_aside: tuple[str, ...] = ()
     """Orphaned logs that belong to no partition, and the directories they were moved to."""
-    refused: str | None = None
-    """Why the RPC handshake with this broker is refused."""
-    certificates: tuple[str, ...] = ()
-    """Certificate problems, including imminent expiry."""
     clock_jump_s: int = 0
     """The size of a wall clock jump within the last day."""
     unreached_by: tuple[int, ...] = ()
@@ -89,8 +91,6 @@ class BrokerView(NamedTuple):
     needs_restart: bool | None = None
     shard: ShardView | None = None
     """Set if the broker shares its host with other shards."""
-    unverified: tuple[str, ...] = ()
-    """Write-cached partitions whose log here may have lost its end in a crash."""
     stalled: tuple[str, ...] = ()
     """Some of the followers that make no progress in partitions led by this broker, with the cause."""
     stalled_count: int = 0
@@ -192,7 +192,7 @@ class ClusterView:
         report, alive = self.gossip.report_of(node_id) or Report(), self.gossip.alive(node_id)
         rpc = self.node_config.advertised_rpc_api if broker.rpc is None else broker.rpc
         disk = DiskView(report.disk_path, report.disk_free_bytes, report.disk_total_bytes)
-        tls_fault, shard = self.network.tls_fault_of(node_id), broker.place
+        shard = broker.place
         return BrokerView(
             node_id=node_id,
             uuid=broker.host_uuid,
@@ -209,21 +209,32 @@ class ClusterView:
             version=report.version or None,
             disk=disk if report.disk_path else None,
             high_disk_usage=report.under_pressure,
-            damaged=tuple(report.damaged),
-            failed=tuple(report.failed),
-            refilling=self._partition_names(set(report.refilling).difference(report.unverified)),
-            unverified=self._partition_names(report.unverified),
+            entries=tuple(self._entries(node_id, report)),
             stalled=tuple(report.stalled),
             stalled_count=report.stalled_count,
             records_gone=tuple(report.records_gone),
             set_aside=tuple(report.set_aside),
-            refused=None if alive else self.network.handshake_error_of(node_id),
-            certificates=(*report.certificates, *(() if tls_fault is None else (f"rpc: {tls_fault}",))),
             clock_jump_s=report.clock_jump_s,
             unreached_by=tuple(report.unreached_by),
             config_version=report.config_version,
             needs_restart=report.needs_restart,
             shard=None if shard is None else ShardView(broker.host, shard.host_id, shard.index),
+        )
+
+    def _entries(self, node: int, report: Report) -> Iterator[Entry]:
+        yield from (Entry(CERTIFICATE, node, detail=each) for each in report.certificates)
+        if (tls_fault := self.network.tls_fault_of(node)) is not None:
+            yield Entry(CERTIFICATE, node, detail=f"rpc: {tls_fault}")
+        if not self.gossip.alive(node) and (refusal := self.network.handshake_error_of(node)):
+            yield Entry(REFUSED, node, detail=refusal)
+        yield from (Entry(DAMAGED, node, f"{KAFKA_NAMESPACE}/{name}") for name in report.damaged)
+        lost = set(report.refilling).difference(report.unverified)
+        yield from (Entry(REFILLING, node, name) for name in self._partition_names(lost))
+        yield from (Entry(UNVERIFIED, node, name) for name in self._partition_names(report.unverified))
+        for text, (name, errno) in zip(report.failed, report.failed_fields, strict=False):
+            yield Entry(DISK_FAILURE, node, name and f"{KAFKA_NAMESPACE}/{name}", errno, text)
+        yield from (
+            parse_entry(DISK_FAILURE, text, node) for text in report.failed[len(report.failed_fields) :]
         )
 
     def _partition_names(self, log_ids: Collection[int]) -> tuple[str, ...]:

@@ -13,9 +13,7 @@ Where hosts have several shards, messages travel only on the links of hubs, whic
 """
 
 import asyncio
-import errno
 import logging
-import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Set
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
@@ -31,6 +29,7 @@ from engine.controller.leaders import Leader, Leaders
 from engine.controller.members.forwarding import Delivered, ForwardedReport, Listings, Stamp
 from engine.controller.members.leadership_feed import PAGE_SIZE, LeadershipFeed
 from engine.metrics.rpc import NodeStatusMetrics
+from engine.model.health_entries import UNREACHED, parse_entry
 from engine.model.ids import NO_NODE
 from engine.raft.hubs import Links
 from engine.rpc import messages
@@ -119,6 +118,8 @@ class Report:
     """Single-replica partitions whose log was missing at startup, each with a description of the lost records."""
     failed: list[str] = field(default_factory=list)
     """Directories and partitions with disk errors, with the reason."""
+    failed_fields: list[tuple[str | None, str | None]] = field(default_factory=list)
+    """The partition (topic/number) and the errno of each item of `failed`. Earlier releases send none."""
     set_aside: list[str] = field(default_factory=list)
     """Orphaned logs that were moved to a separate directory, with their paths."""
     clock_jump_s: int = 0
@@ -338,7 +339,7 @@ class Gossip:
                     other.wake.set()
                 self._mark_up(node_id)
                 other.acked = response.seen if response.incarnation == self._feed.incarnation else 0
-                self._note_unreachable(node_id, other, response.unreached)
+                self._note_unreachable(node_id, other, response)
                 before = other.wanted
                 other.wanted = {node: (incarnation, seen) for node, incarnation, seen in response.wanted}
                 if other.acked < self._feed.version or self._has_more_to_relay(other, before):
@@ -380,6 +381,7 @@ class Gossip:
             incarnation=message.incarnation,
             seen=other.feed.version,
             unreached=unreached or "",
+            unreached_errno=self._network.connect_errno(message.node) if unreached else None,
             forwarded=forwarded or (),
             receiver=-1 if forwarded is None else self._feed.incarnation,
             wanted=tuple(
@@ -427,12 +429,15 @@ class Gossip:
         """Brokers that report that they cannot connect to this one, though they receive its messages."""
         return sorted(node_id for node_id, other in self._linked.items() if other.unreached)
 
-    def _note_unreachable(self, node_id: int, other: _Peer, reason: str) -> None:
-        """Record a peer's report of why it cannot connect to this broker; empty if it can."""
+    def _note_unreachable(self, node_id: int, other: _Peer, response: messages.GossipResponse) -> None:
+        """Record whether a peer can connect to this broker, and why not."""
+        reason, errno = response.unreached, response.unreached_errno
+        if reason and errno is None:
+            errno = parse_entry(UNREACHED, reason).errno
         if bool(reason) != bool(other.unreached):
             self._encoded_report = None
         other.unreached = reason
-        if reason.endswith(os.strerror(errno.EMFILE)):
+        if errno == "EMFILE":
             PEER_OUT_OF_FILES.report(str(node_id), f"it cannot connect to {reason}")
         elif reason:
             UNREACHABLE.report(

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 
+from engine.model.health_entries import CERTIFICATE, DISK_FAILURE, Entry
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
@@ -21,6 +21,7 @@ from rpk.cluster.health.problems import (
 )
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import STALLED_MS
+from rpk.cluster.health.views import entries
 
 DISK_FREE_MIN = 0.1
 """The fraction of free space below which a disk is reported."""
@@ -71,7 +72,6 @@ _ALSO_EXPLAINS = {
     "address_connection_limit": (UNRESPONSIVE,),
 }
 """Kind of condition → further effects, which rpk observes and the brokers do not."""
-_FAILURE = re.compile(r"node (\d+): (.*)", re.DOTALL)
 _LIST_PARTITIONS = "rpk cluster partitions list --all shows leaders and replicas"
 
 
@@ -165,7 +165,7 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
                 free_space,
                 shard_check=("disk space", node),
             )
-    yield from _disk_failures(overview.get("disk_failures") or ())
+    yield from _disk_failures(entries(overview, DISK_FAILURE))
     for disk in overview["slow_disks"]:
         slow = describe_slow_disk(disk)
         finding = Finding(
@@ -189,22 +189,21 @@ def _describe_space(disk: Json) -> str:
     return f"{disk['free'] / disk['total']:.0%} of {disk['path']} is free"
 
 
-def _disk_failures(failures: Sequence[str]) -> Iterator[Finding]:
-    by_node: dict[int, list[str]] = {}
-    for match in filter(None, map(_FAILURE.fullmatch, failures)):
-        by_node.setdefault(int(match[1]), []).append(match[2])
-    for node, errors in by_node.items():
+def _disk_failures(failures: Sequence[Entry]) -> Iterator[Finding]:
+    for node in dict.fromkeys(each.node for each in failures):
+        own = [each for each in failures if each.node == node]
+        errors = [each.detail for each in own]
         finding = f"files of broker {node} are missing or cannot be written"
         yield Finding(
             "disk",
             FATAL,
             finding,
             join_names(errors, limit=NAMED_MAX),
-            disk_failure_fix(errors),
+            disk_failure_fix(own),
             kinds=("disk_failures",),
             explains=("unusable_storage_failed", LEADERLESS, UNDER_REPLICATED, STALLED),
             nodes=(node,),
-            shard_check=(disk_failure_fix(errors), node),
+            shard_check=(disk_failure_fix(own), node),
             as_effect=f"{counted(len(errors), 'storage failure')} on broker {node}: {errors[0]}",
         )
 
@@ -323,16 +322,14 @@ def _others(overview: Json) -> Iterator[Finding]:
         else:
             severity = FATAL if stored.is_fatal else WARNING
             yield Finding("object storage", severity, stored.finding, stored.evidence, stored.fix)
-    for problem in overview.get("certificate_problems") or ():
-        match = _FAILURE.fullmatch(str(problem))
-        check = ("certificate", int(match[1])) if match else None
+    for each in entries(overview, CERTIFICATE):
         yield Finding(
             "tls",
             WARNING,
             "a certificate needs attention",
-            str(problem),
+            each.text,
             "rpk security status",
-            shard_check=check,
+            shard_check=("certificate", each.node),
         )
     for node, seconds in (overview.get("clock_jumps") or {}).items():
         yield Finding(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
+from engine.model.health_entries import CONDITION, parse_entry
 from rpk.client.admin import AdminClient, Json
 from rpk.client.fan_out import fan_out
 from rpk.client.hosts import NO_HOSTS, Hosts
@@ -99,15 +100,21 @@ def _merged(group: list[Json]) -> Json:
         "idle_s": latest["idle_s"],
         "count": sum(each["count"] for each in group),
         "explains": list(latest["explains"]),
+        "subject_node": _subject_node(latest),
     }
 
 
+def _subject_node(condition: Json) -> int:
+    if (node := condition.get("subject_node")) is not None:
+        return int(node)
+    node = parse_entry(CONDITION, condition["summary"]).node
+    return node if str(node) == condition["subject"] else -1
+
+
 def subject_brokers(condition: Json) -> tuple[int, ...]:
-    """Return the brokers that a condition is about, if its subject is a broker."""
-    subject = condition["subject"]
-    if subject.isdecimal() and f"broker {subject}" in condition["summary"]:
-        return tuple(condition.get("shards", (int(subject),)))
-    return ()
+    """Return the brokers that a merged condition is about, if its subject is a broker."""
+    node = condition["subject_node"]
+    return () if node < 0 else tuple(condition.get("shards", (node,)))
 
 
 def one_per_host(conditions: Sequence[Json], hosts: Hosts) -> list[Json]:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from engine.model.health_entries import DAMAGED, DISK_FAILURE, REFILLING
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.problems import describe_slow_disk, describe_unusable_partitions, disk_failure_fix
+from rpk.cluster.health.views import entries
 
 NETWORK_FIX = "check the network and firewalls between the brokers' rpc_server ports (local cluster: rpk container heal)"
 FULL_DISK_FIX = (
@@ -128,8 +130,7 @@ def _with_lost_logs(overview: Json) -> list[int]:
     for group in overview.get("unusable_partitions") or ():
         if group["reason"] == "no_leader":  # enough replicas are left, as when one of two is being refilled
             leaderless -= set(group["partitions"])
-    lost = [each.rpartition(" on node ") for each in overview.get("refilling_replicas") or ()]
-    return sorted({int(node) for name, _, node in lost if name in leaderless})
+    return sorted({each.node for each in entries(overview, REFILLING) if each.partition in leaderless})
 
 
 def stalled_uploads_hint(overview: Json) -> str | None:
@@ -141,9 +142,9 @@ def stalled_uploads_hint(overview: Json) -> str | None:
 
 def damage_hint(overview: Json) -> str | None:
     """Return the hint for a damaged replica that is the only damaged one of its partition, if there is one."""
-    replicas = [each.rpartition(" on node ") for each in overview.get("damaged_partitions") or ()]
-    names = [name for name, _, _ in replicas]
-    for name, _, node in replicas:
+    replicas = [(each.partition, each.node) for each in entries(overview, DAMAGED)]
+    names = [name for name, _ in replicas]
+    for name, node in replicas:
         if names.count(name) == 1:
             return (
                 f"brokers repair damaged replicas automatically; if {name} stays damaged and has other replicas, "
@@ -168,7 +169,7 @@ def _storage_hint(overview: Json) -> str | None:
         return (
             stalled_uploads_hint(overview) or f"free disk space on {_name(overview, full)}: {FULL_DISK_FIX}"
         )
-    if failures := overview.get("disk_failures"):
+    if failures := entries(overview, DISK_FAILURE):
         return disk_failure_fix(failures)
     if hint := damage_hint(overview):
         return hint

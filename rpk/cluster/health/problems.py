@@ -5,27 +5,28 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from engine.model.health_entries import Entry
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 
 LISTED_PARTITIONS_MAX = 128
 """The maximum number of partitions named in text output; JSON output has more."""
-MISSING_FILES = (
-    "a replica with missing files is rebuilt once another broker leads its partition; otherwise "
-    "stop the broker, restore the files if you have them, and restart it"
-)
-_DISK_FIXES = {
-    "Too many open files": "raise the broker's open-file limit (LimitNOFILE with systemctl edit redpanda, or "
+_DISK_FIXES: dict[str | None, str] = {
+    "ENOENT": "a replica with missing files is rebuilt once another broker leads its partition; otherwise "
+    "stop the broker, restore the files if you have them, and restart it",
+    "ENFILE": "raise the host's open-file limit (sysctl -w fs.file-max=N) and restart the broker; the disk is not at fault",
+    "EMFILE": "raise the broker's open-file limit (LimitNOFILE with systemctl edit redpanda, or "
     "ulimit -n) and restart it; the disk is not at fault",
-    "No space left on device": "free space or inodes on the broker's disk (df -h, df -i), and restart the broker",
-    "Disk quota exceeded": "raise the disk quota of the broker's user, and restart the broker",
-    "File too large": "raise the broker's file size limit (LimitFSIZE, or ulimit -f) and restart it",
-    "Permission denied": "give the broker's user write access to these files (chown, chmod), and restart the broker",
-    "Operation not permitted": "check the owner and attributes of these files (ls -l, lsattr), and restart the broker",
-    "Cannot allocate memory": "free memory on the broker's host or raise its limit, and restart the broker",
-    "read-only": "check dmesg for why the file system is read-only, remount it read-write, and restart the broker",
+    "ENOSPC": "free space or inodes on the broker's disk (df -h, df -i), and restart the broker",
+    "EDQUOT": "raise the disk quota of the broker's user, and restart the broker",
+    "EFBIG": "raise the broker's file size limit (LimitFSIZE, or ulimit -f) and restart it",
+    "EACCES": "give the broker's user write access to these files (chown, chmod), and restart the broker",
+    "EPERM": "check the owner and attributes of these files (ls -l, lsattr), and restart the broker",
+    "ENOMEM": "free memory on the broker's host or raise its limit, and restart the broker",
+    "EROFS": "check dmesg for why the file system is read-only, remount it read-write, and restart the broker",
+    "EIO": "check the broker's disk (dmesg), repair or replace it, and restart the broker",
+    None: "check the broker's log and dmesg for the cause of the failed writes, and restart the broker",
 }
-"""Text of an operating system error → its fix, for failures that are not caused by a faulty disk."""
 _REASONS = {
     "disabled": ("disabled", "enable them with rpk cluster partitions enable TOPIC --all"),
     "storage_failed": (
@@ -84,20 +85,9 @@ def describe_slow_disk(disk: Json) -> Problem:
     )
 
 
-def disk_failure_fix(failures: Sequence[str]) -> str:
-    """Return the fix for items of `disk_failures`, according to the errors that they quote."""
-    return "; ".join(dict.fromkeys(map(_disk_failure_fix, failures)))
-
-
-def _disk_failure_fix(failure: str) -> str:
-    if failure.endswith((" is missing", " replaced")):
-        return MISSING_FILES
-    for error, fix in _DISK_FIXES.items():
-        if error.lower() in failure.lower():
-            return fix
-    if "Input/output error" in failure:
-        return "check the broker's disk (dmesg), repair or replace it, and restart the broker"
-    return "check the broker's log and dmesg for the cause of the failed writes, and restart the broker"
+def disk_failure_fix(failures: Sequence[Entry]) -> str:
+    """Return the fixes for the errnos of disk failures."""
+    return "; ".join(dict.fromkeys(_DISK_FIXES.get(each.errno, _DISK_FIXES[None]) for each in failures))
 
 
 def for_shards(text: str, shards: Sequence[int], hosts: Hosts) -> str:

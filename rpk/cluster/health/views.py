@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from engine.model.health_entries import Entry, parse_entry
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 
@@ -94,6 +95,15 @@ def _broken_links(views: Sequence[BrokerView], best: BrokerView) -> list[str]:
         source = hosts.name({view.node_id for view in own if view.node_id is not None}) or own[0].name
         lines.append(f"{source} cannot reach {hosts.name(missed, plural='broker')}")
     return lines
+
+
+def entries(overview: Json, kind: str) -> list[Entry]:
+    """Return the items of one of the overview's lists as fields."""
+    if "entries" not in overview:
+        return [parse_entry(kind, text) for text in overview.get(kind) or ()]
+    return [
+        Entry(*(each[key] for key in Entry._fields)) for each in overview["entries"] if each["kind"] == kind
+    ]
 
 
 def mark_unhealthy(overview: Json, reason: str) -> None:

@@ -56,7 +56,7 @@ def test_only_the_affected_log_refuses_appends(tmp_path, fault):
         with pytest.raises(StorageFailed, match=f"orders/0: .*{message}"):
             await append_durably(log, b"b")
         await append_durably(other, b"c")
-        assert storage.failures() == [str(log.failed)]
+        assert storage.failures() == [(str(log.failed), str(log.partition), "ENOENT")]
         await storage.delete_log(log)
         assert (storage.failures(), storage.watch.missing) == ([], {})
         await storage.close()

@@ -257,6 +257,25 @@ def test_open_file_limit_is_not_blamed_on_the_disk(admin_api, health_and_doctor,
     assert finding["effects"][is_reported:] == ["1 partition is under-replicated"]
 
 
+def test_fields_decide_instead_of_texts(admin_api, health_and_doctor):
+    entry = {
+        "kind": "disk_failures",
+        "node": 1,
+        "partition": None,
+        "errno": "EMFILE",
+        "detail": "?",
+        "new": 1,
+    }
+    failed = overview(
+        is_healthy=False, unhealthy_reasons=["disk_failures"], disk_failures=["?"], entries=[entry]
+    )
+    about = condition(0, subject="2", subject_node=-1, summary="user 2 cannot log in to broker 2")
+    host = admin_api(0, {OVERVIEW: failed, **conditions(about)})
+    for result in health_and_doctor(host):
+        assert "LimitNOFILE" in result.stderr
+    assert health_and_doctor(host, as_json=True)[0]["conditions"][0]["subject_node"] == -1
+
+
 @pytest.mark.parametrize(
     ("in_maintenance", "leaderless", "severity"),
     [(False, [], "fatal"), (True, [], "warning"), (True, ["kafka/t/0"], "fatal")],

@@ -26,7 +26,15 @@ def condition(kind, nodes=(1,), subject="", explains=(), count=1):
         "fix": "",
     }
     times = {"age_s": 1, "idle_s": 0, "count": count}
-    return {"kind": kind, "nodes": nodes, "subject": subject, "explains": explains, **texts, **times}
+    return {
+        "kind": kind,
+        "nodes": nodes,
+        "subject": subject,
+        "subject_node": -1,
+        "explains": explains,
+        **texts,
+        **times,
+    }
 
 
 def test_a_condition_does_not_explain_the_disk_of_another_broker():

@@ -6,12 +6,13 @@ import pytest
 
 from engine.admin.services.partition_health import PartitionHealth
 from engine.admin.services.state import BrokerView, PartitionView
+from engine.model.health_entries import Entry
 
 DOWN = {"alive": False}
-FAILED = {"failed": ("t/0: its directory /data/kafka/t/0_1 is missing",)}
-REFILLING = {"refilling": ("kafka/t/0",)}
-UNVERIFIED = {"unverified": ("kafka/t/0",)}
-DAMAGED = {"damaged": ("t/0",)}
+FAILED, REFILLING, UNVERIFIED, DAMAGED = (
+    {"entries": (Entry(kind, -1, "kafka/t/0"),)}
+    for kind in ("disk_failures", "refilling_replicas", "unverified_replicas", "damaged_partitions")
+)
 FULL = {"high_disk_usage": True}
 PARTITION = PartitionView("kafka", "t", 0, leader=0, replicas=(0, 1, 2), group=1, internal=False)
 

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from engine.base.clock import SystemClock
+from engine.base.conditions import TABLE
 from engine.controller.leaders import Leaders
 from engine.controller.members.gossip import DrainReport, Gossip, Report
 from engine.rpc.errors import RemoteError
@@ -116,3 +117,35 @@ async def test_malformed_gossip_is_rejected_and_mistyped_report_fields_are_ignor
     assert broker2.gossip.report_of(1) == Report()
     await broker1.stop()
     await broker2.stop()
+
+
+@pytest.mark.parametrize(
+    ("reason", "code", "kind"),
+    [
+        ("host:1: in other words", "EMFILE", "peer_open_file_limit"),
+        ("host:1: Too many open files", "", "advertised_rpc_address_unreachable"),
+        ("host:1: Too many open files", None, "peer_open_file_limit"),  # from an earlier release
+    ],
+)
+async def test_a_peer_without_file_descriptors_is_recognized_by_its_errno(monkeypatch, reason, code, kind):
+    TABLE.reset()
+    broker1, broker2 = await GossipBroker(1).start(), await GossipBroker(2).start()
+    monkeypatch.setattr("engine.controller.members.gossip.UNREACHABLE_S", 0.0)
+    monkeypatch.setattr(broker2.network, "unreachable", lambda *_: reason)
+    monkeypatch.setattr(broker2.network, "connect_errno", lambda _: code)
+    broker1.connect_to(broker2)
+    broker2.connect_to(broker1)
+    try:
+        await until(lambda: broker1.gossip.unreached_by)
+        assert [each.kind.name for each in TABLE.active()] == [kind]
+    finally:
+        await broker1.stop()
+        await broker2.stop()
+
+
+async def test_a_failed_connection_keeps_its_errno():
+    broker1, broker2 = await GossipBroker(1).start(), await GossipBroker(2).start()
+    broker1.connect_to(broker2)
+    await broker2.stop()
+    await until(lambda: broker1.network.connect_errno(2) == "ECONNREFUSED")
+    await broker1.stop()
