@@ -73,6 +73,8 @@ class Applier:
         """Records applied since the last snapshot, and those of the snapshot."""
         self.failures: dict[UUID | None, str] = {}
         """Errors while changing this broker's partitions, by topic id; the writer clears them before each command."""
+        self.before_record: list[Callable[[Record, int], None]] = []
+        """Callbacks run with each record and its offset, while the state is still the one before it."""
         self.on_records: list[Callable[[Sequence[Record]], None]] = []
         """Callbacks run after records are replayed, before partitions are opened or deleted."""
         self.on_topics_deleted: list[Callable[[Sequence[TopicMetadata]], None]] = []
@@ -202,6 +204,8 @@ class Applier:
         for record, offset in zip(records, offsets, strict=True):
             if isinstance(record, TopicDeleted):
                 deleted_topics[record.topic_id] = self._state.topics.by_id[TopicId(record.topic_id)]
+            for observer in self.before_record:
+                observer(record, offset)
             if self._effects is not None:
                 self._effects.announce(record)
             self._state.replay(record)

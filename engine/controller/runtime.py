@@ -49,6 +49,8 @@ class Controller(ControllerClient):
         """Called after the commit and before the response."""
         self.on_cluster_config = self._applier.on_cluster_config
         """Called with the overrides and their version at startup and after each change, before topic defaults are refreshed."""
+        self.before_record = self._applier.before_record
+        """Called with each committed record and its offset, before it is replayed."""
         self.on_records = self._applier.on_records
         """Called with records that were committed and replayed."""
         self.save_age: Callable[[int], Awaitable[None]] | None = None

@@ -24,7 +24,6 @@ from engine.admin.services.users import UserService
 from engine.audit.http import HttpAudit
 from engine.base.conditions import TABLE as CONDITIONS
 from engine.base.line_writer import STDERR
-from engine.base.tasks import BackgroundTask
 from engine.base.version import VERSION
 from engine.controller.tables.versions import VersionRange
 from engine.http.server import HttpServer
@@ -76,10 +75,9 @@ def serve_admin(
     stops.push("loop delay", loop_delay.stop)
     slow_disks = SlowDisks(local.storage, controller, network)
     slow_disks.serve()
-    history = ConditionHistory(disk, config.data_directory, local.clock)
-    sampling = BackgroundTask(history.run, "condition history")
-    sampling.start()
-    stops.push("condition history", sampling.stop)
+    history = ConditionHistory(disk, config.data_directory, local.clock, controller, cluster_config)
+    history.start(started)
+    stops.push("condition history", history.stop)
     conditions = ClusterConditions(controller, network, kafka.services.authorizer, history.ended)
     conditions.serve()
     sampler = Sampler(kafka.services, local.storage, cluster.groups, faults)

@@ -5,6 +5,7 @@ A release that does not support a file changes no file (ADR 18), so that the new
 
 from pathlib import Path
 
+from engine.admin.services import condition_history
 from engine.base.startup import StartFailed
 from engine.controller.members import cluster_secret, identity, membership
 from engine.controller.members.membership import read_active_version
@@ -30,6 +31,7 @@ FORMATS: tuple[FileFormat, ...] = (
     *tls_store.FORMATS,
     enrollment.FORMAT,
     *CHECKPOINTS,
+    condition_history.FORMAT,
 )
 """The formats of all files other than the logs."""
 

@@ -419,12 +419,38 @@ class ActiveCondition(Struct, frozen=True):
     """The broker that the subject names, or -1. Earlier releases do not send it."""
 
 
+class ConfigChange(Struct, frozen=True):
+    """The effective values of a config before and after a change, with secrets masked."""
+
+    name: str
+    old: str
+    new: str
+
+
+class Event(Struct, frozen=True):
+    """The facts of an outage or a change; see `engine.admin.services.history_events`."""
+
+    offset: int = -1
+    """The offset of a change in the controller log, which identifies it on every broker."""
+    changes: list[ConfigChange] = []
+    nodes: list[int] = []
+    """The brokers of `host` that were down."""
+    host: str = ""
+    is_stopped: bool = False
+    """Whether the broker wrote this entry as it shut down, so that the outage ends with its next start."""
+    partition_count: int = 0
+    topics: list[str] = []
+    """The topics with the most partitions among the `partition_count` that had no leader."""
+
+
 class ConditionPeriod(Struct, frozen=True):
-    """A condition as it was last seen, with the wall-clock times of its start and end."""
+    """An entry of the history: a condition as it was last seen, with the wall-clock times of its start and end."""
 
     condition: ActiveCondition
     since_ms: int
     until_ms: int
+    event: Event | None = None
+    """Set if this is an outage or a change, which earlier releases show as a condition."""
 
 
 class ClosedLog(NamedTuple):

@@ -13,7 +13,7 @@ from rpk.config.address_sources import ADMIN
 from rpk.config.durations import parse_duration
 from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
-from rpk.doctor.history import history_view, read_history
+from rpk.doctor.history import explain_losses, history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
@@ -33,7 +33,8 @@ OUTPUT = {
     "findings": "list of {area, severity, finding, evidence, fix, effects}; severity is fatal or warning, and effects lists "
     "the problems that the finding causes",
     "not_checked": "list of {area, check, reason, fix}; checks that could not run. Does not affect ok",
-    "history": "list of {kind, area, severity, summary, cause, fix, since_ms, until_ms, node_ids}; with --since. Does not affect ok",
+    "history": "list of {kind, area, severity, subject, summary, cause, fix, since_ms, until_ms, node_ids, where, changes}; with --since. "
+    "Severity is critical, warning or info, and changes is a list of {name, old, new}. Does not affect ok",
 }
 DRY_RUN = True
 COLUMNS = (Column("SEVERITY", "severity"), Column("AREA", "area"), Column("FINDING", "finding"))
@@ -50,7 +51,9 @@ def command(
     since: Annotated[
         str,
         Option(
-            "--since", metavar="DURATION", help="Also list problems that ended within this time, such as 12h."
+            "--since",
+            metavar="DURATION",
+            help="Also list the problems, outages and changes of this period, such as 12h.",
         ),
     ] = "",
 ) -> None:
@@ -67,7 +70,7 @@ def command(
     findings = _collect(run, root, topic or (), shards=shards)
     if fix and _apply_fixes(run, findings) and not run.options.dry_run:
         findings = _collect(run, root, topic or (), shards=shards)
-    findings, not_checked = split_not_checked([*findings, *gaps])
+    findings, not_checked = split_not_checked([*explain_losses(findings, history), *gaps])
     bad = [each for each in findings if strict or each.severity == FATAL]
     run.out.document(
         {

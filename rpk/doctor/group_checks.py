@@ -12,7 +12,7 @@ from shlex import quote
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.cluster.health.finding import WARNING, Finding
+from rpk.cluster.health.finding import WARNING, Finding, Loss
 from rpk.doctor.survey import capped, counted, named, named_partitions, not_checked
 from rpk.doctor.transaction_checks import transaction_kind
 from rpk.group import stalls
@@ -402,6 +402,7 @@ def _outside_log(group: GroupHistory) -> Iterator[Finding]:
             f"speed up its consumers, or {keep}; with auto.offset.reset=earliest they read what is left; "
             f"if the group is unused: rpk group delete {name}",
             explains=("fetch_below_log_start",),
+            loss=Loss(group.name, key[0], *group.retention[:2]) if group.retention else None,
         )
     if ahead:
         key = min(ahead)

@@ -1,18 +1,16 @@
 """The brokers' active and ended conditions."""
 
 import time
-from collections.abc import Callable
-from functools import partial
 
-from msgspec import structs
+from msgspec import structs, to_builtins
 from starlette.requests import Request
 
 from engine.admin.auth import is_superuser
 from engine.admin.routing import Routes
-from engine.admin.services.conditions import ClusterConditions, may_see
+from engine.admin.services.conditions import ClusterConditions, may_see, visible_event
 from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
-from engine.rpc.messages import ActiveCondition
+from engine.kafka.permissions import Permissions
 
 routes = Routes()
 
@@ -23,8 +21,8 @@ async def list_conditions(request: Request, source: ClusterConditions, config: C
     by_node, unchecked_nodes = await source.collect()
     listed = [(node, condition) for node, conditions in by_node.items() for condition in conditions]
     total = len(listed)
-    is_visible = _visibility(request, source, config)
-    listed = [(node, condition) for node, condition in listed if is_visible(condition)]
+    permissions = _permissions(request, source, config)
+    listed = [(node, condition) for node, condition in listed if may_see(permissions, condition)]
     now = time.time()
     return {
         "conditions": [
@@ -38,9 +36,9 @@ async def list_conditions(request: Request, source: ClusterConditions, config: C
 
 @routes.add("GET", "/v1/cluster/conditions/history")
 async def list_ended_conditions(request: Request, source: ClusterConditions, config: ClusterConfig) -> object:
-    """List the latest problems that have ended."""
+    """List the latest problems and outages that have ended, config changes and topic deletions."""
     by_node = await source.collect_history()
-    is_visible = _visibility(request, source, config)
+    permissions = _permissions(request, source, config)
     periods = [(node, each) for node, ended in by_node.items() for each in ended or ()]
     listed = [
         {
@@ -48,9 +46,10 @@ async def list_ended_conditions(request: Request, source: ClusterConditions, con
             **structs.asdict(each.condition),
             "since_ms": each.since_ms,
             "until_ms": each.until_ms,
+            "event": to_builtins(visible_event(permissions, each)),
         }
         for node, each in periods
-        if is_visible(each.condition)
+        if may_see(permissions, each.condition)
     ]
     return {
         "conditions": listed,
@@ -59,11 +58,8 @@ async def list_ended_conditions(request: Request, source: ClusterConditions, con
     }
 
 
-def _visibility(
-    request: Request, source: ClusterConditions, config: ClusterConfig
-) -> Callable[[ActiveCondition], bool]:
+def _permissions(request: Request, source: ClusterConditions, config: ClusterConfig) -> Permissions | None:
+    """Return the caller's permissions; None for a superuser."""
     if is_superuser(request.scope, config):
-        return lambda _condition: True
-    return partial(
-        may_see, source.permissions(request.scope[USER], request.client.host if request.client else "")
-    )
+        return None
+    return source.permissions(request.scope[USER], request.client.host if request.client else "")

@@ -6,12 +6,14 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from msgspec.structs import replace
+
 from engine.admin.services.fan_out import fan_out
 from engine.base import conditions
 from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 from engine.kafka.permissions import Authorizer, Permissions
 from engine.rpc.errors import RpcError
-from engine.rpc.messages import ActiveCondition, ConditionPeriod
+from engine.rpc.messages import ActiveCondition, ConditionPeriod, Event
 from engine.rpc.methods import Method
 from engine.rpc.stubs import Call
 from engine.security.acls import Operation, Resource
@@ -136,9 +138,26 @@ def _fix_with_overrides(condition: conditions.Condition, overrides: object) -> s
     return fix
 
 
-def may_see(permissions: Permissions, condition: ActiveCondition) -> bool:
-    """Return whether the ACLs allow a caller to describe the condition's resource."""
+def may_see(permissions: Permissions | None, condition: ActiveCondition) -> bool:
+    """Return whether the ACLs allow a caller to describe the condition's resource. None stands for a superuser."""
+    if permissions is None:
+        return True
     resource = _RESOURCES.get(condition.resource)
     if resource is None or condition.subject == conditions.OTHERS:
         return permissions.may(Operation.DESCRIBE, Resource.CLUSTER)
     return permissions.may(Operation.DESCRIBE, resource, condition.subject)
+
+
+def visible_event(permissions: Permissions | None, period: ConditionPeriod) -> Event | None:
+    """Return an entry's event without the topics and config values that the caller could not read elsewhere."""
+    event, row = period.event, period.condition
+    if event is None or permissions is None:
+        return event
+    shows_values = row.resource == "topic" and permissions.may(
+        Operation.DESCRIBE_CONFIGS, Resource.TOPIC, row.subject
+    )
+    return replace(
+        event,
+        topics=[name for name in event.topics if permissions.may(Operation.DESCRIBE, Resource.TOPIC, name)],
+        changes=event.changes if shows_values else [],
+    )

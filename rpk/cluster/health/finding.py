@@ -20,6 +20,15 @@ _AREAS = {
 }
 
 
+class Loss(NamedTuple):
+    """Records that were deleted before a group consumed them, and the topic's current limits (None: no limit)."""
+
+    group: str
+    topic: str
+    retention_ms: int | None
+    retention_bytes: int | None
+
+
 class Finding(NamedTuple):
     """A problem, with its evidence and a suggested fix."""
 
@@ -42,6 +51,8 @@ class Finding(NamedTuple):
     """The line for this finding below its cause, if it is not `finding`."""
     shard_check: tuple[str, int] | None = None
     """The check and the broker, if each shard of a host can have this finding."""
+    loss: Loss | None = None
+    """Set if the retention limits of an earlier time may explain this finding."""
 
     def as_data(self) -> dict[str, object]:
         """Return the fields of the JSON output."""

@@ -61,6 +61,15 @@ def test_a_user_sees_only_the_conditions_of_topics_that_it_may_describe(invoke, 
         assert filtered.json()["hidden_count"] >= 1
         assert "secret" not in filtered.text
 
+        at = ("-X", "user=admin", "-X", "pass=sesame")
+        for topic in ("mine", "secret"):
+            changed = invoke("topic", "alter-config", topic, "--set", "retention.ms=123456", *at)
+            assert changed.status == 0, changed.stderr
+        history = request("GET", "/v1/cluster/conditions/history", "app")
+        assert [each["subject"] for each in history.json()["conditions"]] == ["mine"]
+        assert "123456" not in history.text
+        assert "123456" in request("GET", "/v1/cluster/conditions/history", "admin").text
+
 
 def test_doctor_lists_a_problem_from_before_a_crash(invoke, home, monkeypatch, tmp_path):
     with BrokerProcess(tmp_path / "broker") as broker:
@@ -76,6 +85,7 @@ def test_doctor_lists_a_problem_from_before_a_crash(invoke, home, monkeypatch, t
         current, earlier = invoke("doctor", "--since", "1h").stdout.split("EARLIER PROBLEMS")
         assert "orders" not in current
         assert "max.message.bytes" in earlier
+        assert "recorded no shutdown" in earlier
         assert "orders" not in invoke("doctor", "--since", "1ms").stdout
 
 
