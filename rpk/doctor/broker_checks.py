@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
-from engine.model import health_entries
 from rpk.client.hosts import Hosts
-from rpk.cluster.health.causes import CUT_OFF, FAILED_SEED, UNRESPONSIVE
-from rpk.cluster.health.cluster_checks import OUTAGE_EFFECTS
+from rpk.cluster.health.causes import FAILED_SEED, UNRESPONSIVE
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
-from rpk.cluster.health.hints import NETWORK_FIX, broker_hint, permanent_loss_hint
-from rpk.cluster.health.views import entries
+from rpk.cluster.health.outages import down_finding, down_state, permanent_loss_hint
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.doctor.probes import REFUSED, TIMEOUTS, Probes, has_timed_out
 
@@ -136,51 +133,27 @@ class BrokerChecks:
             return "paused"
         if process is not None and not process.is_running:
             return "restarting" if process.is_restarting else "stopped"
-        if self._refusals([node]):
-            return "refused"
-        if node in self._overview.get("isolated_nodes", ()):
-            return "isolated"
+        if (state := down_state(self._overview, node)) not in (None, "unseen"):
+            return str(state)
         if process is not None and process.is_restarting and errors and not any(map(has_timed_out, errors)):
             return "restarting"
-        if self._overview.get("partial_view"):
-            return "unseen"
+        if state is not None:
+            return state
         if errors and all(map(has_timed_out, errors)):
             return "silent"
         return "stopped" if errors and process is None else "unreachable"
 
-    def _refusals(self, nodes: Sequence[int]) -> list[str]:
-        return [each.text for each in entries(self._overview, health_entries.REFUSED) if each.node in nodes]
-
     def _down_finding(self, state: str, nodes: list[int], failures: Sequence[_Failure]) -> Finding:
-        subject = self._hosts.subject(nodes)
         evidence = self._messages([each for each in failures if each.is_seed] or failures)
         evidence += [
             f"broker {node}: {reason}"
             for node in nodes
             if node in self._processes and (reason := self._processes[node].exit_reason)
         ]
-        finding = Finding(
-            "broker",
-            FATAL,
-            f"{subject} down",
-            "; ".join(evidence) or "the other brokers have lost contact",
-            kinds=("nodes_down",),
-            explains=(*OUTAGE_EFFECTS, UNRESPONSIVE, CUT_OFF),
-            nodes=tuple(nodes),
-        )
-        if state == "refused":
-            return finding._replace(
-                finding=f"{subject} running, but rejected by the cluster",
-                evidence="; ".join(self._refusals(nodes)),
-                fix=f"correct this on {self._hosts.name(nodes)} and restart it",
-            )
-        if state == "isolated":
-            text = f"{subject} running but isolated from the other brokers"
-            return finding._replace(area="network", finding=text, fix=NETWORK_FIX)
-        if state == "unseen":
-            text = f"the cluster is not healthy, in a partial view: {self._overview['partial_view']}"
-            return finding._replace(area="cluster", finding=text, fix=broker_hint(self._overview) or "")
-        return self._with_restart(finding, state, subject)
+        finding = down_finding(self._overview, state, nodes, "; ".join(evidence))
+        if state in ("refused", "isolated", "unseen"):
+            return finding
+        return self._with_restart(finding, state, self._hosts.subject(nodes))
 
     def _messages(self, failures: Sequence[_Failure]) -> list[str]:
         """Return the error messages, or only the first of each host if hosts have several shards."""

@@ -12,8 +12,8 @@ from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
-from rpk.cluster.health.causes import FAILED_SEED, UNRESPONSIVE, fold
-from rpk.cluster.health.cluster_checks import LEADERLESS, NAMED_MAX, cluster_findings
+from rpk.cluster.health.causes import FAILED_SEED, LEADERLESS, UNRESPONSIVE, fold
+from rpk.cluster.health.cluster_checks import NAMED_MAX, cluster_findings
 from rpk.cluster.health.conditions import query_conditions
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.cluster.health.problems import join_names

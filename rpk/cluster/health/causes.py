@@ -12,6 +12,19 @@ FAILED_SEED = "failed_seed"
 """The kind of a finding about a seed address that cannot be attributed to a broker."""
 CUT_OFF = "cut_off"
 """An additional kind of the conditions that a broker has if it is down or isolated, or that others have about it."""
+LEADERLESS, UNDER_REPLICATED, STALLED = (
+    "leaderless_partitions",
+    "under_replicated_partitions",
+    "stalled_replicas",
+)
+OUTAGE_EFFECTS = (
+    "no_elected_controller",
+    LEADERLESS,
+    UNDER_REPLICATED,
+    "unverified_replicas",
+    "too_few_in_sync_replicas",
+)
+"""The kinds of findings that an unavailable broker causes."""
 _LOCAL_KINDS = frozenset(
     (
         *("nodes_down", "unreachable_nodes", "disk_failures", "high_disk_usage_nodes", "stalled_disks"),
@@ -58,7 +71,7 @@ def _explains(cause: Finding, effect: Finding) -> bool:
 
 
 def _with_effects(cause: Finding, effects: Sequence[Finding]) -> Finding:
-    """Add one line for each kind of effect."""
+    """Add the kinds of the effects, and one line for each."""
     by_kind: dict[tuple[str, ...], list[str]] = {}
     for each in effects:
         by_kind.setdefault(each.kinds, []).append(each.as_effect or each.finding)
@@ -67,4 +80,8 @@ def _with_effects(cause: Finding, effects: Sequence[Finding]) -> Finding:
         for first, *others in by_kind.values()
     ]
     is_fatal = any(each.severity == FATAL for each in effects)
-    return cause._replace(severity=FATAL if is_fatal else cause.severity, effects=(*cause.effects, *lines))
+    return cause._replace(
+        severity=FATAL if is_fatal else cause.severity,
+        effects=(*cause.effects, *lines),
+        kinds=(*cause.kinds, *(kind for kinds in by_kind for kind in kinds)),
+    )

@@ -4,24 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from engine.model.health_entries import CERTIFICATE, DISK_FAILURE, Entry
+from engine.model.health_entries import CERTIFICATE, DAMAGED, DISK_FAILURE, Entry
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
-from rpk.cluster.health import hints
-from rpk.cluster.health.causes import CUT_OFF, UNRESPONSIVE
+from rpk.cluster.health.causes import (
+    CUT_OFF,
+    LEADERLESS,
+    OUTAGE_EFFECTS,
+    STALLED,
+    UNDER_REPLICATED,
+    UNRESPONSIVE,
+)
 from rpk.cluster.health.conditions import describe_condition, one_per_host, subject_brokers
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding
+from rpk.cluster.health.outages import NETWORK_FIX, lost_logs_hint
 from rpk.cluster.health.problems import (
-    counted,
-    describe_slow_disk,
-    describe_unusable_partitions,
+    UNUSABLE,
     disk_failure_fix,
     join_names,
 )
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import STALLED_MS
 from rpk.cluster.health.views import entries
+from rpk.out.wording import counted
 
 DISK_FREE_MIN = 0.1
 """The fraction of free space below which a disk is reported."""
@@ -29,19 +35,6 @@ NAMED_MAX = 5
 """The maximum number of partitions named in a finding; `rpk cluster health` lists more."""
 SUBJECTS_MAX = 3
 """The maximum number of findings for one kind of condition."""
-LEADERLESS, UNDER_REPLICATED, STALLED = (
-    "leaderless_partitions",
-    "under_replicated_partitions",
-    "stalled_replicas",
-)
-OUTAGE_EFFECTS = (
-    "no_elected_controller",
-    LEADERLESS,
-    UNDER_REPLICATED,
-    "unverified_replicas",
-    "too_few_in_sync_replicas",
-)
-"""The kinds of findings that an unavailable broker causes."""
 _LEADERLESS_REASONS = ("lost_majority", "unverified", "no_leader")
 _NEED_LEADERS = (
     "coordinator_cannot_load",
@@ -72,22 +65,18 @@ _ALSO_EXPLAINS = {
     "address_connection_limit": (UNRESPONSIVE,),
 }
 """Kind of condition → further effects, which rpk observes and the brokers do not."""
-_LIST_PARTITIONS = "rpk cluster partitions list --all shows leaders and replicas"
+_FREE_SPACE = (
+    "free disk space: rpk cluster logdirs describe --aggregate-into topic --sort-by-size shows usage by topic, and "
+    "rpk topic trim-prefix deletes the oldest records; a shorter retention.ms keeps it free"
+)
 
 
 def cluster_findings(overview: Json, brokers: Sequence[Json]) -> list[Finding]:
     """Report the problems in the overview of `rpk cluster health` and in the broker list, likely causes first.
 
-    Brokers that are down are left to `broker_checks`.
+    Brokers that are down are left to `outages`.
     """
-    findings = [
-        *_network(overview),
-        *_disks(overview, brokers),
-        *_replicas(overview),
-        *_conditions(overview["conditions"], Hosts.from_overview(overview)),
-        *_partitions(overview),
-        *_others(overview),
-    ]
+    findings = known_findings(overview, brokers)
     reported = {"nodes_down", "partial_view", *(kind for each in findings for kind in each.kinds)}
     unknown = [each for each in overview["unhealthy_reasons"] if each not in reported]
     if unknown or not (overview["is_healthy"] or overview["unhealthy_reasons"]):
@@ -99,13 +88,26 @@ def cluster_findings(overview: Json, brokers: Sequence[Json]) -> list[Finding]:
     return findings
 
 
+def known_findings(overview: Json, brokers: Sequence[Json] = ()) -> list[Finding]:
+    """Return `cluster_findings` without the one about reasons that this release does not know."""
+    return [
+        *_network(overview),
+        *_disks(overview, brokers),
+        *_replicas(overview),
+        *_conditions(overview["conditions"], Hosts.from_overview(overview)),
+        *_partitions(overview),
+        *_others(overview),
+    ]
+
+
 def _network(overview: Json) -> Iterator[Finding]:
     """Report running brokers that take no part in replication, or only with some of the others."""
     for each in overview.get("unreachable_nodes") or ():
+        others = Hosts.from_overview(overview).name(each["from"], plural="broker")
         yield Finding(
             "network",
             FATAL,
-            hints.describe_unreachable(each, overview),
+            f"broker {each['node_id']} is running, but {others} cannot connect to {each['address']}",
             fix="set its redpanda.advertised_rpc_api to a reachable address, or open the port",
             kinds=("unreachable_nodes",),
             explains=(*OUTAGE_EFFECTS, STALLED, "broken_links"),
@@ -118,7 +120,7 @@ def _network(overview: Json) -> Iterator[Finding]:
             FATAL,
             "some brokers cannot reach each other",
             "; ".join(links),
-            hints.NETWORK_FIX,
+            NETWORK_FIX,
             kinds=("broken_links",),
             as_effect="; ".join(links),
             explains=(*OUTAGE_EFFECTS, STALLED),
@@ -129,7 +131,7 @@ def _network(overview: Json) -> Iterator[Finding]:
             FATAL,
             f"recovery mode is enabled on {Hosts.from_overview(overview).name(nodes)}",
             "a broker in recovery mode serves no partitions",
-            hints.RECOVERY_MODE_FIX,
+            "on the broker's host, run rpk redpanda config set redpanda.recovery_mode_enabled false, and restart it",
             kinds=("nodes_in_recovery_mode",),
             explains=(*OUTAGE_EFFECTS, STALLED),
             nodes=tuple(nodes),
@@ -142,15 +144,18 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
     disks = [
         (each["node_id"], disk) for each in brokers for disk in each.get("disk_space") or () if disk["total"]
     ]
-    free_space = f"free disk space: {hints.FULL_DISK_FIX}; a shorter retention.ms keeps it free"
     if full:
+        stalled = (
+            f"stalled uploads prevent freeing disk space: {each.finding}; {each.fix}"
+            for each in map(describe_problem, overview["object_storage_problems"])
+        )
         shown = {own[0] for own in Hosts.from_overview(overview).group(full, int)}
         yield Finding(
             "disk",
             FATAL,
             f"the disk of {Hosts.from_overview(overview).name(full)} is full and rejects writes",
             "; ".join(dict.fromkeys(_describe_space(disk) for node, disk in disks if node in shown)),
-            hints.stalled_uploads_hint(overview) or free_space,
+            next(stalled, _FREE_SPACE),
             kinds=("high_disk_usage_nodes",),
             explains=("unusable_disk_full", STALLED, UNDER_REPLICATED),
             nodes=tuple(full),
@@ -162,18 +167,17 @@ def _disks(overview: Json, brokers: Sequence[Json]) -> Iterator[Finding]:
                 WARNING,
                 f"the disk of broker {node} is nearly full",
                 _describe_space(disk),
-                free_space,
+                _FREE_SPACE,
                 shard_check=("disk space", node),
             )
     yield from _disk_failures(entries(overview, DISK_FAILURE))
     for disk in overview["slow_disks"]:
-        slow = describe_slow_disk(disk)
         finding = Finding(
             "disk",
             WARNING,
-            slow.finding,
-            slow.evidence,
-            slow.fix,
+            f"the disk of broker {disk['node_id']} is slow",
+            f"a sync takes {disk['sync_ms']} ms or more",
+            "check disk load with iostat -x 1 on its host, or benchmark the disk with rpk cluster self-test start",
             kinds=("slow_disks",),
             nodes=(disk["node_id"],),
             shard_check=("slow disk", disk["node_id"]),
@@ -222,21 +226,31 @@ def _replicas(overview: Json) -> Iterator[Finding]:
         fix = "restore the files from a backup if there is one; replication.factor=3 prevents such a loss"
         yield _listed(overview, "lost_records", FATAL, "partition", "lost records", fix)
     if overview.get("damaged_partitions"):
-        fix = (
-            hints.damage_hint(overview)
-            or "brokers repair damaged replicas from an intact one; their logs list the offsets"
-        )
+        fix = _damage_fix(entries(overview, DAMAGED))
         damaged = _listed(overview, "damaged_partitions", FATAL, "replica", "{is} damaged on disk", fix)
         yield damaged._replace(explains=("unusable_damaged",))
     wait = "wait for them to catch up: rpk cluster health --exit-when-healthy"
     if overview.get("refilling_replicas"):
-        lost = hints.lost_logs_hint(overview)
+        lost = lost_logs_hint(overview)
         state = "{is} being refilled after a lost log"
         refilling = _listed(overview, "refilling_replicas", WARNING, "replica", state, lost or wait)
         yield refilling._replace(explains=(UNDER_REPLICATED, LEADERLESS) if lost else (UNDER_REPLICATED,))
     if overview.get("unverified_replicas"):
         state = "{is} unverified after a crash"
         yield _listed(overview, "unverified_replicas", WARNING, "write-cached replica", state, wait)
+
+
+def _damage_fix(replicas: Sequence[Entry]) -> str:
+    """Return the fix for damaged replicas. It names one that is the only damaged one of its partition."""
+    names = [each.partition for each in replicas]
+    for each in replicas:
+        if names.count(each.partition) == 1:
+            return (
+                f"brokers repair damaged replicas automatically; if {each.partition} stays damaged and has other "
+                f"replicas, stop broker {each.node}, move {each.partition}_* out of its data directory, and restart "
+                "it to replicate the partition again"
+            )
+    return "brokers repair damaged replicas from an intact one; their logs list the offsets"
 
 
 def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
@@ -259,13 +273,8 @@ def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
 
 
 def _condition(condition: Json, hosts: Hosts) -> Finding:
-    problem, kind = describe_condition(condition, hosts), condition["kind"]
-    return Finding(
-        condition["area"],
-        FATAL if problem.is_fatal else WARNING,
-        problem.finding,
-        problem.evidence,
-        problem.fix,
+    kind = condition["kind"]
+    return describe_condition(condition, hosts)._replace(
         kinds=(kind, CUT_OFF) if kind in _CUT_OFF_KINDS else (kind,),
         explains=(*condition["explains"], *_ALSO_EXPLAINS.get(kind, ())),
         nodes=subject_brokers(condition) or tuple(condition["nodes"]),
@@ -276,14 +285,22 @@ def _partitions(overview: Json) -> Iterator[Finding]:
     """Report unavailable and under-replicated partitions, which usually have one of the other findings as cause."""
     reasons = overview["unhealthy_reasons"]
     if stalled := overview.get(STALLED):
-        finding = _listed(overview, STALLED, FATAL, "follower", "{is} stalled", hints.stall_hint(stalled[0]))
+        fix = (
+            f"check the logs of the follower's broker and of its leader for {stalled[0]}. If the stall persists, "
+            "restart the follower's broker"
+        )
+        finding = _listed(overview, STALLED, FATAL, "follower", "{is} stalled", fix)
         yield finding._replace(explains=(UNDER_REPLICATED,))
     if "no_elected_controller" in reasons:
         fix = "check that a majority of the brokers is up and connected; their logs show why elections fail"
         yield Finding("cluster", FATAL, "no controller is elected", fix=fix, kinds=("no_elected_controller",))
     groups = overview["unusable_partitions"]
     for group in groups:
-        problem, kinds = describe_unusable_partitions(group), [f"unusable_{group['reason']}"]
+        why, fix = UNUSABLE.get(group["reason"], (group["reason"], ""))
+        text, kinds = (
+            f"{counted(group['count'], 'partition')} cannot be used: {why}",
+            [f"unusable_{group['reason']}"],
+        )
         if group["reason"] in _LEADERLESS_REASONS:
             kinds.append(LEADERLESS)
         elif group["reason"] == "min_insync_replicas" and UNDER_REPLICATED in reasons:
@@ -291,16 +308,16 @@ def _partitions(overview: Json) -> Iterator[Finding]:
         names = join_names(group["partitions"], group["count"], NAMED_MAX)
         yield Finding(
             "partitions",
-            FATAL if problem.is_fatal else WARNING,
-            problem.finding,
+            WARNING if group["reason"] == "disabled" else FATAL,
+            text,
             names,
-            problem.fix,
+            fix,
             kinds=tuple(kinds),
             explains=_NEED_LEADERS if LEADERLESS in kinds else (),
-            as_effect=f"{problem.finding} ({names})",
+            as_effect=f"{text} ({names})",
         )
     if overview.get(LEADERLESS) and not any(each["reason"] in _LEADERLESS_REASONS for each in groups):
-        yield _listed(overview, LEADERLESS, FATAL, "partition", "{is} leaderless", _LIST_PARTITIONS)
+        yield _listed(overview, LEADERLESS, FATAL, "partition", "{is} leaderless", UNUSABLE["no_leader"][1])
     if overview.get(UNDER_REPLICATED):
         # Followers that do not catch up are reported as stalled.
         fix = "followers catch up on their own, as after a restart: rpk cluster health --exit-when-healthy waits for them"

@@ -14,7 +14,7 @@ from rpk.client.http.client import start_deadline
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.conditions import describe_condition, one_per_host, query_conditions
 from rpk.cluster.health.hints import main_hint
-from rpk.cluster.health.problems import describe_unusable_partitions, for_shards
+from rpk.cluster.health.problems import for_shards, join_names
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.cluster.health.requests import add_details, query_brokers
 from rpk.cluster.health.views import combine, mark_unhealthy, most_reliable_view
@@ -278,7 +278,10 @@ def _storage_pairs(overview: Json, hosts: Hosts) -> list[tuple[str, object]]:
     pairs: list[tuple[str, object]] = []
     for group in overview.get("unusable_partitions") or ():
         pairs.append(
-            (f"Unusable, {group['reason']} ({group['count']}):", describe_unusable_partitions(group).evidence)
+            (
+                f"Unusable, {group['reason']} ({group['count']}):",
+                join_names(group["partitions"], group["count"]),
+            )
         )
     if single := overview.get("single_replica_topics"):
         pairs.append((f"Topics with one replica ({overview['single_replica_count']}):", single))

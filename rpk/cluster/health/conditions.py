@@ -9,11 +9,13 @@ from engine.model.health_entries import CONDITION, parse_entry
 from rpk.client.admin import AdminClient, Json
 from rpk.client.fan_out import fan_out
 from rpk.client.hosts import NO_HOSTS, Hosts
-from rpk.cluster.health.problems import Problem, counted, for_shards
+from rpk.cluster.health.finding import FATAL, WARNING, Finding
+from rpk.cluster.health.problems import for_shards
 from rpk.cluster.health.views import BrokerView, most_reliable_view
 from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, RpkError
 from rpk.out.escape import one_line
+from rpk.out.wording import counted
 
 CRITICAL = "critical"
 RECENT_S = 10
@@ -134,7 +136,7 @@ def one_per_host(conditions: Sequence[Json], hosts: Hosts) -> list[Json]:
     return combined
 
 
-def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Problem:
+def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Finding:
     """Describe a merged condition with its brokers and its history. One that has not recurred reads as past."""
     summary, count, age = condition["summary"], condition["count"], _duration(condition["age_s"])
     is_repeated = count > len(condition["nodes"])  # a lasting state counts once on each broker
@@ -145,7 +147,8 @@ def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Problem:
         when = f"{count} times in the last {age}" if is_repeated else f"first seen {age} ago"
     history = f"on {hosts.name(condition['nodes'])}; {when}"
     evidence = f"{condition['cause']} ({history})" if condition["cause"] else history
-    return Problem(summary, evidence, condition["fix"], condition["severity"] == CRITICAL)
+    severity = FATAL if condition["severity"] == CRITICAL else WARNING
+    return Finding(condition["area"], severity, summary, evidence, condition["fix"])
 
 
 def _duration(seconds: int) -> str:

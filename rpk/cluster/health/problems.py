@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 from engine.model.health_entries import Entry
-from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
+from rpk.out.wording import counted
 
 LISTED_PARTITIONS_MAX = 128
 """The maximum number of partitions named in text output; JSON output has more."""
@@ -27,7 +26,7 @@ _DISK_FIXES: dict[str | None, str] = {
     "EIO": "check the broker's disk (dmesg), repair or replace it, and restart the broker",
     None: "check the broker's log and dmesg for the cause of the failed writes, and restart the broker",
 }
-_REASONS = {
+UNUSABLE = {
     "disabled": ("disabled", "enable them with rpk cluster partitions enable TOPIC --all"),
     "storage_failed": (
         "their files are missing or cannot be written",
@@ -56,33 +55,7 @@ _REASONS = {
         "min.insync.replicas with rpk topic alter-config",
     ),
 }
-
-
-class Problem(NamedTuple):
-    """A problem, described for the user."""
-
-    finding: str
-    evidence: str
-    fix: str
-    is_fatal: bool
-
-
-def describe_unusable_partitions(group: Json) -> Problem:
-    """Describe an item of `unusable_partitions`. Disabled partitions are not fatal, since an operator disabled them."""
-    reason, count = group["reason"], group["count"]
-    why, fix = _REASONS.get(reason, (reason, ""))
-    finding = f"{count} partition{'s' if count > 1 else ''} cannot be used: {why}"
-    return Problem(finding, join_names(group["partitions"], count), fix, is_fatal=reason != "disabled")
-
-
-def describe_slow_disk(disk: Json) -> Problem:
-    """Describe an item of `slow_disks`."""
-    return Problem(
-        f"the disk of broker {disk['node_id']} is slow",
-        f"a sync takes {disk['sync_ms']} ms or more",
-        "check disk load with iostat -x 1 on its host, or benchmark the disk with rpk cluster self-test start",
-        is_fatal=False,
-    )
+"""Reason of `unusable_partitions` → its description and fix."""
 
 
 def disk_failure_fix(failures: Sequence[Entry]) -> str:
@@ -95,11 +68,6 @@ def for_shards(text: str, shards: Sequence[int], hosts: Hosts) -> str:
     if len(shards) < 2:
         return text
     return f"{hosts.name(shards)}: {text} (likewise {counted(len(shards) - 1, 'more shard')})"
-
-
-def counted(count: int, noun: str) -> str:
-    """Return a count with its noun, in the plural if needed."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def join_names(names: Sequence[str], count: int = 0, limit: int = LISTED_PARTITIONS_MAX) -> str:

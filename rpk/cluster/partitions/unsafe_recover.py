@@ -9,7 +9,7 @@ from typer import Option
 
 from rpk.client import admin
 from rpk.client.admin import AdminClient, Json
-from rpk.cluster.health.hints import recovery_command
+from rpk.cluster.health.outages import recovery_command
 from rpk.cluster.health.problems import join_names
 from rpk.cluster.partitions.list import parse_numbers
 from rpk.config.run import Run, current

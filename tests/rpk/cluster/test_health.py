@@ -44,25 +44,28 @@ ISOLATED = overview([1, 2], controller=-1, leaderless_partitions=["kafka/t/0"])
     [
         ({0: ISOLATED, 1: overview([0]), 2: overview([0])}, 0, [0], "broker 0 is running but isolated"),
         ({0: overview([1, 2], controller=0), 2: overview([0], controller=-1)}, 0, [0], "broker 0 is running"),
-        ({0: ISOLATED}, 0, [1, 2], "this view is partial: broker 0 reaches only 1 of 3"),
+        ({0: ISOLATED}, 0, [1, 2], "broker 0 reaches only 1 of 3 brokers: this view is partial"),
         ({0: ISOLATED}, 1, [1, 2], "this view is partial"),
-        ({0: ISOLATED}, 2, [1, 2], "restart broker 1, 2 ("),
+        ({0: ISOLATED}, 2, [1, 2], "brokers 1, 2 are down: restart brokers 1, 2 ("),
         ({1: overview([0]), 2: overview([0])}, 1, [0], "restart broker 0 ("),
         (
             {0: ISOLATED, 1: overview([0, 2], -1), 2: overview([0, 1], -1)},
             0,
             [1, 2],
-            "broker 1, 2 is running",
+            "brokers 1, 2 are running",
         ),
         ({0: overview([1]), 1: overview([0]), 2: overview()}, 0, [], "broker 0 cannot reach broker 1; "),
-        ({0: overview([2, 3, 4], -1, 5), 4: overview([0, 1], 3, 5)}, 0, [0, 1], "restart broker 1 ("),
+        ({0: overview([2, 3, 4], -1, 5), 4: overview([0, 1], 3, 5)}, 0, [0, 1], "broker 0 is running"),
         ({0: overview([2, 3], -1, 4)}, 0, [2, 3], "this view is partial"),
     ],
 )
 def test_combined_health_follows_the_majority_view(views, refused, down, step):
     combined = combine([BrokerView(f"host{node}", view, node) for node, view in views.items()], refused)
     assert (combined["is_healthy"], combined["nodes_down"]) == (False, down)
-    assert main_hint(combined).startswith(step)
+    assert step in main_hint(
+        dict.fromkeys(("slow_disks", "object_storage_problems", "conditions", "unusable_partitions"), ())
+        | combined
+    )
 
 
 @pytest.fixture
@@ -255,6 +258,28 @@ def test_open_file_limit_is_not_blamed_on_the_disk(admin_api, health_and_doctor,
         assert "replace" not in result.stdout + result.stderr
     (finding,) = health_and_doctor(host, as_json=True)[1]["findings"]
     assert finding["effects"][is_reported:] == ["1 partition is under-replicated"]
+
+
+def test_health_hints_at_the_fix_of_doctors_first_finding(admin_api, health_and_doctor):
+    state = overview(
+        is_healthy=False,
+        unhealthy_reasons=["nodes_in_recovery_mode", "stalled_replicas"],
+        nodes_in_recovery_mode=[2],
+        stalled_count=1,
+        stalled_replicas=["kafka/t/0 on node 2 at offset 1: no response"],
+    )
+    host = admin_api(0, {OVERVIEW: state})
+    first = health_and_doctor(host, as_json=True)[1]["findings"][0]
+    assert f"hint: {first['finding']}: {first['fix']}" in health_and_doctor(host)[0].stderr
+
+
+def test_the_hint_skips_findings_that_leave_the_cluster_healthy(admin_api, health_and_doctor):
+    reason = "under_replicated_partitions"
+    state = overview(is_healthy=False, unhealthy_reasons=[reason], **{reason: ["kafka/t/0"]})
+    health, _ = health_and_doctor(
+        admin_api(0, {OVERVIEW: state, **conditions(condition(0, severity="critical"))})
+    )
+    assert "hint: 1 partition is under-replicated: followers catch up" in health.stderr
 
 
 def test_fields_decide_instead_of_texts(admin_api, health_and_doctor):

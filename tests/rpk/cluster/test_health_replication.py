@@ -77,7 +77,7 @@ def test_a_stalled_follower_is_logged_counted_and_named(brokers, user):
     assert "Stalled replicas (1):" in health.stdout
     assert stalled in health.stdout
     assert "followers make no progress" in health.stderr
-    assert stalled in health.stderr
+    assert "hint: recovery mode is enabled on broker 2" in health.stderr
     findings = json.loads(user.rpk("doctor", "--format", "json", expected=10).stdout)["findings"]
     (finding,) = [each for each in findings if each["severity"] == "fatal"]
     assert finding["finding"] == "recovery mode is enabled on broker 2"

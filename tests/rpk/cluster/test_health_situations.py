@@ -130,7 +130,7 @@ def test_majority_down_reports_lost_majority(cluster):
     cluster.rpk("container", "kill", "1", "2")
     reports = wait_for_reports(cluster, lambda health: health["nodes_down"] == [1, 2])
     assert reports.health["partial_view"] is None
-    assert "restart broker 1, 2 (" in reports.health_error
+    assert "restart brokers 1, 2 (" in reports.health_error
     for name in ("kafka/orders/0", "kafka/orders/2", "kafka/__consumer_offsets/0"):
         assert name in reports.unusable("lost_majority")
     assert "cannot be used: no majority" in str(reports.findings[0]["effects"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from rpk.cluster.health.hints import lost_logs_hint
+from rpk.cluster.health.outages import lost_logs_hint
 
 
 @pytest.mark.parametrize(("reason", "is_advised"), [("lost_majority", True), ("no_leader", False)])

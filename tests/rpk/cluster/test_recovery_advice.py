@@ -17,6 +17,10 @@ OVERVIEW = {
     "nodes_down": [2, 5],
     "hosts": [{"host_id": "c-id", "host": "c", "nodes": [2, 5]}],
 }
+REPLACED = {
+    "kind": "replaced_broker_still_registered", "area": "brokers", "severity": "warning", "subject": "2", "subject_node": 2,
+    "summary": "", "cause": "", "fix": "remove", "nodes": [0], "age_s": 9, "idle_s": 0, "count": 1, "explains": ["nodes_down"],
+}  # fmt: skip
 LOST = {
     "leaderless_partitions": ["kafka/t/0"],
     "unusable_partitions": [{"reason": "lost_majority", "count": 1, "partitions": ["kafka/t/0"]}],
@@ -90,15 +94,19 @@ def test_blocked_operations_print_the_cause_and_the_fix(invoke, responses, comma
         (LOST | {"controller_id": -1, "nodes_down": [1, 2, 4, 5]}, "--from-nodes 1,2,4,5"),
         (
             {
+                "nodes_down": [2],
                 "refused_nodes": ["node 2: it expects node 2 at this address"],
-                "conditions": [{"kind": "replaced_broker_still_registered", "summary": "", "fix": "remove"}],
+                "conditions": [REPLACED],
             },
             "remove",
         ),
     ],
 )
 def test_health_names_the_step_after_a_permanent_loss(more, step):
-    assert main_hint(combine([BrokerView("a", OVERVIEW | more, 0)], 0)).endswith(step)
+    details = dict.fromkeys(
+        ("slow_disks", "object_storage_problems", "conditions", "unusable_partitions"), ()
+    )
+    assert main_hint(details | combine([BrokerView("a", OVERVIEW | more, 0)], 0)).endswith(step)
 
 
 def test_a_recovered_minority_is_no_partial_view():

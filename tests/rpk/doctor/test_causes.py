@@ -58,7 +58,7 @@ def test_indirect_effects_are_listed_under_the_first_cause():
 def test_findings_that_explain_each_other_leave_one():
     first = Finding("a", WARNING, "first", kinds=("a",), explains=("a", "b"))
     second = Finding("b", WARNING, "second", kinds=("b",), explains=("a",))
-    assert fold([first, second]) == [first._replace(effects=("second",))]
+    assert fold([first, second]) == [first._replace(effects=("second",), kinds=("a", "b"))]
 
 
 def test_many_subjects_of_one_kind_are_one_finding():
