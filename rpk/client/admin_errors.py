@@ -11,6 +11,7 @@ from rpk.client.net.dns import LookupTimedOut
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.config.tls_profile import tls_hint
 from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError, TransientError
+from rpk.out.fix import Fix, setting_fix
 
 
 def no_response_error(failure: NoResponse, address: str, dial_timeout_s: float, timeout_s: float) -> RpkError:
@@ -29,9 +30,11 @@ def no_response_error(failure: NoResponse, address: str, dial_timeout_s: float, 
         )
     if failure.target.https and (rejected := _tls_error(address, error)) is not None:
         return rejected
-    hint = None
+    hint: str | Fix | None = None
     if not failure.target.https:
-        hint = "check that this is the Admin API port; if it requires TLS, set -X admin.tls.enabled=true"
+        hint = setting_fix(
+            "check that this is the Admin API port; if it requires TLS, set {}", "admin.tls.enabled=true"
+        )
     return TransientError(
         f"{address} did not respond as an Admin API",
         cause=str(error) if isinstance(error, NotHttp) else "the server closed the connection",
@@ -56,14 +59,16 @@ def _tls_error(address: str, error: Exception) -> RpkError | None:
             f"TLS is enabled, but {address} uses plaintext HTTP",
             hint="remove https:// from the address"
             if address.startswith("https://")
-            else "-X admin.tls.enabled=false",
+            else setting_fix("{}", "admin.tls.enabled=false"),
             name="TLS_TO_PLAINTEXT",
         )
     if "ALERT" in reason and "CERTIFICATE" in reason:
         return AuthError(
             f"{address} did not accept the client certificate",
             cause=reason,
-            hint="set a client certificate with -X admin.tls.cert=FILE -X admin.tls.key=FILE",
+            hint=setting_fix(
+                "set a client certificate with {} {}", "admin.tls.cert=FILE", "admin.tls.key=FILE"
+            ),
             name="CLIENT_CERTIFICATE_REFUSED",
         )
     return TransientError(f"the TLS handshake with {address} failed", cause=reason, name="TLS_FAILED")
@@ -88,11 +93,16 @@ def _connect_error(address: str, dial_timeout_s: float, error: Exception) -> Rpk
             f"no Admin API at {address}: nothing is listening on that port",
             cause="connection refused",
             hint=(
-                "start a local cluster with rpk container start, or set -X admin.hosts=HOST:9644;"
+                setting_fix(
+                    "start a local cluster with rpk container start, or set {}; Apache Kafka has no Admin API",
+                    "admin.hosts=HOST:9644",
+                )
                 if is_on_this_host(address)
-                else "check that the broker is running on that host, or set -X admin.hosts=HOST:9644;"
-            )
-            + " Apache Kafka has no Admin API",
+                else setting_fix(
+                    "check that the broker is running on that host, or set {}; Apache Kafka has no Admin API",
+                    "admin.hosts=HOST:9644",
+                )
+            ),
             name="CONNECTION_REFUSED",
         )
     return TransientError(
@@ -135,7 +145,7 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
         return ConfigError(
             f"{address} is a web server, not the Admin API",
             cause=f"{action} returned a web page (HTTP {status})",
-            hint="set the Admin API address with -X admin.hosts=HOST:9644",
+            hint=setting_fix("set the Admin API address with {}", "admin.hosts=HOST:9644"),
             name="NOT_ADMIN_API",
         )
     message = _message(response.body)
@@ -149,7 +159,7 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
     if status in (400, 409) and _is_reason(message, status):
         return OperationFailed(message, name=f"HTTP_{status}", code=status)
     kind: type[RpkError] = OperationFailed
-    hint = None
+    hint: str | Fix | None = None
     if status == 403 and reason_of(response) == "HOST_NOT_ALLOWED":
         host, port = split_address(address)
         return ConfigError(
@@ -163,8 +173,9 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
         return _authentication_error(action, address, message, user)
     if status == 403:
         kind = AuthError
-        hint = (
-            "authenticate as a superuser with -X user=NAME; list them with rpk cluster config get superusers"
+        hint = setting_fix(
+            "authenticate as a superuser with {}; list them with rpk cluster config get superusers",
+            "user=NAME",
         )
     elif status == 404 and message:
         return NotFound(message, hint=_list_hint(message), name="HTTP_404", code=status)
@@ -192,10 +203,15 @@ def _authentication_error(action: str, address: str, message: str, user: str) ->
     """Return the error for a request with missing or invalid credentials."""
     if user:
         text = f"{address} rejected user {user}: wrong user name or password"
-        hint = "set the password with RPK_PASS=PASSWORD or in the profile; rpk profile current --explain shows where the credentials are set"
+        hint: str | Fix = (
+            "set the password with RPK_PASS=PASSWORD or in the profile; rpk profile current --explain shows where the credentials are set"
+        )
     else:
         text = f"the Admin API at {address} requires authentication"
-        hint = "set RPK_PASS=PASSWORD and -X user=NAME, or save them with rpk profile set user=NAME --password-file FILE"
+        hint = setting_fix(
+            "set RPK_PASS=PASSWORD and {}, or save them with rpk profile set user=NAME --password-file FILE",
+            "user=NAME",
+        )
     return AuthError(
         text,
         cause=f"{action}: HTTP 401: {message}" if message else f"{action}: HTTP 401",

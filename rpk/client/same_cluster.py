@@ -24,6 +24,7 @@ from rpk.config.address_sources import (
 )
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError
+from rpk.out.fix import setting_fix
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -213,7 +214,10 @@ def _other_cluster_error(
     error = OtherCluster(
         f"{described(inherited)} {verb} a different cluster than {described(named)}",
         cause=cause,
-        hint=f"specify both addresses: add -X {inherited.key}=HOST:{inherited.port}, or use a profile for that cluster (rpk profile create)",
+        hint=setting_fix(
+            "specify both addresses: add {}, or use a profile for that cluster (rpk profile create)",
+            f"{inherited.key}=HOST:{inherited.port}",
+        ),
     )
     error.named = named
     return error

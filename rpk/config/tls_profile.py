@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from rpk.config import rpk_yaml
 from rpk.out.errors import RpkError
+from rpk.out.fix import Fix, setting_fix
 from rpk.system import paths
 
 
-def tls_hint(address: str, prefix: str) -> str:
+def tls_hint(address: str, prefix: str) -> str | Fix:
     """Return a hint that names a profile with TLS for `address`, as `rpk security enable` writes one, or else
     the flags to add.
 
@@ -22,4 +23,4 @@ def tls_hint(address: str, prefix: str) -> str:
                 return f"profile {name} enables TLS for this address: rpk profile use {name}"
     except RpkError:  # an invalid file is reported when the settings are resolved
         pass
-    return f"add -X {prefix}.enabled=true, and -X {prefix}.ca=FILE for a private CA"
+    return setting_fix("add {}, and {} for a private CA", f"{prefix}.enabled=true", f"{prefix}.ca=FILE")

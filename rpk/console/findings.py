@@ -1,21 +1,17 @@
-"""Findings as the console shows them. The texts of `rpk doctor` are written for a terminal."""
+"""Findings as the console shows them."""
 
 from __future__ import annotations
 
-import re
+from collections.abc import Sequence
 from typing import TypedDict
 
+from rpk.cluster.health.cluster_checks import NAMED_MAX
 from rpk.cluster.health.finding import Finding
+from rpk.out.fix import Fix
+from rpk.out.wording import plural
 
-_PARTITION = r"kafka/[\w.-]+/\d+"
-_PARTITION_LIST = re.compile(rf"({_PARTITION}(?:, {_PARTITION}){{3,}})( and \d+ more)?")
-"""Four or more partitions. Shorter lists are kept."""
-_INAPPLICABLE = re.compile(
-    r", or (?:set )?-X \S+=[^\s;]+"  # an alternative to the advice before it
-    r"|; [^;]*\bset --for\b[^;]*"  # a flag of rpk group why
-    r"|; Apache Kafka has no Admin API"  # the console hides what needs an API that the cluster lacks
-)
-_SETTING_FLAG = re.compile(r"-X ([\w.]+=[^\s,;]+)")
+PARTITIONS_MAX = 3
+"""Longer lists of partitions are replaced by their topics."""
 
 
 class FindingRow(TypedDict):
@@ -27,30 +23,34 @@ class FindingRow(TypedDict):
     evidence: str
     fix: str
     effects: list[str]
+    other_fixes: list[str]
 
 
 def finding_row(finding: Finding) -> FindingRow:
-    """Convert a finding: name topics instead of many partitions, and remove advice about command-line flags."""
+    """Convert a finding."""
     return {
         "area": finding.area,
         "severity": finding.severity,
         "finding": finding.finding,
-        "evidence": _shorten_lists(finding.evidence),
-        "fix": without_flags(finding.fix),
-        "effects": [_shorten_lists(each) for each in finding.effects],
+        "evidence": finding.evidence,
+        "fix": _advice(finding.fix),
+        "effects": list(finding.effects),
+        "other_fixes": list(map(_advice, finding.other_fixes)),
     }
 
 
-def without_flags(advice: str) -> str:
-    """Rewrite advice for a browser, where settings come from a profile and no flag can be passed."""
-    return _SETTING_FLAG.sub(r"\1 in the console's profile", _INAPPLICABLE.sub("", advice))
+def _advice(fix: str | Fix) -> str:
+    """Word a fix for a browser, where settings come from a profile and no flag can be passed."""
+    if isinstance(fix, Fix) and fix.property:
+        return f"{fix.worded('')} (settings are in the console's profile)"
+    return str(fix)
 
 
-def _shorten_lists(text: str) -> str:
-    def shorten(match: re.Match[str]) -> str:
-        topics = list(dict.fromkeys(name.split("/")[1] for name in match[1].split(", ")))
-        if match[2]:
-            return f"in topics such as {', '.join(topics)}"
-        return f"in topic{'s' if len(topics) > 1 else ''} {', '.join(topics)}"
-
-    return _PARTITION_LIST.sub(shorten, text)
+def name_topics(names: Sequence[str], count: int) -> str:
+    """Describe `count` partitions, of which `names` (namespace/topic/number) are some, by their topics."""
+    if count <= PARTITIONS_MAX:
+        return ", ".join(names)
+    topics = list(dict.fromkeys(name.split("/")[1] for name in names))
+    if count > len(names) or len(topics) > NAMED_MAX:
+        return f"in topics such as {', '.join(topics[:NAMED_MAX])}"
+    return f"in {plural(len(topics), 'topic')} {', '.join(topics)}"

@@ -11,6 +11,7 @@ from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.cluster.health.outages import down_finding, down_state, permanent_loss_hint
 from rpk.config.settings import is_on_this_host, split_address
 from rpk.doctor.probes import REFUSED, TIMEOUTS, Probes, has_timed_out
+from rpk.out.fix import Fix, setting_fix
 
 if TYPE_CHECKING:
     from rpk.client.admin import Json
@@ -185,7 +186,7 @@ class BrokerChecks:
         may_be_lost = local is None and ("lost_majority" in reasons or not is_expected)
         if self._overview.get("nodes_down") and ("unverified" in reasons or may_be_lost):
             fix += f". {permanent_loss_hint(self._overview, nodes)}"
-        finding = finding._replace(fix=fix, command=command)
+        finding = finding._replace(fix=Fix(fix, command))
         if state in ("paused", "silent"):
             return finding._replace(
                 finding=f"{subject} {'paused' if state == 'paused' else 'down: frozen or cut off'}"
@@ -295,7 +296,7 @@ class BrokerChecks:
                     FATAL,
                     f"{seed} is the internal RPC listener, not the Kafka API",
                     f"broker {broker['node_id']} uses this address for rpc_server",
-                    f"rpk profile set brokers={kafka}, or -X brokers={kafka}",
+                    setting_fix(f"rpk profile set brokers={kafka}, or {{}}", f"brokers={kafka}"),
                 )
         return None
 

@@ -13,7 +13,7 @@ from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
 from rpk.cluster.health.causes import FAILED_SEED, LEADERLESS, UNRESPONSIVE, fold
-from rpk.cluster.health.cluster_checks import NAMED_MAX, cluster_findings
+from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
 from rpk.cluster.health.conditions import query_conditions
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.cluster.health.problems import join_names
@@ -25,6 +25,7 @@ from rpk.doctor.broker_checks import BrokerChecks
 from rpk.doctor.probes import Probes, probe
 from rpk.doctor.topic_checks import topic_findings
 from rpk.out.errors import RpkError
+from rpk.out.fix import Fix, setting_fix
 from rpk.out.output import NOT_SHOWN
 
 if TYPE_CHECKING:
@@ -43,8 +44,6 @@ _TUNE = re.compile(r"rpk (redpanda tune [a-z_]+)")
 _UNREACHABLE = re.compile(r"cannot reach broker (\d+) ")
 _CLIENT_SIDE_CAUSES = {
     re.compile(r"^brokers? .+ (is|are) down$"): (FAILED_SEED, LEADERLESS),
-    re.compile(r" advertise the same address"): ("duplicate_advertised_address",),
-    re.compile(r" blocks read_committed consumers$"): ("open_transaction",),
 }
 """Text of a client-side finding → the kinds of findings that it explains, or states more precisely."""
 CLOCK_SKEW_WARNING_S = 5.0
@@ -86,11 +85,12 @@ def diagnose(
     *,
     is_host_checked: bool = False,
     shards: bool = False,
+    namer: PartitionNamer = name_partitions,
 ) -> list[Finding]:
     """Check the settings, every broker, the cluster's health and `topics`; return one finding per cause, fatal first.
 
     local: the `rpk container` cluster that the settings refer to. is_host_checked: the caller checks this host's tuning.
-    shards: report each shard of a host separately.
+    shards: report each shard of a host separately. namer: describes the cluster's lists of partitions.
     """
     settings = clients.settings
     try:
@@ -107,7 +107,7 @@ def diagnose(
     admin_host = most_reliable_view(probes.views).address if overview else None
     with ThreadPoolExecutor(1) as pool:
         pending = pool.submit(_kafka_findings, clients, probes, topics, admin_host, brokers.unavailable)
-        from_admin = _admin_findings(clients, probes, overview) if overview else []
+        from_admin = _admin_findings(clients, probes, overview, namer) if overview else []
         from_kafka = pending.result()
     if any(
         each.area == "tls" for each in from_admin
@@ -170,7 +170,7 @@ def _linked(finding: Finding) -> Finding:
     return finding
 
 
-def _admin_findings(clients: Clients, probes: Probes, overview: Json) -> list[Finding]:
+def _admin_findings(clients: Clients, probes: Probes, overview: Json, namer: PartitionNamer) -> list[Finding]:
     """Report cluster health, the brokers' conditions, stopped transforms and clock skew."""
     host = most_reliable_view(probes.views).address
     with (
@@ -186,7 +186,7 @@ def _admin_findings(clients: Clients, probes: Probes, overview: Json) -> list[Fi
         host: each.clock_offset_s for host, each in probes.admins.items() if each.clock_offset_s is not None
     }
     return [
-        *cluster_findings(overview, probes.brokers),
+        *cluster_findings(overview, probes.brokers, namer),
         *transforms.result(),
         *_clocks(offsets_s, {view.address: view.node_id for view in probes.views}),
         *(Finding("conditions", NOT_CHECKED, each["check"], each["reason"]) for each in not_checked),
@@ -200,13 +200,13 @@ def _skipped_admin_checks(
     if other is not None:
         if uses_admin:
             finding = "the cluster's health was not checked"
-            yield Finding("admin api", WARNING, finding, other.message, other.hint or "")
+            yield Finding("admin api", WARNING, finding, other.message, other.fix)
         else:
-            yield Finding("admin api", NOT_CHECKED, _ADMIN_CHECKS, other.message, other.hint or "")
+            yield Finding("admin api", NOT_CHECKED, _ADMIN_CHECKS, other.message, other.fix)
     elif probes.views:
         if error := probes.admins[most_reliable_view(probes.views).address].error:
             check = "disks, clocks, object storage and transforms"
-            yield Finding("admin api", NOT_CHECKED, check, error.message, error.hint or "")
+            yield Finding("admin api", NOT_CHECKED, check, error.message, error.fix)
     elif uses_admin:
         yield Finding("admin api", NOT_CHECKED, _ADMIN_CHECKS, "no request to the Admin API succeeded")
     else:
@@ -216,7 +216,7 @@ def _skipped_admin_checks(
             NOT_CHECKED,
             _ADMIN_CHECKS,
             reason,
-            "if the cluster has one, set -X admin.hosts=HOST:9644",
+            setting_fix("if the cluster has one, set {}", "admin.hosts=HOST:9644"),
         )
 
 
@@ -294,4 +294,4 @@ def host_findings(rows: Iterable[Row], *, fixable: bool) -> Iterator[Finding]:
             tune = _TUNE.fullmatch(row.fix)
             command = tuple(tune[1].split()) if tune and fixable else ()
             severity = FATAL if row.severity == FATAL else WARNING
-            yield Finding("host", severity, row.mismatch, fix=row.fix, command=command)
+            yield Finding("host", severity, row.mismatch, fix=Fix(row.fix, command))

@@ -30,13 +30,14 @@ EXAMPLES = (
 OUTPUT = {
     "schema_version": "integer",
     "ok": "boolean",
-    "findings": "list of {area, severity, finding, evidence, fix, effects}; severity is fatal or warning, and effects lists "
-    "the problems that the finding causes",
+    "findings": "list of {area, severity, finding, evidence, fix, effects, other_fixes}; severity is fatal or warning, effects lists "
+    "the problems that the finding causes, and other_fixes has their fixes",
     "not_checked": "list of {area, check, reason, fix}; checks that could not run. Does not affect ok",
     "history": "list of {kind, area, severity, subject, summary, cause, fix, since_ms, until_ms, node_ids, where, changes}; with --since. "
     "Severity is critical, warning or info, and changes is a list of {name, old, new}. Does not affect ok",
 }
 DRY_RUN = True
+OTHER_FIXES_MAX = 5
 COLUMNS = (Column("SEVERITY", "severity"), Column("AREA", "area"), Column("FINDING", "finding"))
 
 
@@ -130,7 +131,7 @@ def _apply_fixes(run: Run, findings: Sequence[Finding]) -> bool:
     import subprocess
 
     ran = False
-    commands = dict.fromkeys(each.command for each in findings if each.command)
+    commands = dict.fromkeys(args for each in findings for args in each.commands)
     # A local cluster does not start while one of its brokers is paused.
     for args in sorted(commands, key=lambda each: each[:2] != ("container", "resume")):
         line = f"rpk {' '.join(args)}"
@@ -161,6 +162,9 @@ def _views(findings: Sequence[Finding]) -> list[View]:
         lines += [f"  effect: {effect}" for effect in each.effects]
         if each.fix:
             lines.append(f"  fix: {each.fix}")
+        lines += [f"  if needed: {fix}" for fix in each.other_fixes[:OTHER_FIXES_MAX]]
+        if rest := each.other_fixes[OTHER_FIXES_MAX:]:
+            lines.append(f"  if needed: {len(rest)} more, which --format json lists")
     return [Table(COLUMNS, [each.as_data() for each in findings]), Text(*lines, title="HOW TO FIX")]
 
 

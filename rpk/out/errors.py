@@ -11,6 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import TypeVar
 
+    from rpk.out.fix import Fix
+
     K = TypeVar("K")
     T = TypeVar("T")
 
@@ -35,7 +37,7 @@ class RpkError(Exception):
         message: str,
         *,
         cause: str | None = None,
-        hint: str | None = None,
+        hint: str | Fix | None = None,
         name: str | None = None,
         code: int | None = None,
         retryable: bool | None = None,
@@ -43,10 +45,16 @@ class RpkError(Exception):
         super().__init__(message)
         self.message = message
         self.cause = cause
-        self.hint = hint
+        self.hint = None if hint is None else str(hint)
+        self._fix = hint
         self.name = name or self.default_name
         self.code = code
         self.retryable = self.default_retryable if retryable is None else retryable
+
+    @property
+    def fix(self) -> str | Fix:
+        """The hint as it was given, unless it has been replaced since; empty if there is none."""
+        return self._fix if self._fix and str(self._fix) == self.hint else self.hint or ""
 
     def as_json(self) -> dict[str, object]:
         """Return the error as a JSON object. `code` defaults to the exit status."""

@@ -20,6 +20,7 @@ from rpk.client.net.broken_connection import NotKafka, PeerClosed, WireError, br
 from rpk.client.net.dial import dial
 from rpk.config.settings import GSSAPI, Sasl, Tls, split_address
 from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError, UsageError
+from rpk.out.fix import setting_fix
 from rpk.out.output import NOT_SHOWN
 
 if TYPE_CHECKING:
@@ -252,7 +253,7 @@ class Connection:
             raise AuthError(
                 f"broker {self.address} does not offer SASL mechanism {sasl.mechanism}",
                 cause=f"the broker offers {', '.join(mechanisms) or 'none'}",
-                hint=f"-X sasl.mechanism={mechanisms[0]}"
+                hint=setting_fix("{}", f"sasl.mechanism={mechanisms[0]}")
                 if mechanisms
                 else "remove the user setting: this listener does not use SASL",
                 name="UNSUPPORTED_SASL_MECHANISM",

@@ -19,6 +19,7 @@ from rpk.config.endpoints import Endpoint
 from rpk.config.settings import ADMIN_PORT, is_on_this_host, split_address
 from rpk.config.tls_profile import tls_hint
 from rpk.out.errors import AuthError, ConfigError, OperationFailed, RpkError, TransientError
+from rpk.out.fix import setting_fix
 
 if TYPE_CHECKING:
     from rpk.client.kafka.connection import Connection
@@ -42,16 +43,18 @@ def connection_error(connection: Connection, error: Exception) -> RpkError:
         return TransientError(
             f"nothing is listening on {address}",
             cause="connection refused",
-            hint="start a local cluster with rpk container start, or set -X brokers=HOST:PORT"
+            hint=setting_fix("start a local cluster with rpk container start, or set {}", "brokers=HOST:PORT")
             if is_on_this_host(address)
-            else "check in the broker's log that it is ready and on which port, or set -X brokers=HOST:PORT",
+            else setting_fix(
+                "check in the broker's log that it is ready and on which port, or set {}", "brokers=HOST:PORT"
+            ),
             name="CONNECTION_REFUSED",
         )
     if isinstance(error, TimeoutError) and connection.dialing:
         return TransientError(
             f"cannot connect to {address}",
             cause=f"connection timed out after {connection.dial_timeout_s:g}s",
-            hint="check the firewall, or wait longer with -X globals.dial_timeout=10s",
+            hint=setting_fix("check the firewall, or wait longer with {}", "globals.dial_timeout=10s"),
             name="DIAL_TIMED_OUT",
         )
     if connection.tls is not None and _is_tls_error(error):
@@ -67,7 +70,10 @@ def first_request_error(connection: Connection, error: Exception) -> RpkError:
         return AuthError(
             f"broker {connection.address} closed the connection on the first request",
             cause="the broker requires SASL, but no user is set",
-            hint="set -X user=NAME and RPK_PASS=…, or save the user in the profile (rpk profile set user=NAME)",
+            hint=setting_fix(
+                "set {} and RPK_PASS=…, or save the user in the profile (rpk profile set user=NAME)",
+                "user=NAME",
+            ),
             name="SASL_REQUIRED",
         )
     return broken(connection.address, error)
@@ -121,9 +127,13 @@ def _tls_failed(connection: Connection, error: Exception) -> RpkError:
         return AuthError(
             f"{address} did not accept the client certificate",
             cause=str(reason),
-            hint="the certificate has expired: get a new one from its CA and set -X tls.cert=FILE -X tls.key=FILE"
+            hint=setting_fix(
+                "the certificate has expired: get a new one from its CA and set {} {}",
+                "tls.cert=FILE",
+                "tls.key=FILE",
+            )
             if "EXPIRED" in str(reason)
-            else "set a client certificate with -X tls.cert=FILE -X tls.key=FILE",
+            else setting_fix("set a client certificate with {} {}", "tls.cert=FILE", "tls.key=FILE"),
             name="CLIENT_CERTIFICATE_REFUSED",
         )
     kind = _probe_plain(connection)
@@ -131,7 +141,10 @@ def _tls_failed(connection: Connection, error: Exception) -> RpkError:
         return ConfigError(
             f"TLS is enabled, but {address} uses plaintext Kafka",
             cause=str(reason),
-            hint="set -X tls.enabled=false and remove SSL:// from brokers, or use the port of the TLS listener",
+            hint=setting_fix(
+                "set {} and remove SSL:// from brokers, or use the port of the TLS listener",
+                "tls.enabled=false",
+            ),
             name="TLS_TO_PLAINTEXT",
         )
     if kind == "http":
@@ -179,9 +192,11 @@ def _http_peer(connection: Connection) -> RpkError:
     return ConfigError(
         f"{address} is {action}, not the Kafka API",
         cause="the server responded with HTTP",
-        hint=f"use -X brokers=HOST:9092 for the Kafka API; -X admin.hosts={address} for the Admin API"
+        hint=setting_fix(
+            "use {} for the Kafka API; {} for the Admin API", "brokers=HOST:9092", f"admin.hosts={address}"
+        )
         if admin
-        else "set -X brokers=HOST:PORT to the Kafka API port, usually 9092",
+        else setting_fix("set {} to the Kafka API port, usually 9092", "brokers=HOST:PORT"),
         name="ADMIN_PORT" if admin else "HTTP_PEER",
     )
 

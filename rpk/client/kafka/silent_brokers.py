@@ -47,7 +47,7 @@ class SilentBrokers:
         The failure that uses it up is still retriable, so that the caller checks once more for a new leader.
         """
         if (last := self._last_errors.get(node_id)) is not None:
-            raise BrokerSilent(last.message, cause=last.cause, hint=last.hint, name=last.name)
+            raise BrokerSilent(last.message, cause=last.cause, hint=last.fix or None, name=last.name)
         now_s = time.monotonic()
         give_up_at_s = self._give_up_at_s.get(node_id, now_s + self._client.deadline.seconds / 2)
         try:

@@ -6,6 +6,7 @@ import ssl
 
 from rpk.config.settings import Tls, split_address
 from rpk.out.errors import ConfigError
+from rpk.out.fix import Fix, setting_fix
 
 NO_CHECK_TIME = 0x200000
 """X509_V_FLAG_NO_CHECK_TIME of OpenSSL, which `ssl` has no name for."""
@@ -55,15 +56,20 @@ def server_name(address: str) -> str:
 
 def not_trusted(address: str, error: ssl.SSLCertVerificationError, setting: str) -> ConfigError:
     """Return the error for an untrusted broker certificate. `setting` is the name of the CA setting."""
-    hints = {
+    hints: dict[int, str | Fix] = {
         _EXPIRED: "run rpk security rotate certificates on the host that ran rpk security enable; otherwise replace the broker's certificate file",
         _NOT_YET_VALID: "this host's clock is behind, or the issuing host's clock is ahead: synchronize both with NTP",
-        _ISSUER_UNKNOWN: f"set the CA that signed it with -X {setting}=FILE; if that CA is already set, the server "
-        "does not send its intermediate certificates: append them to its cert_file",
+        _ISSUER_UNKNOWN: setting_fix(
+            "set the CA that signed it with {}; if that CA is already set, the server "
+            "does not send its intermediate certificates: append them to its cert_file",
+            f"{setting}=FILE",
+        ),
     }
     return ConfigError(
         f"the certificate of {address} is not trusted",
         cause=error.verify_message or str(error),
-        hint=hints.get(error.verify_code, f"set the CA that signed it with -X {setting}=FILE"),
+        hint=hints.get(
+            error.verify_code, setting_fix("set the CA that signed it with {}", f"{setting}=FILE")
+        ),
         name="CERTIFICATE_NOT_TRUSTED",
     )

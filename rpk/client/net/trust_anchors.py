@@ -20,6 +20,7 @@ from pathlib import Path
 from rpk.client.net.tls import context
 from rpk.config.settings import Tls
 from rpk.out.errors import ConfigError
+from rpk.out.fix import setting_fix
 
 _CERTIFICATE = re.compile(rb"-----BEGIN (TRUSTED |X509 )?CERTIFICATE-----([^-]*)-----END ")
 _HASHED_NAME = re.compile(r"[0-9a-f]{8}\.\d+")
@@ -42,7 +43,7 @@ def anchors_file(tls: Tls) -> str:
         raise ConfigError(
             "there is no CA certificate to verify the brokers with",
             cause=f"{tls.ca_file or 'the system store (SSL_CERT_FILE, SSL_CERT_DIR)'} has none",
-            hint="set the CA that signed the brokers' certificates with -X tls.ca=FILE",
+            hint=setting_fix("set the CA that signed the brokers' certificates with {}", "tls.ca=FILE"),
             name="CERTIFICATE_NOT_TRUSTED",
         )
     return _temporary_file(b"".join(dict.fromkeys(blocks)))

@@ -71,7 +71,7 @@ def _explains(cause: Finding, effect: Finding) -> bool:
 
 
 def _with_effects(cause: Finding, effects: Sequence[Finding]) -> Finding:
-    """Add the kinds of the effects, and one line for each."""
+    """Add the fixes and kinds of the effects, and one line for each kind."""
     by_kind: dict[tuple[str, ...], list[str]] = {}
     for each in effects:
         by_kind.setdefault(each.kinds, []).append(each.as_effect or each.finding)
@@ -80,7 +80,7 @@ def _with_effects(cause: Finding, effects: Sequence[Finding]) -> Finding:
         for first, *others in by_kind.values()
     ]
     is_fatal = any(each.severity == FATAL for each in effects)
-    return cause._replace(
+    return cause.with_fixes_of(effects)._replace(
         severity=FATAL if is_fatal else cause.severity,
         effects=(*cause.effects, *lines),
         kinds=(*cause.kinds, *(kind for kinds in by_kind for kind in kinds)),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from engine.model.health_entries import CERTIFICATE, DAMAGED, DISK_FAILURE, Entry
 from rpk.client.admin import Json
@@ -70,13 +70,23 @@ _FREE_SPACE = (
     "rpk topic trim-prefix deletes the oldest records; a shorter retention.ms keeps it free"
 )
 
+PartitionNamer = Callable[[Sequence[str], int], str]
+"""Describes a list of partitions, given some of their names and their number."""
 
-def cluster_findings(overview: Json, brokers: Sequence[Json]) -> list[Finding]:
+
+def name_partitions(names: Sequence[str], count: int) -> str:
+    """Name the first partitions, and count the rest."""
+    return join_names(names, count, NAMED_MAX)
+
+
+def cluster_findings(
+    overview: Json, brokers: Sequence[Json], namer: PartitionNamer = name_partitions
+) -> list[Finding]:
     """Report the problems in the overview of `rpk cluster health` and in the broker list, likely causes first.
 
     Brokers that are down are left to `outages`.
     """
-    findings = known_findings(overview, brokers)
+    findings = known_findings(overview, brokers, namer)
     reported = {"nodes_down", "partial_view", *(kind for each in findings for kind in each.kinds)}
     unknown = [each for each in overview["unhealthy_reasons"] if each not in reported]
     if unknown or not (overview["is_healthy"] or overview["unhealthy_reasons"]):
@@ -88,14 +98,16 @@ def cluster_findings(overview: Json, brokers: Sequence[Json]) -> list[Finding]:
     return findings
 
 
-def known_findings(overview: Json, brokers: Sequence[Json] = ()) -> list[Finding]:
+def known_findings(
+    overview: Json, brokers: Sequence[Json] = (), namer: PartitionNamer = name_partitions
+) -> list[Finding]:
     """Return `cluster_findings` without the one about reasons that this release does not know."""
     return [
         *_network(overview),
         *_disks(overview, brokers),
         *_replicas(overview),
         *_conditions(overview["conditions"], Hosts.from_overview(overview)),
-        *_partitions(overview),
+        *_partitions(overview, namer),
         *_others(overview),
     ]
 
@@ -212,12 +224,20 @@ def _disk_failures(failures: Sequence[Entry]) -> Iterator[Finding]:
         )
 
 
-def _listed(overview: Json, key: str, severity: str, noun: str, state: str, fix: str) -> Finding:
+def _listed(
+    overview: Json,
+    key: str,
+    severity: str,
+    noun: str,
+    state: str,
+    fix: str,
+    namer: PartitionNamer = name_partitions,
+) -> Finding:
     """Report one of the overview's lists of partitions or replicas. `state` may contain ``{is}``."""
     names = overview[key]
     count = overview.get(f"{key.rpartition('_')[0]}_count") or len(names)
     finding = f"{counted(count, noun)} {state.replace('{is}', 'is' if count == 1 else 'are')}"
-    return Finding("partitions", severity, finding, join_names(names, count, NAMED_MAX), fix, kinds=(key,))
+    return Finding("partitions", severity, finding, namer(names, count), fix, kinds=(key,))
 
 
 def _replicas(overview: Json) -> Iterator[Finding]:
@@ -264,7 +284,7 @@ def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
             continue
         first, *others = sorted(group, key=lambda each: -each["count"])
         subjects = join_names([each["subject"] for each in others], limit=NAMED_MAX)
-        finding = _condition(first, hosts)
+        finding = _condition(first, hosts).with_fixes_of(_condition(each, hosts) for each in others)
         yield finding._replace(
             evidence=f"{finding.evidence}; likewise {subjects}, which rpk cluster health lists",
             nodes=tuple(sorted({node for each in group for node in _condition(each, hosts).nodes})),
@@ -281,7 +301,7 @@ def _condition(condition: Json, hosts: Hosts) -> Finding:
     )
 
 
-def _partitions(overview: Json) -> Iterator[Finding]:
+def _partitions(overview: Json, namer: PartitionNamer) -> Iterator[Finding]:
     """Report unavailable and under-replicated partitions, which usually have one of the other findings as cause."""
     reasons = overview["unhealthy_reasons"]
     if stalled := overview.get(STALLED):
@@ -305,7 +325,7 @@ def _partitions(overview: Json) -> Iterator[Finding]:
             kinds.append(LEADERLESS)
         elif group["reason"] == "min_insync_replicas" and UNDER_REPLICATED in reasons:
             kinds.append(UNDER_REPLICATED)
-        names = join_names(group["partitions"], group["count"], NAMED_MAX)
+        names = namer(group["partitions"], group["count"])
         yield Finding(
             "partitions",
             WARNING if group["reason"] == "disabled" else FATAL,
@@ -317,11 +337,13 @@ def _partitions(overview: Json) -> Iterator[Finding]:
             as_effect=f"{text} ({names})",
         )
     if overview.get(LEADERLESS) and not any(each["reason"] in _LEADERLESS_REASONS for each in groups):
-        yield _listed(overview, LEADERLESS, FATAL, "partition", "{is} leaderless", UNUSABLE["no_leader"][1])
+        yield _listed(
+            overview, LEADERLESS, FATAL, "partition", "{is} leaderless", UNUSABLE["no_leader"][1], namer
+        )
     if overview.get(UNDER_REPLICATED):
         # Followers that do not catch up are reported as stalled.
         fix = "followers catch up on their own, as after a restart: rpk cluster health --exit-when-healthy waits for them"
-        yield _listed(overview, UNDER_REPLICATED, WARNING, "partition", "{is} under-replicated", fix)
+        yield _listed(overview, UNDER_REPLICATED, WARNING, "partition", "{is} under-replicated", fix, namer)
 
 
 def _others(overview: Json) -> Iterator[Finding]:

@@ -132,6 +132,9 @@ def one_per_host(conditions: Sequence[Json], hosts: Hosts) -> list[Json]:
             first["summary"] = for_shards(first["summary"], shards, hosts)
             first["nodes"] = sorted({node for each in group for node in each["nodes"]})
             first["shards"] = shards
+            first["other_fixes"] = tuple(
+                dict.fromkeys(each["fix"] for each in group if each["fix"] != first["fix"])
+            )
         combined.append(first)
     return combined
 
@@ -148,7 +151,14 @@ def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Finding:
     history = f"on {hosts.name(condition['nodes'])}; {when}"
     evidence = f"{condition['cause']} ({history})" if condition["cause"] else history
     severity = FATAL if condition["severity"] == CRITICAL else WARNING
-    return Finding(condition["area"], severity, summary, evidence, condition["fix"])
+    return Finding(
+        condition["area"],
+        severity,
+        summary,
+        evidence,
+        condition["fix"],
+        other_fixes=condition.get("other_fixes", ()),
+    )
 
 
 def _duration(seconds: int) -> str:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from rpk.client.hosts import Hosts
 from rpk.cluster.health.problems import for_shards
 from rpk.out.errors import NotFound, RpkError
+from rpk.out.fix import Fix
 
 FATAL, WARNING = "fatal", "warning"
 NOT_CHECKED = "not checked"
@@ -36,11 +37,11 @@ class Finding(NamedTuple):
     severity: str
     finding: str
     evidence: str = ""
-    fix: str = ""
-    command: tuple[str, ...] = ()
-    """Arguments of an rpk command that fixes it without user input; empty if there is none."""
+    fix: str | Fix = ""
     effects: tuple[str, ...] = ()
     """The problems that this one causes, one line each."""
+    other_fixes: tuple[str | Fix, ...] = ()
+    """The fixes of the findings that were folded or merged into this one."""
     kinds: tuple[str, ...] = ()
     """The names by which a cause refers to this finding: unhealthy reasons, or a kind of condition."""
     explains: tuple[str, ...] = ()
@@ -57,15 +58,28 @@ class Finding(NamedTuple):
     def as_data(self) -> dict[str, object]:
         """Return the fields of the JSON output."""
         if self.severity == NOT_CHECKED:
-            return {"area": self.area, "check": self.finding, "reason": self.evidence, "fix": self.fix}
+            return {"area": self.area, "check": self.finding, "reason": self.evidence, "fix": str(self.fix)}
         return {
             "area": self.area,
             "severity": self.severity,
             "finding": self.finding,
             "evidence": self.evidence,
-            "fix": self.fix,
+            "fix": str(self.fix),
             "effects": list(self.effects),
+            "other_fixes": list(map(str, self.other_fixes)),
         }
+
+    @property
+    def commands(self) -> list[tuple[str, ...]]:
+        """The commands of all its fixes."""
+        return [
+            each.command for each in (self.fix, *self.other_fixes) if isinstance(each, Fix) and each.command
+        ]
+
+    def with_fixes_of(self, others: Iterable[Finding]) -> Finding:
+        """Keep the fixes of findings that this one replaces, each once."""
+        fixes = dict.fromkeys(fix for each in (self, *others) for fix in (each.fix, *each.other_fixes))
+        return self._replace(other_fixes=tuple(each for each in fixes if each and each != self.fix))
 
 
 def ranked(findings: Iterable[Finding]) -> list[Finding]:
@@ -81,7 +95,7 @@ def merge_shards(findings: Iterable[Finding], hosts: Hosts) -> list[Finding]:
         groups.setdefault((each.shard_check[0], host) if each.shard_check and host else each, []).append(each)
     merged = []
     for group in groups.values():
-        worst = ranked(group)[0]
+        worst = ranked(group)[0].with_fixes_of(group)
         shards = sorted({each.shard_check[1] for each in group if each.shard_check})
         nodes = tuple(dict.fromkeys(node for each in group for node in each.nodes))
         merged.append(worst._replace(finding=for_shards(worst.finding, shards, hosts), nodes=nodes))
@@ -96,7 +110,7 @@ def split_not_checked(findings: Sequence[Finding]) -> tuple[list[Finding], list[
     )
 
 
-def finding_of(error: RpkError, area: str, command: tuple[str, ...] = ()) -> Finding:
+def finding_of(error: RpkError, area: str) -> Finding:
     """Convert an error to a finding; the error's name may override `area`."""
     if "TLS" in error.name or "CERTIFICATE" in error.name:
         area = "tls"
@@ -104,4 +118,4 @@ def finding_of(error: RpkError, area: str, command: tuple[str, ...] = ()) -> Fin
         area = "login"
     area = _AREAS.get(error.name, area)
     severity = WARNING if isinstance(error, NotFound) else FATAL
-    return Finding(area, severity, error.message, error.cause or "", error.hint or "", command)
+    return Finding(area, severity, error.message, error.cause or "", error.fix)

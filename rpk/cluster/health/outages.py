@@ -10,6 +10,7 @@ from rpk.client.hosts import Hosts
 from rpk.cluster.health.causes import CUT_OFF, OUTAGE_EFFECTS, UNRESPONSIVE
 from rpk.cluster.health.finding import FATAL, Finding
 from rpk.cluster.health.views import entries
+from rpk.out.fix import setting_fix
 
 NETWORK_FIX = "check the network and firewalls between the brokers' rpc_server ports (local cluster: rpk container heal)"
 
@@ -58,9 +59,10 @@ def down_finding(overview: Json, state: str | None, nodes: Sequence[int], eviden
         text = f"{subject} running but isolated from the other brokers"
         return finding._replace(area="network", finding=text, fix=NETWORK_FIX)
     if state == "unseen":
-        fix = (
+        fix = setting_fix(
             "this view is partial, and its broker may be cut off from a working majority. Query another broker "
-            f"with -X admin.hosts=HOST:9644; if none responds, restart {name}. {if_lost}"
+            f"with {{}}; if none responds, restart {name}. {if_lost}",
+            "admin.hosts=HOST:9644",
         )
         text = f"the cluster is not healthy, in a partial view: {overview['partial_view']}"
         return finding._replace(area="cluster", finding=text, fix=fix, as_effect=overview["partial_view"])

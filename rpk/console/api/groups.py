@@ -25,7 +25,6 @@ from rpk.console.call import (
     as_json_string,
     pluralize,
 )
-from rpk.console.findings import without_flags
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position
 from rpk.group.offset_delete import predict_errors
@@ -293,7 +292,7 @@ def why(call: Call, params: GroupParams) -> Diagnosis:
                 severity=each.severity,
                 finding=each.finding,
                 evidence=each.evidence,
-                fix=without_flags(each.fix),
+                fix=each.fix,
             )
             for each in causes
         ],

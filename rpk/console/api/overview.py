@@ -25,7 +25,7 @@ from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.console.api.topics import ConfigList, describe_configs, is_internal
 from rpk.console.call import POLL_S, Call, Int32, Params
-from rpk.console.findings import FindingRow, finding_row
+from rpk.console.findings import FindingRow, finding_row, name_topics
 from rpk.doctor.checks import Clients, diagnose
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.out.errors import AuthError, RpkError, result_or_raise
@@ -288,7 +288,7 @@ def findings(call: Call, _params: Params) -> Health:
     run = call.run
     clients = Clients(run.settings, check_admin=lambda: run.check_addresses(run, ADMIN))
     problems, not_checked = split_not_checked(
-        diagnose(clients, local=find_local_cluster(run.environment, run.settings))
+        diagnose(clients, local=find_local_cluster(run.environment, run.settings), namer=name_topics)
     )
     return {
         "findings": [finding_row(each) for each in problems],

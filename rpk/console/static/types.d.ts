@@ -24,6 +24,7 @@ interface Finding {
   evidence: string;
   fix: string;
   effects?: string[];
+  other_fixes?: string[];
 }
 
 interface Query<Data> {

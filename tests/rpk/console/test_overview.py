@@ -7,14 +7,15 @@ import pytest
 
 from rpk.client.hosts import Host, Hosts
 from rpk.client.same_cluster import require_same_cluster
-from rpk.cluster.health.finding import WARNING, Finding
+from rpk.cluster.health.finding import WARNING, Finding, finding_of
 from rpk.config.run import Options, Run
 from rpk.config.settings import Settings, Value
 from rpk.console.api import overview, security, topics
 from rpk.console.call import Call, Params
-from rpk.console.findings import finding_row, without_flags
+from rpk.console.findings import finding_row, name_topics
 from rpk.doctor import checks
 from rpk.out.errors import RpkError
+from rpk.out.fix import setting_fix
 from tests.support.data.sample_records import create_topic, produce
 from tests.support.fakes.kafka import FakeBroker
 
@@ -100,31 +101,19 @@ def test_broker_configs_are_listed_and_an_unknown_broker_is_named(broker):
 
 
 def test_findings_name_topics_instead_of_many_partitions():
-    names = ", ".join(f"kafka/app.orders/{index}" for index in range(5))
-    finding = Finding("broker", WARNING, "down", names, effects=(f"no leader ({names} and 93 more)",))
-    row = finding_row(finding)
-    assert (row["area"], row["evidence"]) == ("broker", "in topic app.orders")
-    assert row["effects"] == ["no leader (in topics such as app.orders)"]
-    assert (
-        finding_row(finding._replace(evidence="kafka/a/0, kafka/b/1"))["evidence"] == "kafka/a/0, kafka/b/1"
-    )
+    names = [f"kafka/app.orders/{index}" for index in range(5)]
+    assert name_topics(names, 5) == "in topic app.orders"
+    assert name_topics(names, 98) == "in topics such as app.orders"
+    assert name_topics(["kafka/a/0", "kafka/b/1"], 2) == "kafka/a/0, kafka/b/1"
 
 
-@pytest.mark.parametrize(
-    ("advice", "expected"),
-    [
-        ("check its log, or set -X brokers=HOST:PORT", "check its log"),
-        ("start it, or set -X admin.hosts=HOST:9644; Apache Kafka has no Admin API", "start it"),
-        (
-            "set the CA with -X tls.ca=FILE; retry",
-            "set the CA with tls.ca=FILE in the console's profile; retry",
-        ),
-        ("start consumers; if they assign partitions, set --for above their interval", "start consumers"),
-        ("rpk container start", "rpk container start"),
-    ],
-)
-def test_advice_names_no_flags(advice, expected):
-    assert without_flags(advice) == expected
+def test_advice_names_settings_instead_of_flags():
+    error = RpkError("no trust", hint=setting_fix("set the CA with {}; retry", "tls.ca=FILE"))
+    assert error.hint == "set the CA with -X tls.ca=FILE; retry"
+    row = finding_row(finding_of(error, "tls"))
+    assert row["fix"] == "set the CA with tls.ca=FILE; retry (settings are in the console's profile)"
+    error.hint = "rpk topic list -X brokers=HOST"
+    assert finding_row(finding_of(error, "tls"))["fix"] == error.hint
 
 
 def test_a_host_row_counts_the_shards_that_are_down(broker, monkeypatch):

@@ -1,8 +1,14 @@
 """Folding of health findings and conditions under their causes."""
 
+from pathlib import Path
+
+import engine
+from rpk.client.hosts import Hosts
+from rpk.cluster.health import cluster_checks
 from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import cluster_findings
-from rpk.cluster.health.finding import FATAL, WARNING, Finding
+from rpk.cluster.health.finding import FATAL, WARNING, Finding, merge_shards
+from rpk.out.fix import Fix
 
 
 def diagnosis(*conditions, **problems):
@@ -78,3 +84,30 @@ def test_replicas_that_catch_up_are_a_warning_until_they_stall():
 def test_an_unknown_unhealthy_reason_is_fatal():
     (finding,) = diagnosis(no_health_report=True)
     assert (finding.severity, finding.evidence) == (FATAL, "no health report")
+
+
+def test_folding_keeps_the_fixes_and_commands_of_effects():
+    start = Fix("rpk container start", ("container", "start"))
+    cause = Finding("a", WARNING, "cause", fix="heal", explains=("b",))
+    effects = [Finding("b", FATAL, str(fix), fix=fix, kinds=("b",)) for fix in (start, "heal", "", "wait")]
+    (folded,) = fold([cause, *effects])
+    assert folded.as_data()["other_fixes"] == ["rpk container start", "wait"]
+    assert folded.commands == [start.command]
+
+
+def test_merged_subjects_and_shards_keep_their_fixes():
+    (finding,) = diagnosis(
+        *(condition("denied", subject=f"t{at}") | {"fix": f"allow t{at}"} for at in range(4))
+    )
+    assert (finding.fix, *finding.other_fixes) == tuple(f"allow t{at}" for at in range(4))
+    hosts = Hosts.from_overview({"hosts": [{"host": "a", "host_id": "a", "address": "a", "nodes": [0, 1]}]})
+    shards = [
+        Finding("network", FATAL, "closed", fix=f"open {at}", shard_check=("port", at)) for at in (0, 1)
+    ]
+    assert [each.other_fixes for each in merge_shards(shards, hosts)] == [("open 1",)]
+
+
+def test_the_brokers_declare_every_kind_that_rpk_links():
+    source = "".join(path.read_text() for path in Path(engine.__file__).parent.rglob("*.py"))
+    linked = (*cluster_checks._CUT_OFF_KINDS, *cluster_checks._ALSO_EXPLAINS)
+    assert [kind for kind in linked if f'"{kind}"' not in source] == []

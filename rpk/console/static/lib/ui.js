@@ -102,7 +102,7 @@ export function Command({ text }) {
 }
 
 /** @param {{ cause: Finding }} props */
-function Cause({ cause: { severity, finding, evidence, fix, effects = [] } }) {
+function Cause({ cause: { severity, finding, evidence, fix, effects = [], other_fixes: others = [] } }) {
   const [tone, label] = severity === "fatal" ? ["bad", "Critical"] : ["warn", "Warning"];
   const items = effects.map((effect) => html`<li>${sentence(effect)}</li>`);
   return html`<li>
@@ -111,6 +111,7 @@ function Cause({ cause: { severity, finding, evidence, fix, effects = [] } }) {
       <p class="lead">${sentence(finding)}</p>
       ${evidence && html`<p class="muted">${sentence(evidence)}</p>`}
       ${fix && html`<p><b>Fix:</b> ${fix}</p>`}
+      ${others.map((other) => html`<p class="muted">If needed: ${other}</p>`)}
       ${items.length > 0 && html`<p><b>Effects:</b></p><ul class="effects" aria-label="Effects">${items}</ul>`}
     </div>
   </li>`;

@@ -62,6 +62,7 @@ interface Queries {
       evidence: string;
       finding: string;
       fix: string;
+      other_fixes: Array<string>;
       severity: string;
     }>;
     not_checked: Array<{

@@ -54,6 +54,7 @@ interface Queries {
       evidence: string;
       finding: string;
       fix: string;
+      other_fixes: Array<string>;
       severity: string;
     }>;
     mode: string | null;
