@@ -7,19 +7,19 @@ from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING
 
 from rpk.client.fan_out import fan_out
+from rpk.client.kafka.single_attempt import SingleAttemptClient
 from rpk.cluster.health.finding import Finding, finding_of
 from rpk.doctor import listeners, operation_checks, replication_checks, topic_settings
-from rpk.doctor.group_checks import group_findings
-from rpk.doctor.group_samples import sample_groups
+from rpk.doctor.group_checks import check_groups
 from rpk.doctor.http_checks import check_proxies, check_registry
 from rpk.doctor.survey import REQUEST_TIMEOUT_S, Survey, not_checked
 from rpk.doctor.transaction_checks import check_transactions
-from rpk.group.stalls import restarting_groups
+from rpk.group.sampler import restarting_groups
 from rpk.out.errors import RpkError
 from rpk.security.state import tls_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Iterator
+    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.model import Broker, Metadata
@@ -44,13 +44,12 @@ def findings(
             bootstrap = client.bootstrap().address
         except RpkError as error:
             return [finding_of(error, "broker")]
-        metadata, probes = _probe_listeners(clients, client, metadata, down, timeout_s, stack)
+        metadata, probes = _probe_listeners(client, metadata, down, timeout_s, stack)
         usable = {each.broker.node_id: each for each in probes if each.is_usable(metadata)}
+        connections = {node: each.connection for node, each in usable.items() if each.connection is not None}
         survey = Survey(
-            metadata,
-            {node: each.connection for node, each in usable.items() if each.connection is not None},
+            SingleAttemptClient(client, metadata, connections, timeout_s),
             {node: each.configs for node, each in usable.items() if isinstance(each.configs, dict)},
-            timeout_s,
         )
         results = list(listeners.listener_findings(probes, metadata, bootstrap))
         if not usable:
@@ -60,10 +59,6 @@ def findings(
             ]
         replicas = {node for each in survey.partitions.values() for node in each.replicas}
         absent = len({*down, *replicas, *(each.node_id for each in metadata.brokers)} - usable.keys())
-        if absent:
-            survey.omit(
-                "groups", "groups and partitions on unreachable brokers", "their brokers do not respond"
-            )
         checks: list[tuple[str, str, Callable[[], Iterable[Finding]]]] = [
             ("topic", "topic settings", lambda: _topics(clients, survey, admin_host, is_whole=not absent)),
             ("transactions", "open transactions", lambda: check_transactions(survey)),
@@ -86,11 +81,14 @@ def findings(
                 results.extend(check())
             except RpkError as error:
                 survey.omit(area, subject, error)
+        if absent or len(survey.client.reachable) < len(usable):
+            survey.omit(
+                "groups", "groups and partitions on unreachable brokers", "their brokers do not respond"
+            )
         return results + survey.omissions
 
 
 def _probe_listeners(
-    clients: Clients,
     client: KafkaClient,
     metadata: Metadata,
     down: Collection[int],
@@ -100,9 +98,7 @@ def _probe_listeners(
     """Probe the brokers concurrently. If one may be restarting, return the metadata after its failover."""
 
     def probe_all(brokers: Iterable[Broker]) -> dict[Broker, Probe]:
-        results = fan_out(
-            brokers, lambda each: listeners.probe(clients.settings, each, timeout_s, clients.debug)
-        )
+        results = fan_out(brokers, lambda each: listeners.probe(client, metadata, each, timeout_s))
         probes = {
             broker: listeners.Probe(broker, result) if isinstance(result, RpkError) else result
             for broker, result in results.items()
@@ -126,19 +122,22 @@ def _probe_listeners(
 
 
 def _groups(clients: Clients, survey: Survey, admin_host: str | None) -> Iterator[Finding]:
-    restarts: dict[str, str] = {}
+    restarts: Mapping[str, str] = {}
     # Without conditions, only the samples can show restarts.
     if admin_host is not None:
         with suppress(RpkError), clients.admin(admin_host) as admin:
             restarts = restarting_groups(admin.cluster.conditions(admin_host)["conditions"])
     with clients.waiting("consumer groups"):
-        return group_findings(sample_groups(survey, clients.settings, restarts))
+        yield from check_groups(survey, restarts)
 
 
 def _topics(clients: Clients, survey: Survey, admin_host: str | None, *, is_whole: bool) -> Iterator[Finding]:
     """Check topic settings, placement and, without an Admin API, replication. `is_whole`: no broker is absent."""
     metadata, is_apache_kafka = survey.metadata, survey.is_apache_kafka
-    configs = survey.topic_configs((*topic_settings.TOPIC_KEYS, *replication_checks.THROTTLED_REPLICAS))
+    configs = survey.configs(
+        [each.name for each in metadata.topics],
+        (*topic_settings.TOPIC_KEYS, *replication_checks.THROTTLED_REPLICAS),
+    )
     if not survey.broker_configs:
         survey.omit("config", "broker configs", "the brokers do not show them to this user")
     yield from topic_settings.setting_findings(

@@ -8,18 +8,20 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.configs import BROKER
-from rpk.client.kafka.connection import Connection
 from rpk.client.kafka.diagnose import advertised_error
+from rpk.client.kafka.single_attempt import SingleAttemptClient
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.config.settings import is_on_this_host
-from rpk.doctor.survey import Configs, counted, describe_configs, error_text, named_brokers
+from rpk.doctor.survey import Configs, error_text, named_brokers
 from rpk.out.errors import RpkError
+from rpk.out.wording import counted
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
+    from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.connection import Connection
     from rpk.client.kafka.model import Broker, Metadata
-    from rpk.config.settings import Settings
 
 CONNECT_TIMEOUT_S = 2.0
 CERTIFICATE_DAYS = 30
@@ -72,17 +74,10 @@ class Probe(NamedTuple):
         return self.error is None and not self.is_other_broker and not self.is_other_cluster(metadata)
 
 
-def probe(settings: Settings, broker: Broker, timeout_s: float, debug: Callable[[str], None]) -> Probe:
+def probe(client: KafkaClient, metadata: Metadata, broker: Broker, timeout_s: float) -> Probe:
     """Connect to a broker's advertised address and identify the peer. The caller closes the connection."""
-    connection = Connection(
-        broker.address,
-        tls=settings.kafka_tls,
-        sasl=settings.sasl,
-        client_id=settings.client_id,
-        dial_timeout_s=settings.dial_timeout_s,
-        deadline=Deadline(timeout_s),
-        debug=debug,
-    )
+    connection, settings = client.new_connection(broker.address), client.settings
+    connection.deadline = Deadline(timeout_s)
     try:
         connection.open(
             give_up_after_s=CONNECT_TIMEOUT_S if settings.is_default("globals.dial_timeout") else timeout_s
@@ -92,10 +87,14 @@ def probe(settings: Settings, broker: Broker, timeout_s: float, debug: Callable[
     except RpkError as error:
         connection.close()
         return Probe(broker, error)
-    configs = None
+    configs: Configs | RpkError | None = None
     with suppress(RpkError):  # the listener works, even if it does not reveal which broker it is
-        name = str(broker.node_id)
-        configs = describe_configs(connection, BROKER, [name], BROKER_KEYS).get(name)
+        name, peer = (
+            str(broker.node_id),
+            SingleAttemptClient(client, metadata, {broker.node_id: connection}, timeout_s),
+        )
+        found = peer.configs.describe(BROKER, [name], keys=BROKER_KEYS).get(name)
+        configs = {each.name: each.value for each in found} if isinstance(found, list) else found
     return Probe(broker, None, cluster_id, configs, expiry_s, connection)
 
 

@@ -6,7 +6,8 @@ import os
 from typing import TYPE_CHECKING
 
 from rpk.cluster.health.finding import WARNING, Finding
-from rpk.doctor.survey import counted, named_brokers, named_partitions
+from rpk.doctor.survey import named_brokers, named_partitions
+from rpk.out.wording import counted
 from rpk.security.rollout import journal
 
 if TYPE_CHECKING:

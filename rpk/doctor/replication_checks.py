@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.client.kafka.errors import broker_error, error_name
 from rpk.cluster.health.finding import FATAL, WARNING, Finding
-from rpk.doctor.survey import Configs, counted, integer, named, named_brokers, named_partitions
+from rpk.doctor.survey import Configs, integer, named, named_brokers, named_partitions
+from rpk.out.errors import RpkError
+from rpk.out.wording import counted
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
-    from rpk.client.kafka.connection import Connection
+    from rpk.client.kafka.log_dirs import LogDir
     from rpk.client.kafka.model import Partition, TopicPartition
     from rpk.doctor.survey import Survey
 
@@ -21,17 +22,6 @@ THROTTLED_RATES = ("leader.replication.throttled.rate", "follower.replication.th
 DISK_FREE_MIN = 0.1
 """The fraction of free space below which a log directory is reported."""
 _UNLIMITED = 2**63 - 1
-_LIST_TIMEOUT_MS = 2000
-
-
-class Directory(NamedTuple):
-    """A broker's log directory. `error` is empty if it is online; sizes are -1 if unknown."""
-
-    node: int
-    path: str
-    error: str = ""
-    total_bytes: int = -1
-    usable_bytes: int = -1
 
 
 class Replication(NamedTuple):
@@ -42,7 +32,7 @@ class Replication(NamedTuple):
     """The brokers in the metadata."""
     topic_configs: Mapping[str, Configs]
     broker_configs: Mapping[int, Configs]
-    directories: Collection[Directory] = ()
+    directories: Collection[LogDir] = ()
     adding: Mapping[TopicPartition, Collection[int]] | None = None
     """The new replicas of each partition that is being reassigned; None if unknown."""
     unreachable: Collection[int] = ()
@@ -52,43 +42,22 @@ class Replication(NamedTuple):
 def read_replication(survey: Survey, topic_configs: Mapping[str, Configs]) -> Replication:
     """Add the log directories and reassignments to what the survey knows."""
     live = {each.node_id for each in survey.metadata.brokers}
-    directories = survey.call("disk", "log directories", _directories)
+    directories = survey.client.log_dirs.describe(topics={})
+    survey.omit_errors("disk", "log directories", {d.broker: d.error for d in directories if not d.directory})
+    adding = None
+    try:
+        adding = survey.client.topics.reassignments()
+    except RpkError as error:
+        survey.omit(AREA, "reassignments and replication throttles", error)
     return Replication(
         survey.partitions,
         live,
         topic_configs,
         survey.broker_configs,
-        [each for listed in directories.values() for each in listed],
-        survey.call_any(AREA, "reassignments and replication throttles", _reassignments),
-        live - survey.connections.keys(),
+        [each for each in directories if each.directory],
+        adding,
+        live.difference(survey.client.reachable),
     )
-
-
-def _directories(node: int, connection: Connection) -> list[Directory]:
-    response = connection.call("DescribeLogDirs", 4, topics=[])
-    if response.error_code:
-        raise broker_error(response.error_code, f"cannot describe the log directories of broker {node}")
-    return [
-        Directory(
-            node,
-            each.log_dir,
-            error_name(each.error_code) if each.error_code else "",
-            each.total_bytes,
-            each.usable_bytes,
-        )
-        for each in response.results
-    ]
-
-
-def _reassignments(_: int, connection: Connection) -> dict[TopicPartition, Collection[int]]:
-    response = connection.call("ListPartitionReassignments", 0, timeout_ms=_LIST_TIMEOUT_MS, topics=None)
-    if response.error_code:
-        raise broker_error(response.error_code, "cannot list reassignments", response.error_message)
-    return {
-        (topic.name, each.partition_index): each.adding_replicas
-        for topic in response.topics
-        for each in topic.partitions
-    }
 
 
 def replication_findings(state: Replication) -> Iterator[Finding]:
@@ -103,12 +72,12 @@ def replication_findings(state: Replication) -> Iterator[Finding]:
         verb, pronoun = ("is", "it") if len(missing) == 1 else ("are", "them")
         fix = f"start {pronoun}; if the process is running, its log shows why it cannot reach the controller"
         yield _cause(state, absent, missing, "broker", f"{named_brokers(missing)} {verb} down", fix)
-    failed = [each for each in state.directories if each.error]
-    for each in failed:
-        finding = f"log directory {each.path} of broker {each.node} is offline ({each.error})"
+    failed = [(each, each.error.name) for each in state.directories if each.error]
+    for each, error in failed:
+        finding = f"log directory {each.directory} of broker {each.broker} is offline ({error})"
         fix = "the broker's log shows the I/O error; correct it (free space, permissions or the disk) and restart the broker"
-        yield _cause(state, absent, {each.node}, "disk", finding, fix)
-    explained = missing | {each.node for each in failed} | set(state.unreachable)
+        yield _cause(state, absent, {each.broker}, "disk", finding, fix)
+    explained = missing | {each.broker for each, _ in failed} | set(state.unreachable)
     # Without a leader, no replica can be in sync.
     behind = {
         key: nodes
@@ -166,14 +135,14 @@ def _cause(
     return Finding(area, FATAL if offline or rejecting else WARNING, finding, evidence, fix)
 
 
-def _full_directories(directories: Collection[Directory]) -> Iterator[Finding]:
+def _full_directories(directories: Collection[LogDir]) -> Iterator[Finding]:
     for each in directories:
         if 0 <= each.usable_bytes < each.total_bytes * DISK_FREE_MIN:
             yield Finding(
                 "disk",
                 WARNING,
-                f"the disk of broker {each.node} is nearly full",
-                f"{each.usable_bytes / each.total_bytes:.0%} of {each.path} is free",
+                f"the disk of broker {each.broker} is nearly full",
+                f"{each.usable_bytes / each.total_bytes:.0%} of {each.directory} is free",
                 "rpk cluster logdirs describe --aggregate-into topic --sort-by-size shows usage by topic; "
                 "free space with rpk topic trim-prefix or a shorter retention.ms",
             )

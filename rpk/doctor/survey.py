@@ -1,28 +1,22 @@
-"""Concurrent requests to the reachable brokers, shared by the client-side checks.
-
-Nothing is retried, and a broker that times out is not contacted again, so it costs one timeout in total.
-"""
+"""The cluster as the client-side checks see it, what they had to leave out, and their shared wording."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypeVar
 
-from rpk.client.deadline import Deadline
-from rpk.client.fan_out import fan_out
 from rpk.client.kafka.configs import TOPIC
-from rpk.client.kafka.errors import broker_error
-from rpk.client.kafka.model import by_topic
+from rpk.client.kafka.silent_brokers import BrokerSilent
 from rpk.cluster.health.finding import NOT_CHECKED, Finding
-from rpk.out.errors import RpkError
+from rpk.out.errors import NotFound, RpkError
+from rpk.out.wording import counted, listed
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-    from rpk.client.kafka.connection import Connection
-    from rpk.client.kafka.model import Metadata, Partition, TopicPartition
+    from rpk.client.kafka.model import Partition, TopicPartition
+    from rpk.client.kafka.single_attempt import SingleAttemptClient
 
 K = TypeVar("K")
-V = TypeVar("V")
 Configs = dict[str, str | None]
 
 REQUEST_TIMEOUT_S = 3.0
@@ -36,25 +30,18 @@ FINDINGS_MAX = 5
 
 
 class Survey:
-    """The cluster's metadata, and a connection to each broker whose listener passed its check."""
+    """A client of the brokers whose listeners passed their check, and the cluster's metadata."""
 
-    def __init__(
-        self,
-        metadata: Metadata,
-        connections: Mapping[int, Connection],
-        broker_configs: Mapping[int, Configs],
-        timeout_s: float = REQUEST_TIMEOUT_S,
-    ) -> None:
+    def __init__(self, client: SingleAttemptClient, broker_configs: Mapping[int, Configs]) -> None:
         """broker_configs: omits the brokers whose configs could not be read."""
-        self.metadata = metadata
-        self.connections = dict(connections)
+        self.client = client
+        self.metadata = metadata = client.metadata()
         self.broker_configs = broker_configs
         self.partitions: dict[TopicPartition, Partition] = {
             (topic.name, each.index): each for topic in metadata.topics for each in topic.partitions
         }
         self.omissions: list[Finding] = []
         """A NOT_CHECKED entry for everything that the checks had to leave out."""
-        self._timeout_s = timeout_s
 
     @property
     def is_apache_kafka(self) -> bool:
@@ -68,6 +55,14 @@ class Survey:
         if not any(each.finding == subject for each in self.omissions):
             self.omissions.append(not_checked(area, subject, reason))
 
+    def omit_errors(self, area: str, subject: str, results: Mapping[K, object]) -> None:
+        """Omit `subject` if a result is an error, unless the item was deleted or its broker is known to be silent:
+        such brokers have one entry for all checks.
+        """
+        for each in results.values():
+            if isinstance(each, RpkError) and not isinstance(each, NotFound | BrokerSilent):
+                self.omit(area, subject, each)
+
     def limit(self, area: str, noun: str, items: Sequence[K], count_max: int) -> Sequence[K]:
         """Return the first `count_max` items, and record the rest as not checked."""
         if len(items) > count_max:
@@ -75,116 +70,27 @@ class Survey:
             self.omit(area, subject, f"doctor examines at most {count_max}")
         return items[:count_max]
 
-    def call(
-        self,
-        area: str,
-        subject: str,
-        send: Callable[[int, Connection], V],
-        nodes: Iterable[int] | None = None,
-    ) -> dict[int, V]:
-        """Call `send` for each of `nodes` (default: all) that is reachable; a failure omits `subject`."""
-
-        def attempt(node: int) -> V:
-            connection = self.connections[node]
-            connection.deadline = Deadline(self._timeout_s)
-            return send(node, connection.open() if connection.closed else connection)
-
-        reachable = [
-            node for node in (self.connections if nodes is None else nodes) if node in self.connections
-        ]
-        results = {}
-        for node, result in fan_out(reachable, attempt).items():
-            if not isinstance(result, RpkError):
-                results[node] = result
-                continue
-            self.omit(area, subject, result)
-            if result.name in ("TIMED_OUT", "DIAL_TIMED_OUT", "NO_ANSWER", "CONNECTION_REFUSED"):
-                self.connections.pop(node).close()
-        return results
-
-    def call_any(self, area: str, subject: str, send: Callable[[int, Connection], V]) -> V | None:
-        """Call `send` for one broker, preferably the controller; return None if it fails."""
-        nodes = sorted(self.connections, key=lambda node: node != self.metadata.controller_id)[:1]
-        if not nodes:
-            self.omit(area, subject, "no broker responds")
-        return next(iter(self.call(area, subject, send, nodes).values()), None)
-
-    def by_leader(self, keys: Iterable[TopicPartition]) -> dict[int, list[TopicPartition]]:
-        """Group partitions by leader, omitting unknown ones."""
-        grouped: dict[int, list[TopicPartition]] = {}
-        for key in keys:
-            if key in self.partitions:
-                grouped.setdefault(self.partitions[key].leader, []).append(key)
-        return grouped
-
-    def offsets(
-        self, area: str, keys: Iterable[TopicPartition], timestamp: int, *, read_committed: bool = False
-    ) -> dict[TopicPartition, int]:
-        """List offsets as `Offsets.list` does, omitting partitions that fail or have no reachable leader."""
-        grouped = self.by_leader(keys)
-
-        def send(node: int, connection: Connection) -> dict[TopicPartition, int]:
-            topics = [
-                {
-                    "name": name,
-                    "partitions": [
-                        {"partition_index": index, "current_leader_epoch": -1, "timestamp": timestamp}
-                        for index in indexes
-                    ],
-                }
-                for name, indexes in by_topic(grouped[node]).items()
-            ]
-            response = connection.call(
-                "ListOffsets", 9, lowest=2, replica_id=-1, isolation_level=int(read_committed), topics=topics
-            )
-            return {
-                (topic.name, each.partition_index): each.offset
-                for topic in response.topics
-                for each in topic.partitions
-                if not each.error_code
-            }
-
-        return merged(self.call(area, f"partition offsets for {area}", send, grouped))
-
-    def topic_configs(self, keys: Sequence[str]) -> dict[str, Configs]:
-        """Return the values of `keys` for each topic that the user may describe."""
-        names = self.limit(
-            "topic", "topics' configs", [each.name for each in self.metadata.topics], TOPICS_MAX
-        )
-
-        def send(_: int, connection: Connection) -> dict[str, Configs | RpkError]:
-            return describe_configs(connection, TOPIC, names, keys)
-
-        results = (self.call_any("topic", "topic configs", send) if names else None) or {}
-        if failed := {name: each for name, each in results.items() if isinstance(each, RpkError)}:
-            self.omit("topic", f"the configs of {counted(len(failed), 'topic')}", next(iter(failed.values())))
-        return {name: each for name, each in results.items() if not isinstance(each, RpkError)}
-
-
-def describe_configs(
-    connection: Connection, kind: int, names: Sequence[str], keys: Sequence[str]
-) -> dict[str, Configs | RpkError]:
-    """Request configs from this very broker, whichever broker `names` refer to."""
-    resources = [
-        {"resource_type": kind, "resource_name": name, "configuration_keys": list(keys)} for name in names
-    ]
-    return {
-        each.resource_name: broker_error(each.error_code, "cannot describe configs", each.error_message)
-        if each.error_code
-        else {config.name: config.value for config in each.configs}
-        for each in connection.call("DescribeConfigs", 4, resources=resources).results
-    }
+    def configs(self, topics: Sequence[str], keys: Sequence[str]) -> dict[str, Configs]:
+        """Return the values of `keys` for each of `topics` that the user may describe."""
+        names = self.limit("topic", "topics' configs", topics, TOPICS_MAX)
+        try:
+            results = self.client.configs.describe(TOPIC, names, keys=keys)
+        except RpkError as error:
+            self.omit("topic", "topic configs", error)
+            return {}
+        if failed := [each for each in results.values() if isinstance(each, RpkError)]:
+            self.omit("topic", f"the configs of {counted(len(failed), 'topic')}", failed[0])
+        return {
+            name: {config.name: config.value for config in each}
+            for name, each in results.items()
+            if not isinstance(each, RpkError)
+        }
 
 
 def integer(configs: Configs | None, name: str) -> int | None:
     """Return a config's value if it is a non-negative integer."""
     text = (configs or {}).get(name) or ""
     return int(text) if text.isdecimal() else None
-
-
-def merged(by_broker: Mapping[int, Mapping[K, V]]) -> dict[K, V]:
-    """Combine the brokers' results."""
-    return {key: value for results in by_broker.values() for key, value in results.items()}
 
 
 def not_checked(area: str, subject: str, reason: str | RpkError) -> Finding:
@@ -207,16 +113,9 @@ def capped(findings: Sequence[Finding], noun: str) -> Iterator[Finding]:
         )
 
 
-def counted(count: int, noun: str) -> str:
-    """Format a count, as in `1 topic` and `2 topics`."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"
-
-
 def named(names: Iterable[object]) -> str:
     """Join the first few names, and count the rest."""
-    texts = list(map(str, names))
-    rest = len(texts) - NAMED_MAX
-    return ", ".join(texts[:NAMED_MAX]) + (f" and {rest} more" if rest > 0 else "")
+    return listed(names, NAMED_MAX)
 
 
 def named_partitions(keys: Iterable[TopicPartition]) -> str:

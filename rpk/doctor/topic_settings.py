@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from rpk.client.kafka.groups import OFFSETS_TOPIC
 from rpk.cluster.health.finding import WARNING, Finding
-from rpk.doctor.survey import Configs, counted, integer, named, named_partitions
+from rpk.doctor.survey import Configs, integer, named, named_partitions
+from rpk.out.wording import counted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -81,14 +81,7 @@ def _measure(
     client: KafkaClient, groups: Sequence[tuple[GroupDescription, GroupOffsets]], topic: str | None = None
 ) -> dict[str, list[PartitionLag]]:
     """Compute the groups' lags, listing the offsets of each partition once."""
-    keys = {
-        group.name: {
-            key
-            for key in (*committed, *(key for member in group.members for key in member.assigned))
-            if topic in (None, key[0])
-        }
-        for group, committed in groups
-    }
+    keys = {group.name: counted_partitions(group, committed, {}, topic) for group, committed in groups}
     topics = sorted({name for each in keys.values() for name, _ in each})
     if not topics:
         return {name: [] for name in keys}
@@ -96,14 +89,23 @@ def _measure(
     partitions = {
         each.name: [(each.name, item.index) for item in each.partitions] for each in metadata.topics
     }
-    for group, _ in groups:
-        if not group.members:
-            for name in {name for name, _ in keys[group.name]}:
-                keys[group.name].update(partitions.get(name, ()))
+    keys = {group.name: counted_partitions(group, keys[group.name], partitions, topic) for group, _ in groups}
     bounds = client.offsets.bounds(sorted({key for each in keys.values() for key in each}), metadata)
     return {
         group.name: _partition_lags(group, committed, keys[group.name], bounds) for group, committed in groups
     }
+
+
+def counted_partitions(
+    group: GroupDescription,
+    committed: Iterable[TopicPartition],
+    partitions: Mapping[str, Iterable[TopicPartition]],
+    topic: str | None = None,
+) -> set[TopicPartition]:
+    """Return the partitions that count towards a group's lag. `partitions` has those of each topic."""
+    assigned = (key for member in group.members for key in member.assigned)
+    keys = {key for key in (*committed, *assigned) if topic in (None, key[0])}
+    return keys if group.members else keys.union(*(partitions.get(name, ()) for name in {k[0] for k in keys}))
 
 
 def _partition_lags(

@@ -1,324 +1,292 @@
-"""Rules that infer the causes of a group's lag from samples taken a few seconds apart. This module does no I/O."""
+"""The rules that infer the causes of lag from a group's history, for `rpk group why`, `rpk doctor` and the console.
+
+Each command maps a `Kind` to its own identifier and severity. This module does no I/O.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from types import MappingProxyType
-from typing import NamedTuple
+import time
+from enum import Enum, auto
+from itertools import pairwise
+from shlex import quote
+from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.client.kafka.model import TopicPartition
-from rpk.group import stalls
-from rpk.group.lag_trends import SKEW_FIX, Progress, Trend, classify, slow_fix
+from rpk.group.history import count_rebalances
+from rpk.group.lag import position
+from rpk.group.lag_trends import Trend
+from rpk.out.wording import counted, listed
 
-FATAL, WARNING = "fatal", "warning"
-STABLE = "Stable"
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable, Iterator
+
+    from rpk.client.kafka.groups import Member
+    from rpk.client.kafka.model import TopicPartition
+    from rpk.group.history import GroupHistory
+
+REBALANCES_MIN = 3
+"""The number of rebalances in one sampling period that counts as repeated. One restart causes two."""
 HOT_LAG_FRACTION = 0.8
 """The share of the total lag from which a single partition counts as hot."""
-NAMED_MAX = 5
+COMMITS_PER_S_MIN = 50
+COMMITS_PER_RECORD_MIN = 0.8
+"""Commits that are this frequent, both per second and per record, count as a commit after every record."""
+NAMED_MAX = 3
+_SKEW_FIX = "spread the record keys more evenly; adding consumers does not help"
+_COMMIT_FIX = "commit once per poll or every few seconds, or set enable.auto.commit=true"
+
+
+class Kind(Enum):
+    """A kind of cause."""
+
+    HELD_OFFSETS = auto()
+    RESTART_LOOP = auto()
+    NO_MEMBERS = auto()
+    REBALANCING = auto()
+    UNFINISHED_REBALANCE = auto()
+    OPEN_TRANSACTION = auto()
+    THROTTLED = auto()
+    THROTTLED_CATCHING_UP = auto()
+    NO_COMMITS = auto()
+    SOME_CONSUMERS_STOPPED = auto()
+    STUCK_PARTITION = auto()
+    TOO_SLOW = auto()
+    COMMITS_EVERY_RECORD = auto()
+    HOT_PARTITION = auto()
+    UNASSIGNED = auto()
 
 
 class Cause(NamedTuple):
     """A cause of lag, with its evidence and a suggested fix."""
 
-    cause: str
-    """The cause's identifier, for scripts."""
-    severity: str
-    """FATAL if the lag never clears or keeps growing; WARNING if it only clears more slowly."""
+    kind: Kind
     finding: str
     evidence: str
     fix: str
 
 
-class PartitionOffsets(NamedTuple):
-    """A group's committed offset and the log's offsets for one partition. Unknown values are None."""
-
-    committed: int | None
-    start: int | None
-    end: int | None
-    stable: int | None
-    """The last stable offset."""
-    empty: int = 0
-    """The number of offsets between `committed` and `stable`, if all are transaction markers or aborted records."""
-
-    @property
-    def position(self) -> int:
-        """The offset of the next record to consume."""
-        return max(self.start or 0, self.committed or 0) + self.empty
-
-    @property
-    def lag(self) -> int:
-        """The number of records not yet consumed."""
-        if self.start is None or self.end is None:
-            return 0
-        return max(0, self.end - self.position)
+def causes(group: GroupHistory, subject: str) -> list[Cause]:
+    """Return the causes of a watched group's lag. `subject` names the group in the findings."""
+    if not group.seconds:
+        return []
+    rules = _Rules(group, subject)
+    if stall := rules.held_offsets() or rules.restart_loop():
+        return [stall]
+    if not group.last.members and not group.self_assigned and group.lag:
+        # An open transaction may be blocking a consumer that never joins.
+        return [rules.no_members(), *rules.open_transactions()]
+    if rebalancing := rules.rebalancing():
+        return [rebalancing]
+    return [*rules.open_transactions(), *rules.progress(), *rules.hot_partition(), *rules.unassigned()]
 
 
-class OpenTransaction(NamedTuple):
-    """An open transaction that blocks read-committed consumers."""
-
-    producer_id: int
-    transactional_id: str | None
-    seconds: float
-    """The time since the transaction's last record."""
+def is_commit_per_record(commits: int, records: int, seconds: float) -> bool:
+    """Return whether this many entries in a group's partition of the offsets topic suggest a commit per record."""
+    return records >= COMMITS_PER_S_MIN * seconds and commits >= COMMITS_PER_RECORD_MIN * records
 
 
-class Throttling(NamedTuple):
-    """Evidence that quotas apply to the group's clients and have throttled consumers."""
+class _Rules:
+    def __init__(self, group: GroupHistory, subject: str) -> None:
+        self._group = group
+        self._subject = subject
+        self._period = f"{group.seconds:.0f} s"
+        self._trends = group.trends(group.overdue)
 
-    seconds: float
-    """The total throttle time since the brokers started. It is cumulative because a throttled client sends
-    nothing to sample.
-    """
-    limits: Sequence[str]
-    """Descriptions of the quotas that apply to the group's clients."""
-
-
-class GroupSamples(NamedTuple):
-    """The samples taken of a group."""
-
-    seconds: float
-    """The time between `before` and `after`."""
-    states: Sequence[str]
-    """The group's state in each sample."""
-    members: Sequence[int]
-    """The member count in each sample."""
-    changes: int
-    """How often the membership changed between samples."""
-    before: Mapping[TopicPartition, PartitionOffsets]
-    after: Mapping[TopicPartition, PartitionOffsets]
-    transactions: Mapping[TopicPartition, OpenTransaction]
-    throttling: Throttling | None
-    group: str = ""
-    rejoins: int = 0
-    """The number of members that joined, if one of them left again."""
-    restarts: str = ""
-    """The brokers' evidence that the consumers keep restarting."""
-    held: frozenset[TopicPartition] = frozenset()
-    """The partitions whose offsets were pending in a transaction before and after."""
-    holders: Sequence[str] = ()
-    """The ids of the transactions that may hold them."""
-    unassigned: Mapping[TopicPartition, int] = MappingProxyType({})
-    """The number of unread records in each subscribed partition that had no member before and after."""
-    owners: Mapping[TopicPartition, str] = MappingProxyType({})
-    """The member id of each assigned partition."""
-
-    @property
-    def lag(self) -> int:
-        """The total lag in the last sample."""
-        return sum(offsets.lag for offsets in self.after.values())
-
-    @property
-    def advanced(self) -> set[TopicPartition]:
-        """The partitions whose committed offset grew, or was committed for the first time."""
-        return {
-            key
-            for key, offsets in self.after.items()
-            if offsets.committed is not None
-            and (
-                (old := self.before.get(key)) is None
-                or old.committed is None
-                or old.committed < offsets.committed
-            )
-        }
-
-    @property
-    def self_assigned(self) -> bool:
-        """Whether consumers commit without joining the group, as those that call assign() do."""
-        return not any(self.members) and not (self.rejoins or self.restarts) and bool(self.advanced)
-
-    def rate(self, field: str) -> float:
-        """Return how fast the `committed` or `end` offsets advanced, in records per second."""
-        return sum(self._moved(key, field) for key in self.after) / self.seconds if self.seconds else 0.0
-
-    def _moved(self, key: TopicPartition, field: str) -> int:
-        before = self.before.get(key, self.after[key])
-        old, new = getattr(before, field), getattr(self.after[key], field)
-        if old is None and field == "committed":
-            old = before.start
-        return max(0, new - old) if new is not None and old is not None else 0
-
-    @property
-    def trends(self) -> dict[Trend, set[TopicPartition]]:
-        """The partitions with records that stayed pending for the whole period, by trend."""
-        return classify(
-            {
-                key: Progress(
-                    member=self.owners.get(key, str(key)),
-                    is_behind=bool(offsets.lag) and offsets.position < (self.before[key].end or 0),
-                    written=self._moved(key, "end"),
-                    read=self._moved(key, "committed"),
-                )
-                for key, offsets in self.after.items()
-                if key in self.before and key not in self.transactions
-            }
+    def held_offsets(self) -> Cause | None:
+        if not (held := self._group.held):
+            return None
+        # Several groups share a partition of the offsets topic.
+        if len(holders := self._group.holders) == 1:
+            holder = f"transaction {holders[0]}"
+            abort = f"if its producer is stuck or gone: rpk cluster txn abort {quote(holders[0])}"
+        else:
+            holder = "an open transaction"
+            candidates = f"one of {listed(holders, 5)}" if holders else "see rpk cluster txn list"
+            abort = f"find this application's transaction ({candidates}); if its producer is gone: rpk cluster txn abort ID"
+        return Cause(
+            Kind.HELD_OFFSETS,
+            f"{self._subject} cannot fetch its offsets while {holder} holds them",
+            f"UNSTABLE_OFFSET_COMMIT for at least {self._period} in {_named(held)}; "
+            "consumers that start or take over these partitions wait until the transaction ends",
+            f"reuse the transactional.id across restarts, which ends such a transaction; {abort}",
         )
 
+    def restart_loop(self) -> Cause | None:
+        group = self._group
+        if not (keys := group.stalled_by_restarts):
+            return None
+        key = max(sorted(keys), key=group.lag_in)
+        offset, members = group.position(key), group.rejoined
+        rejoins = group.restarts or f"{_clients(members)} joined {len({m.member_id for m in members})} times"
+        return Cause(
+            Kind.RESTART_LOOP,
+            f"consumers of {self._subject} keep rejoining, and do not get past offset {offset} of {position(key)}",
+            f"{rejoins}; no offset advanced in {self._period}; {self._pending(keys)}",
+            f"the consumers' logs show why they exit; {self._next_record(key)}; if they fail on it, stop them and skip it: "
+            f"echo '{key[0]} {key[1]} {offset + 1}' > skip.txt && rpk group seek {quote(group.name)} --to-file skip.txt",
+        )
 
-def causes(samples: GroupSamples) -> list[Cause]:
-    """Return the causes of the lag, most severe first; empty if there is no lag or nothing is wrong."""
-    if samples.lag and (stall := _held(samples) or _restart_loop(samples)):
-        return [stall]
-    detected = [*_fatal(samples), *_warnings(samples)] if samples.lag else []
-    if unassigned := samples.unassigned:
-        evidence = f"{_records(sum(unassigned.values()))} unread in {_named(unassigned)}"
-        finding = "Partitions of a subscribed topic are assigned to no member"
-        detected.append(Cause("unread_partitions", WARNING, finding, evidence, stalls.UNASSIGNED_FIX))
-    return sorted(detected, key=lambda each: each.severity != FATAL)
-
-
-def _held(samples: GroupSamples) -> Cause | None:
-    if not (held := samples.held - samples.advanced):
-        return None
-    return Cause(
-        "open_transaction",
-        FATAL,
-        f"The group cannot fetch its offsets while {stalls.holder_name(samples.holders)} holds them",
-        f"UNSTABLE_OFFSET_COMMIT for {samples.seconds:.0f} s in {_named(held)}",
-        stalls.release_fix(samples.holders),
-    )
-
-
-def _restart_loop(samples: GroupSamples) -> Cause | None:
-    if samples.rejoins < stalls.REJOINS_MIN and not samples.restarts:
-        return None
-    waited = {key for key, offsets in samples.before.items() if offsets.lag} - samples.advanced
-    stuck = [
-        key for key in waited - samples.transactions.keys() if key in samples.after and samples.after[key].lag
-    ]
-    if not stuck:
-        return None
-    key = max(sorted(stuck), key=lambda each: samples.after[each].lag)
-    offset = samples.after[key].position
-    rejoins = samples.restarts or f"{samples.rejoins} rejoins in {samples.seconds:.0f} s"
-    return Cause(
-        "rebalancing",
-        FATAL,
-        f"Consumers keep leaving and rejoining, and do not get past offset {offset} of {key[0]}/{key[1]}",
-        f"{rejoins}; no offset advanced in {_named(stuck)}",
-        stalls.skip_fix(samples.group, key, offset),
-    )
-
-
-def _fatal(samples: GroupSamples) -> Iterator[Cause]:
-    lagging = {key: offsets for key, offsets in samples.after.items() if offsets.lag}
-    written, read = samples.rate("end"), samples.rate("committed")
-    if not samples.members[-1] and not samples.self_assigned:
-        evidence = f"{_records(samples.lag)} pending in {_count(len(lagging), 'partition')}"
-        if written:
+    def no_members(self) -> Cause:
+        group = self._group
+        lagging = list(filter(group.lag_in, group.counted))
+        evidence = f"{counted(group.lag, 'record')} pending in {counted(len(lagging), 'partition')}"
+        if written := group.rates[0]:
             evidence += f", growing by {written:.0f} per second"
         fix = "start the group's consumers"
-        if not any(samples.members) and not samples.rejoins and not samples.advanced:
-            evidence += f"; no offset advanced in {samples.seconds:.0f} s"
+        if not any(each.members for each in group.samples) and not group.advanced:
+            evidence += f"; no offset advanced in {self._period}"
             fix += (
                 "; if they assign their own partitions, as Flink does, set --for above their commit interval"
             )
-        yield Cause("no_members", FATAL, "The group has no members", evidence, fix)
-        yield from _open_transactions(
-            samples
-        )  # an open transaction may be blocking a consumer that never joins
-        return
-    unsettled = sum(state != STABLE for state in samples.states)
-    if not samples.self_assigned and (2 * unsettled > len(samples.states) or samples.changes > 1):
-        yield Cause(
-            "rebalancing",
-            FATAL,
-            "The group keeps rebalancing",
-            f"not Stable in {unsettled} of {len(samples.states)} samples; membership changed {_count(samples.changes, 'time')} in {samples.seconds:.0f} s",
-            "check the consumer logs for members that leave and rejoin; if they are slow, raise max.poll.interval.ms or session.timeout.ms",
+        return Cause(Kind.NO_MEMBERS, f"{self._subject} has no members", evidence, fix)
+
+    def rebalancing(self) -> Cause | None:
+        group, samples = self._group, self._group.samples
+        if (count := count_rebalances(samples)) >= REBALANCES_MIN:
+            lasting = set.intersection(*(each.member_ids for each in samples))
+            changing = [one for each in samples for one in each.members if one.member_id not in lasting]
+            return Cause(
+                Kind.REBALANCING,
+                f"{self._subject} keeps rebalancing",
+                f"{count} rebalances in {self._period}"
+                + (f"; members that joined or left: {_clients(changing)}" if changing else ""),
+                "check the consumers' logs for restarts; if they are evicted for being slow, raise "
+                "max.poll.interval.ms or session.timeout.ms, or lower max.poll.records",
+            )
+        unsettled = [each.state for each in samples if each.is_rebalancing]
+        if 2 * len(unsettled) > len(samples) and (group.last.is_rebalancing or self._trends[Trend.STOPPED]):
+            return Cause(
+                Kind.UNFINISHED_REBALANCE,
+                f"{self._subject} does not finish its rebalance in time",
+                f"{unsettled[-1]} in {len(unsettled)} of {len(samples)} samples over {self._period}; "
+                f"members: {_clients(group.last.members)}",
+                "a rebalance waits for every member, up to its max.poll.interval.ms: restart the consumer that has "
+                f"stopped polling; rpk group describe {quote(group.name)} lists the members",
+            )
+        return None
+
+    def open_transactions(self) -> Iterator[Cause]:
+        for key, each in sorted(self._group.blockers.items()):
+            owner = each.owner.transactional_id if each.owner else f"producer {each.producer.producer_id}"
+            yield Cause(
+                Kind.OPEN_TRANSACTION,
+                f"an open transaction blocks read-committed consumers in {position(key)}",
+                f"the transaction of {owner} has been idle for {each.idle_s(time.time()):.0f} s and blocks "
+                f"{counted(self._group.lag_in(key), 'record')}",
+                f"rpk cluster txn abort {quote(owner)}" if each.is_tracked else "rpk cluster txn hanging",
+            )
+
+    def progress(self) -> Iterator[Cause]:
+        """Judge the consumers' speed, and the partitions in which they do not advance."""
+        group, trends = self._group, self._trends
+        written, read = group.rates
+        is_throttled = group.throttling is not None and written >= read
+        if group.throttling is not None and any(map(group.lag_in, group.counted - group.blockers.keys())):
+            yield Cause(
+                Kind.THROTTLED if is_throttled else Kind.THROTTLED_CATCHING_UP,
+                "quotas are throttling the consumers",
+                f"{', '.join(group.throttling.limits)}; consumers were throttled for {group.throttling.seconds:.0f} s "
+                f"since the brokers started, and commit {read:.0f} records per second",
+                "raise the quotas with rpk cluster quotas alter",
+            )
+        if trends[Trend.STOPPED] and (group.advanced or not is_throttled):
+            yield self._stopped(trends[Trend.STOPPED])
+        if keys := trends[Trend.STUCK]:
+            key = min(keys)
+            yield Cause(
+                Kind.STUCK_PARTITION,
+                f"{self._subject} is stuck at offset {group.position(key)} of {position(key)}, while it commits other partitions",
+                f"no offset advanced in {self._period}; {self._pending(keys)}",
+                f"read the consumer's log: it has paused the partition or fails on a record; {self._next_record(key)}",
+            )
+        commits = self._commit_per_record()
+        if (keys := trends[Trend.SKEWED] or trends[Trend.SLOW]) and not is_throttled:
+            where = f" in {_named(keys)}, which receives most records" if trends[Trend.SKEWED] else ""
+            yield Cause(
+                Kind.TOO_SLOW,
+                f"{self._subject} is falling behind{where}"
+                + (", and appears to commit after every record" if commits else ""),
+                f"{written:.0f} records written and {read:.0f} committed per second; {self._pending(keys)}"
+                + (f"; {commits}" if commits else ""),
+                _COMMIT_FIX if commits else _SKEW_FIX if where else self._slow_fix(),
+            )
+        elif commits:
+            finding = f"{self._subject} appears to commit after every record"
+            yield Cause(Kind.COMMITS_EVERY_RECORD, finding, commits, _COMMIT_FIX)
+
+    def _stopped(self, keys: Collection[TopicPartition]) -> Cause:
+        group, owners = self._group, self._group.last.owners
+        stopped = [owners[key] for key in keys if key in owners]
+        evidence = f"no commit in {self._period}{f' by {_clients(stopped)}' if stopped else ''}; {self._pending(keys)}"
+        if idle := sum(not each.assigned for each in group.last.members):
+            evidence += f"; {idle} of {len(group.last.members)} members have no partition"
+        if group.self_assigned:
+            return Cause(
+                Kind.SOME_CONSUMERS_STOPPED,
+                f"consumers of {self._subject} assign their own partitions, and commit offsets for only some of them",
+                evidence,
+                "check that each partition is assigned to a consumer: the group does not distribute them",
+            )
+        return Cause(
+            Kind.SOME_CONSUMERS_STOPPED if group.advanced else Kind.NO_COMMITS,
+            f"{'some ' if group.advanced else ''}consumers of {self._subject} are not committing offsets",
+            evidence,
+            "their logs show whether they are stuck, failing on a record or committing infrequently; "
+            + self._next_record(min(keys)),
         )
-        return
-    yield from _open_transactions(samples)
-    stuck = lagging.keys() - samples.transactions.keys()
-    if not stuck:
-        return
-    if samples.throttling is not None and written >= read:
-        yield _throttled(samples, FATAL)
-    elif not samples.advanced:
-        yield Cause(
-            "no_commits",
-            FATAL,
-            "The group has members, but they are not committing offsets",
-            f"no offset advanced in {samples.seconds:.0f} s; {_records(samples.lag)} pending in {_named(lagging)}",
-            "check whether the consumers are stuck, failing on a record, or committing infrequently",
-        )
-    elif (trends := samples.trends)[Trend.SLOW] or trends[Trend.SKEWED]:
-        yield Cause(
-            "too_slow",
-            FATAL,
-            "Records are produced faster than the group consumes them",
-            f"{written:.0f} records written and {read:.0f} committed per second; {_records(samples.lag)} pending",
-            SKEW_FIX if trends[Trend.SKEWED] else slow_fix(samples.members[-1], len(samples.after)),
-        )
 
+    def _commit_per_record(self) -> str:
+        """Return the evidence for a commit after every record, if any."""
+        group = self._group
+        # Other groups write to the same partition, so this group's offsets must also change between most samples.
+        changes = sum(old.committed != new.committed for old, new in pairwise(group.samples))
+        if group.commit_log is None or 2 * changes < len(group.samples):
+            return ""
+        commits, records = group.written(group.commit_log), sum(map(group.read, group.counted))
+        if not is_commit_per_record(commits, records, group.seconds):
+            return ""
+        return f"{position(group.commit_log)} received {commits} commits while it consumed {records} records in {self._period}"
 
-def _open_transactions(samples: GroupSamples) -> Iterator[Cause]:
-    for key, transaction in samples.transactions.items():
-        offsets = samples.after[key]
-        owner = transaction.transactional_id or f"producer {transaction.producer_id}"
-        yield Cause(
-            "open_transaction",
-            FATAL,
-            f"An open transaction blocks read-committed consumers in {key[0]}/{key[1]}",
-            f"the transaction of {owner} has been idle for {transaction.seconds:.0f} s and blocks {_records(offsets.lag)}",
-            f"rpk cluster txn abort {owner}" if transaction.transactional_id else "rpk cluster txn hanging",
-        )
+    def _slow_fix(self) -> str:
+        members, partitions = len(self._group.last.members), len(self._group.counted)
+        if not members:
+            return "speed up the consumers or raise their parallelism: they assign their own partitions"
+        if members < partitions:
+            return f"start more consumers: the group has {counted(members, 'consumer')} for {partitions} partitions"
+        return "speed up the consumers or add partitions: each partition already has its own consumer"
 
+    def hot_partition(self) -> Iterator[Cause]:
+        group = self._group
+        unread = self._trends[Trend.STUCK] | self._trends[Trend.STOPPED] if group.advanced else set()
+        for key in group.behind(group.overdue) - unread - group.unassigned:
+            if len(group.counted) > 1 and group.lag_in(key) >= HOT_LAG_FRACTION * group.lag:
+                yield Cause(
+                    Kind.HOT_PARTITION,
+                    f"one partition has most of the lag: {position(key)}",
+                    f"{counted(group.lag_in(key), 'record')} of {group.lag}, in one of {len(group.counted)} partitions",
+                    _SKEW_FIX,
+                )
 
-def _warnings(samples: GroupSamples) -> Iterator[Cause]:
-    unread: dict[TopicPartition, PartitionOffsets] = {}
-    if samples.advanced and (samples.self_assigned or samples.members[-1]):
-        trends = samples.trends
-        unread = {key: samples.after[key] for key in trends[Trend.STUCK] | trends[Trend.STOPPED]}
-    if unread:
-        if samples.self_assigned:
-            finding = "Consumers assign their own partitions, and commit offsets for only some of them"
-            fix = "check that each partition is assigned to a consumer: the group does not distribute them"
-        else:
-            finding = "The group commits offsets for only some of its partitions"
-            fix = "if a longer --for gives the same result, the consumers of these partitions are stuck or failing on a record; find them with rpk group describe"
-        yield Cause(
-            "unread_partitions",
-            WARNING,
-            finding,
-            f"no offset advanced in {samples.seconds:.0f} s in {_named(unread)}, where the lag is {_records(sum(offsets.lag for offsets in unread.values()))}",
-            fix,
-        )
-    key, offsets = max(samples.after.items(), key=lambda item: item[1].lag)
-    is_read = (samples.members[-1] or samples.self_assigned) and key not in unread
-    is_behind = offsets.position < (samples.before.get(key, offsets).end or 0)
-    if len(samples.after) > 1 and offsets.lag >= HOT_LAG_FRACTION * samples.lag and is_read and is_behind:
-        yield Cause(
-            "hot_partition",
-            WARNING,
-            f"One partition has most of the lag: {key[0]}/{key[1]}",
-            f"{_records(offsets.lag)} of {samples.lag}, in one of {len(samples.after)} partitions",
-            SKEW_FIX,
-        )
-    if samples.throttling is not None and samples.rate("end") < samples.rate("committed"):
-        yield _throttled(samples, WARNING)
+    def unassigned(self) -> Iterator[Cause]:
+        if keys := self._group.unassigned:
+            yield Cause(
+                Kind.UNASSIGNED,
+                f"no member of {self._subject} is assigned {_named(keys)}",
+                f"{self._pending(keys)}, although the group is stable and subscribes to the topic",
+                "restart the consumers, or wait until they refresh their metadata (metadata.max.age.ms or "
+                "topic.metadata.refresh.interval.ms, 5 minutes by default); with auto.offset.reset=latest they skip the "
+                "records of new partitions, so restart them with earliest; if that does not help, check their assignor",
+            )
 
+    def _pending(self, keys: Collection[TopicPartition]) -> str:
+        return f"{counted(sum(map(self._group.lag_in, keys)), 'record')} pending in {_named(keys)}"
 
-def _throttled(samples: GroupSamples, severity: str) -> Cause:
-    delayed = samples.throttling or Throttling(0.0, ())
-    read = samples.rate("committed")
-    return Cause(
-        "throttled",
-        severity,
-        "Quotas are throttling the consumers",
-        f"{', '.join(delayed.limits)}; consumers were throttled for {delayed.seconds:.0f} s since the brokers started, and commit {read:.0f} records per second",
-        "raise the quotas with rpk cluster quotas alter",
-    )
-
-
-def _records(count: int) -> str:
-    return _count(count, "record")
-
-
-def _count(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"
+    def _next_record(self, key: TopicPartition) -> str:
+        return f"rpk topic consume {key[0]} -p {key[1]} -o {self._group.position(key)} -n 1 shows the next record"
 
 
 def _named(keys: Iterable[TopicPartition]) -> str:
-    names = [f"{topic}/{number}" for topic, number in sorted(keys)]
-    rest = len(names) - NAMED_MAX
-    return ", ".join(names[:NAMED_MAX]) + (f" and {rest} more" if rest > 0 else "")
+    return listed(map(position, sorted(keys)), NAMED_MAX)
+
+
+def _clients(members: Iterable[Member]) -> str:
+    return listed(sorted({f"{each.client_id} at {each.host.lstrip('/')}" for each in members}), NAMED_MAX)

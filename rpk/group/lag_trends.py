@@ -12,7 +12,6 @@ if TYPE_CHECKING:
 
 SKEW_FACTOR = 3
 """How many times the average writes of the other partitions a skewed partition receives."""
-SKEW_FIX = "spread the record keys more evenly; adding consumers does not help"
 
 
 class Trend(Enum):
@@ -58,13 +57,3 @@ def _member_trend(assigned: Sequence[Progress]) -> Trend | None:
     if not (read := sum(each.read for each in behind)):
         return Trend.STUCK if any(each.read for each in assigned) else Trend.STOPPED
     return Trend.SLOW if sum(each.written for each in behind) > read else None
-
-
-def slow_fix(member_count: int, partition_count: int) -> str:
-    """Return the fix for slow partitions. A group without members assigns its own partitions."""
-    if not member_count:
-        return "speed up the consumers or raise their parallelism: they assign their own partitions"
-    if member_count < partition_count:
-        consumers = f"{member_count} consumer{'' if member_count == 1 else 's'}"
-        return f"start more consumers: the group has {consumers} for {partition_count} partitions"
-    return "speed up the consumers or add partitions: each partition already has its own consumer"

@@ -9,8 +9,7 @@ from typer import Argument, Option
 from rpk.client.kafka.client import connect
 from rpk.config.durations import parse_duration
 from rpk.config.run import current
-from rpk.group.diagnosis import diagnose, healthy_summary
-from rpk.group.lag_causes import FATAL
+from rpk.group.diagnosis import FATAL, diagnose, healthy_summary
 from rpk.out.errors import Unhealthy
 from rpk.out.tables import Column, Pairs, Table, Text
 
@@ -54,27 +53,27 @@ def command(
     run = current()
     seconds = parse_duration(duration, option_name="--for")
     with connect(run, timeout_s=run.timeout_s() + seconds) as client:
-        samples, causes = diagnose(run, client, group, seconds)
+        history, causes = diagnose(run, client, group, seconds)
     bad = [each for each in causes if strict or each.severity == FATAL]
-    written, read = samples.rate("end"), samples.rate("committed")
+    written, read = history.rates
     data = {
         "ok": not bad,
         "group": group,
-        "state": samples.states[-1],
-        "members": samples.members[-1],
-        "self_assigned": samples.self_assigned,
-        "lag": samples.lag,
+        "state": history.last.state,
+        "members": len(history.last.members),
+        "self_assigned": history.self_assigned,
+        "lag": history.lag,
         "written_per_second": round(written, 1),
         "committed_per_second": round(read, 1),
-        "seconds": round(samples.seconds, 1),
+        "seconds": round(history.seconds, 1),
         "causes": [each._asdict() for each in causes],
     }
     summary = Pairs(
         [
             ("GROUP", group),
-            ("STATE", samples.states[-1]),
-            ("MEMBERS", samples.members[-1]),
-            ("LAG", samples.lag),
+            ("STATE", history.last.state),
+            ("MEMBERS", len(history.last.members)),
+            ("LAG", history.lag),
         ]
     )
     if causes:
@@ -83,6 +82,6 @@ def command(
         lines = [line for each in causes for line in (f"{each.finding}: {each.evidence}", f"  {each.fix}")]
         run.out.document(data, summary, Table(columns, rows), Text(*lines, title="DETAILS AND FIXES"))
     else:
-        run.out.document(data, summary, Text(healthy_summary(samples)))
+        run.out.document(data, summary, Text(healthy_summary(history)))
     if bad:
         raise Unhealthy(f"group {group} is lagging: {bad[0].finding}", cause=bad[0].evidence, hint=bad[0].fix)

@@ -302,7 +302,7 @@ class KafkaClient:
         """
         for at, address in enumerate(self._addresses):
             try:
-                connection = self._connection(address).open(give_up_after_s=give_up_after_s)
+                connection = self.new_connection(address).open(give_up_after_s=give_up_after_s)
             except TransientError as error:
                 errors.append(error)
                 if self.deadline.is_expired:
@@ -344,7 +344,7 @@ class KafkaClient:
             if timeout_s is not None:
                 give_up_after_s = min(give_up_after_s, max(timeout_s, BOOTSTRAP_WAIT_S))
         try:
-            connection = self._connection(broker.address).open(give_up_after_s=give_up_after_s)
+            connection = self.new_connection(broker.address).open(give_up_after_s=give_up_after_s)
         except TransientError as error:
             from rpk.client.kafka.diagnose import advertised_error
 
@@ -429,7 +429,8 @@ class KafkaClient:
             results.update({key: error for key in left if key not in results})
         return results
 
-    def _connection(self, address: str) -> Connection:
+    def new_connection(self, address: str) -> Connection:
+        """Return an unopened connection with this client's settings. The caller closes it."""
         from rpk.client.kafka.connection import Connection
 
         settings = self.settings

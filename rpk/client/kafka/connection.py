@@ -64,6 +64,8 @@ class Connection:
         self._correlation_id = 0
         self._response_count = 0
         self.dialing = False
+        self.has_timed_out = False
+        """Whether a request has gone unanswered."""
         self.local_host = ""
         """The local IP address of the socket."""
         self._socket: socket.socket | ssl.SSLSocket | None = None
@@ -198,6 +200,7 @@ class Connection:
             self._response_count += 1
         except TimeoutError as error:
             self.close()
+            self.has_timed_out = True
             if self.deadline.is_expired:
                 raise _timed_out(self) from error
             raise TransientError(

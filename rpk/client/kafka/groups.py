@@ -21,7 +21,7 @@ from rpk.client.kafka.protocol import Message
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
 
@@ -123,9 +123,7 @@ class Groups:
         self._share_groups.update(each.name for each in described if each.protocol_type == SHARE)
         return described
 
-    def offsets(
-        self, group: str, *, require_stable: bool = False
-    ) -> dict[TopicPartition, Committed | RpkError]:
+    def offsets(self, group: str) -> dict[TopicPartition, Committed | RpkError]:
         """Return all committed offsets of a group. Raises RpkError if the request fails.
 
         For a share group that `describe` has seen, returns its start offsets.
@@ -142,7 +140,6 @@ class Groups:
             lowest=2,
             group_id=group,
             topics=None,
-            require_stable=require_stable,
         )
         return self._committed(group, response.topics)
 
@@ -153,21 +150,57 @@ class Groups:
             self._client, list(coordinators), self._offsets_on, "fetching the offsets of", coordinators
         )
 
-    def _offsets_on(self, node: int, names: Sequence[str]) -> dict[str, GroupOffsets | RpkError]:
+    def unstable(
+        self, partitions: Mapping[GroupDescription, Collection[TopicPartition]]
+    ) -> dict[str, frozenset[TopicPartition]]:
+        """Fetch these offsets as a consumer does, and return the partitions whose offset is pending in a
+        transaction. Groups that fail, as they do on brokers before KIP-447, are omitted.
+        """
+        groups = [each for each, keys in partitions.items() if keys and each.protocol_type != SHARE]
+        coordinators = {each.name: each.coordinator for each in groups}
+        topics = {
+            each.name: [{"name": t, "partition_indexes": at} for t, at in by_topic(partitions[each]).items()]
+            for each in groups
+        }
+        send = partial(self._offsets_on, stable=topics)
+        results = call_group_coordinators(
+            self._client, list(topics), send, "fetching the stable offsets of", coordinators
+        )
+        return {
+            name: frozenset(
+                key
+                for key, each in offsets.items()
+                if isinstance(each, RpkError) and each.name == "UNSTABLE_OFFSET_COMMIT"
+            )
+            for name, offsets in results.items()
+            if not isinstance(offsets, RpkError)
+        }
+
+    def _offsets_on(
+        self, node: int, names: Sequence[str], stable: Mapping[str, Message] | None = None
+    ) -> dict[str, GroupOffsets | RpkError]:
+        """stable: fetch only these topics of each group, and require stable offsets."""
         connection = self._client.node(node)
         shared = [{"group_id": name, "topics": None} for name in names if name in self._share_groups]
-        others = [name for name in names if name not in self._share_groups]
+        others: dict[str, Message] = {
+            name: {"group_id": name, "topics": stable[name] if stable else None}
+            for name in names
+            if name not in self._share_groups
+        }
         entries: dict[str, Message] = {}
         if shared:
             response = connection.call("DescribeShareGroupOffsets", 1, groups=shared)
             entries.update({each.group_id: each for each in response.groups})
         if len(others) > 1 and connection.supports("OffsetFetch", 8):  # KIP-709
-            groups = [{"group_id": name, "topics": None} for name in others]
-            response = connection.call("OffsetFetch", 8, lowest=8, groups=groups)
+            response = connection.call(
+                "OffsetFetch", 8, lowest=8, groups=list(others.values()), require_stable=bool(stable)
+            )
             entries.update({each.group_id: each for each in response.groups})
         else:
-            for name in others:
-                entries[name] = connection.call("OffsetFetch", 7, lowest=2, group_id=name, topics=None)
+            for name, fields in others.items():
+                entries[name] = connection.call(
+                    "OffsetFetch", 7, lowest=2, require_stable=bool(stable), **fields
+                )
         results: dict[str, GroupOffsets | RpkError] = {}
         for name, entry in entries.items():
             if entry.error_code:
@@ -403,6 +436,14 @@ class Groups:
             for topic in topics
             for item in topic.partitions
         }
+
+
+def offsets_partition(group: str, partition_count: int) -> int:
+    """Return the group's partition of the offsets topic."""
+    units, value = group.encode("utf-16-be", "surrogatepass"), 0
+    for at in range(0, len(units), 2):  # Java's String.hashCode
+        value = (31 * value + (units[at] << 8 | units[at + 1])) & 0x7FFFFFFF
+    return value % partition_count
 
 
 def _first_retriable(codes: Iterable[int]) -> int:

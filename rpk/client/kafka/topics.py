@@ -122,6 +122,23 @@ class Topics:
             for name, result in ((topic.name, outcomes[topic.name]) for topic in topics)
         ]
 
+    def reassignments(self) -> dict[TopicPartition, Sequence[int]]:
+        """Return the new replicas of each partition that is being reassigned (KIP-455). Raises RpkError."""
+
+        def attempt() -> dict[TopicPartition, Sequence[int]]:
+            response = self._client.controller().call(
+                "ListPartitionReassignments", 0, timeout_ms=self._timeout_ms(), topics=None
+            )
+            if response.error_code:
+                raise broker_error(response.error_code, "cannot list reassignments", response.error_message)
+            return {
+                (topic.name, each.partition_index): each.adding_replicas
+                for topic in response.topics
+                for each in topic.partitions
+            }
+
+        return self._client.retry(attempt, "listing reassignments")
+
     def delete(self, names: Sequence[str]) -> dict[str, RpkError | None]:
         """Delete topics, and return each one's error or None."""
 

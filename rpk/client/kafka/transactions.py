@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_coordinators, call_leaders, find_coordinator, find_leaders
 from rpk.client.kafka.model import TopicPartition
-from rpk.out.errors import RpkError
+from rpk.out.errors import NotFound, RpkError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.protocol import Message
 
+V = TypeVar("V")
 _STATE_TOPIC = "__transaction_state"
 _KIND = "transactional-id"
 _FENCE_TIMEOUT_MS = 1
@@ -63,33 +66,48 @@ class Transactions:
     def __init__(self, client: KafkaClient) -> None:
         self._client = client
 
+    def find(
+        self, *, producer_ids: Collection[int] = (), states: Collection[str] = ()
+    ) -> tuple[list[Transaction], dict[int, RpkError]]:
+        """Describe the transactions of these producers in these states (default: all), with two requests per
+        broker. The errors are those of `list`.
+        """
+
+        def send(node: int) -> list[Transaction]:
+            if not (ids := [each.transactional_id for each in self._list_on(node, producer_ids, states)]):
+                return []
+            found = []
+            response = self._client.node(node).call("DescribeTransactions", 0, transactional_ids=ids)
+            for entry in response.transaction_states:
+                with suppress(NotFound):  # it has expired since it was listed
+                    found.append(self._transaction(node, entry))
+            return found
+
+        return self._from_coordinators(send)
+
+    def _from_coordinators(self, send: Callable[[int], Sequence[V]]) -> tuple[list[V], dict[int, RpkError]]:
+        results = call_coordinators(self._client, _STATE_TOPIC, send, "listing transactions")
+        errors = {node: result for node, result in results.items() if isinstance(result, RpkError)}
+        return [each for one in results.values() if not isinstance(one, RpkError) for each in one], errors
+
+    def _list_on(
+        self, node: int, producer_ids: Collection[int] = (), states: Collection[str] = ()
+    ) -> list[ListedTransaction]:
+        response = self._client.node(node).call(
+            "ListTransactions", 0, state_filters=[*states], producer_id_filters=[*producer_ids]
+        )
+        if response.error_code:
+            raise broker_error(response.error_code, f"cannot list the transactions of broker {node}")
+        return [
+            ListedTransaction(node, each.transactional_id, each.producer_id, each.transaction_state)
+            for each in response.transaction_states
+        ]
+
     def list(self) -> tuple[list[ListedTransaction], dict[int, RpkError]]:
         """Return the transactions of all brokers, sorted by transactional id, and the error of each broker
         that failed or, under NO_COORDINATOR, of a missing coordinator.
         """
-
-        def send(node: int) -> list[ListedTransaction]:
-            response = self._client.node(node).call(
-                "ListTransactions",
-                0,
-                state_filters=[],
-                producer_id_filters=[],
-            )
-            if response.error_code:
-                raise broker_error(response.error_code, f"cannot list the transactions of broker {node}")
-            return [
-                ListedTransaction(
-                    coordinator=node,
-                    transactional_id=entry.transactional_id,
-                    producer_id=entry.producer_id,
-                    state=entry.transaction_state,
-                )
-                for entry in response.transaction_states
-            ]
-
-        results = call_coordinators(self._client, _STATE_TOPIC, send, "listing transactions")
-        errors = {node: result for node, result in results.items() if isinstance(result, RpkError)}
-        listed = [each for result in results.values() if not isinstance(result, RpkError) for each in result]
+        listed, errors = self._from_coordinators(self._list_on)
         return sorted(listed, key=lambda entry: entry.transactional_id), errors
 
     def describe(self, transactional_ids: Iterable[str]) -> Sequence[Transaction]:
@@ -112,27 +130,28 @@ class Transactions:
                     "DescribeTransactions", 0, transactional_ids=[transactional_id]
                 ),
             )
-            entry = response.transaction_states[0]
-            if entry.error_code:
-                raise broker_error(
-                    entry.error_code,
-                    f"cannot describe the transaction of {transactional_id}",
-                    required_acls=self._client.required_acls(**{_KIND: ("describe", transactional_id)}),
-                )
-            return Transaction(
-                transactional_id=transactional_id,
-                coordinator=node,
-                producer_id=entry.producer_id,
-                producer_epoch=entry.producer_epoch,
-                state=entry.transaction_state,
-                started_ms=entry.transaction_start_time_ms,
-                timeout_ms=entry.transaction_timeout_ms,
-                partitions=tuple(
-                    (topic.topic, index) for topic in entry.topics for index in topic.partitions
-                ),
-            )
+            return self._transaction(node, response.transaction_states[0])
 
         return self._client.retry(attempt, f"describing the transaction of {transactional_id}")
+
+    def _transaction(self, node: int, entry: Message) -> Transaction:
+        transactional_id = entry.transactional_id
+        if entry.error_code:
+            raise broker_error(
+                entry.error_code,
+                f"cannot describe the transaction of {transactional_id}",
+                required_acls=self._client.required_acls(**{_KIND: ("describe", transactional_id)}),
+            )
+        return Transaction(
+            transactional_id=transactional_id,
+            coordinator=node,
+            producer_id=entry.producer_id,
+            producer_epoch=entry.producer_epoch,
+            state=entry.transaction_state,
+            started_ms=entry.transaction_start_time_ms,
+            timeout_ms=entry.transaction_timeout_ms,
+            partitions=tuple((topic.topic, index) for topic in entry.topics for index in topic.partitions),
+        )
 
     def fence(self, transactional_id: str) -> None:
         """Abort the id's open transaction, if any, and fence its producer. Raises RpkError."""

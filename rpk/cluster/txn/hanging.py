@@ -50,13 +50,13 @@ def command(
         result = find_hanging(client, topics, older_than)
     rows = [
         {
-            "topic": hanging.topic_partition[0],
-            "partition": hanging.topic_partition[1],
+            "topic": hanging.key[0],
+            "partition": hanging.key[1],
             "producer_id": hanging.producer.producer_id,
             "producer_epoch": hanging.producer.producer_epoch,
             "transaction_start_offset": hanging.producer.transaction_start,
             "last_timestamp": format_timestamp(hanging.producer.last_timestamp_ms),
-            "transaction_id": hanging.transactional_id,
+            "transaction_id": hanging.owner.transactional_id if hanging.owner else None,
         }
         for hanging in result.transactions
     ]

@@ -55,7 +55,7 @@ def test_hanging_transaction_is_aborted_on_the_bundled_broker(invoke, tmp_path, 
         producer.produce("hanging", b"v")
         assert producer.flush(60) == 0
         # The bundled broker cannot produce a hanging transaction, so hide this one from the coordinator lookup.
-        monkeypatch.setattr(Transactions, "describe", lambda *_: [])
+        monkeypatch.setattr(Transactions, "find", lambda *_, **__: ([], {}))
         abort_hanging_transaction(invoke, broker.bootstrap, "hanging")
 
 

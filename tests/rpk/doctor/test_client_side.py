@@ -1,20 +1,23 @@
 """Doctor's client-side checks against real brokers."""
 
+import threading
 import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED
 from rpk.config.settings import Settings, Value
-from rpk.doctor import client_side, group_samples, transaction_checks
+from rpk.doctor import client_side, group_checks, transaction_checks
 from rpk.doctor.checks import Clients
 from rpk.doctor.http_checks import proxy_problem
+from rpk.group import lag_causes
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.external import apache_kafka
 from tests.support.fakes.kafka import FakeBroker
+from tests.support.waiting import wait_until
 
 HOUR_MS = 3_600_000
 
@@ -38,7 +41,7 @@ def bootstrap(request, tmp_path_factory):
 
 @pytest.fixture(autouse=True)
 def _short_samples(monkeypatch, home):
-    monkeypatch.setattr(group_samples, "WATCH_S", 1.0)
+    monkeypatch.setattr(group_checks, "WATCH_S", 1.0)
     monkeypatch.setattr(client_side, "FAILOVER_S", 0.0)
 
 
@@ -105,6 +108,56 @@ def test_stuck_consumer_is_reported_until_it_leaves(bootstrap, protocol):
         (finding,) = about(bootstrap, name)
     assert f"7 records pending in {name}/0" in finding.evidence
     assert not about(bootstrap, name)
+
+
+def test_group_without_members_is_mentioned_once_records_arrive(bootstrap):
+    admin = create(bootstrap, "deserted")
+    producer = Producer({"bootstrap.servers": bootstrap})
+    produce(producer, "deserted", 10)
+    with join(bootstrap, "deserted", 3):
+        pass
+    assert not about(bootstrap, "deserted")
+    for _ in range(2):
+        producer.produce("deserted", b"x", timestamp=int(time.time() * 1000) + HOUR_MS // 6)
+    assert producer.flush(30) == 0
+    (entry,) = about(bootstrap, "deserted")
+    admin.delete_consumer_groups(["deserted"])["deserted"].result(30)
+    assert (entry.severity, "records keep arriving: 9 are pending" in entry.evidence) == (NOT_CHECKED, True)
+
+
+def test_abandoned_groups_are_reported_and_do_not_hide_a_stuck_one(bootstrap, monkeypatch):
+    monkeypatch.setattr(group_checks, "GROUPS_MAX", 2)
+    admin = create(bootstrap, "zulu")
+    produce(Producer({"bootstrap.servers": bootstrap}), "zulu", 10)
+    with join(bootstrap, "zulu", 3):
+        for name in ("a1", "a2", "a3"):
+            offsets = ConsumerGroupTopicPartitions(name, [TopicPartition("zulu", 0, 1)])
+            admin.alter_consumer_group_offsets([offsets])[name].result(30)
+        findings = " ".join(each.finding for each in check(bootstrap))
+    assert "group zulu are not committing" in findings
+    assert "may be abandoned" in findings
+
+
+def test_commit_after_every_record_is_reported_without_lag(bootstrap, monkeypatch):
+    monkeypatch.setattr(lag_causes, "COMMITS_PER_S_MIN", 0.1)
+    create(bootstrap, "chatty")
+    producer, done = Producer({"bootstrap.servers": bootstrap}), threading.Event()
+    produce(producer, "chatty", 1)
+
+    def commit_each():
+        while not done.is_set():
+            producer.produce("chatty", b"x")
+            producer.flush(30)
+            consumer.commit(consumer.poll(60), asynchronous=False)
+
+    with join(bootstrap, "chatty", 1) as consumer:
+        thread = threading.Thread(target=commit_each)
+        thread.start()
+        try:
+            wait_until(lambda: about(bootstrap, "group chatty appears to commit after every record"))
+        finally:
+            done.set()
+            thread.join()
 
 
 def test_offset_that_retention_overtook_is_reported(bootstrap, invoke):

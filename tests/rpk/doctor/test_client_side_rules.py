@@ -1,18 +1,23 @@
 """The decisions of doctor's client-side checks, on hand-made cluster states."""
 
+from dataclasses import replace
+
 import pytest
 
 from rpk.client.kafka.errors import broker_error
+from rpk.client.kafka.groups import Member
+from rpk.client.kafka.log_dirs import LogDir
 from rpk.client.kafka.model import Broker, Metadata, Partition, Topic
-from rpk.client.kafka.transactions import Transaction
+from rpk.client.kafka.open_transactions import OpenTransaction
+from rpk.client.kafka.transactions import PartitionProducer, Transaction
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING
-from rpk.doctor import operation_checks, topic_settings
-from rpk.doctor.group_checks import GroupHistory, GroupMember, GroupSample, Retention, group_findings
+from rpk.doctor import group_checks, operation_checks, topic_settings
+from rpk.doctor.group_checks import Retention
 from rpk.doctor.http_checks import registry_findings
 from rpk.doctor.listeners import Probe, listener_findings
-from rpk.doctor.replication_checks import Directory, Replication, replication_findings
-from rpk.doctor.transaction_checks import Blocker, transaction_findings
-from rpk.group.lag_causes import PartitionOffsets
+from rpk.doctor.replication_checks import Replication, replication_findings
+from rpk.doctor.transaction_checks import transaction_findings
+from rpk.group.history import Bounds, GroupHistory, GroupSample
 from rpk.out.errors import AuthError, ConfigError, TransientError
 
 BROKERS = tuple(Broker(node, f"host{node}", 9092) for node in range(3))
@@ -65,13 +70,20 @@ def test_stopped_broker_is_fatal_only_while_it_leads(leader, severity):
 
 
 def sample(committed=10, state="Stable", members=("a",)):
-    assigned = [GroupMember(each, each, frozenset([KEY] if each == "a" else [])) for each in members]
+    assigned = [Member(each, None, each, "h", (), (KEY,) if each == "a" else ()) for each in members]
     return GroupSample(state, assigned, {KEY: committed})
 
 
 def history(*samples, start=0, late=0, overdue=0):
-    offsets = {KEY: PartitionOffsets(samples[0].committed[KEY], start, 100, 100)}
-    return GroupHistory("g", list(samples), offsets, {KEY: late}, {KEY: overdue}, 11.0 * (len(samples) > 1))
+    bounds = {KEY: Bounds(start, 100, 100), OTHER: Bounds(0, 4, 4)}
+    seconds = 11.0 * (len(samples) > 1)
+    return GroupHistory(
+        "g", list(samples), {KEY}, bounds, bounds, seconds, late={KEY: late - 1}, overdue={KEY: overdue - 1}
+    )
+
+
+def group_findings(groups):
+    return group_checks.group_findings(groups, lambda _: None)
 
 
 @pytest.mark.parametrize(
@@ -87,19 +99,19 @@ def history(*samples, start=0, late=0, overdue=0):
     ids=["recent lag", "empty", "caught up", "off by one", "one rebalance", "committed since"],
 )
 def test_healthy_group_has_no_finding_and_is_not_sampled_further(group):
-    assert (list(group_findings([group])), group.is_suspicious) == ([], False)
+    assert (list(group_findings([group])), group_checks.is_suspicious(group)) == ([], False)
 
 
 @pytest.mark.parametrize(("end", "count"), [(105, 0), (500, 1)])
 def test_an_old_backlog_is_a_finding_only_while_it_grows(end, count):
     group = history(sample(), sample(30), late=100, overdue=100)
-    findings = list(group_findings([group._replace(ends=dict.fromkeys(group.offsets, end))]))
+    findings = list(group_findings([replace(group, after={KEY: Bounds(0, end, end)})]))
     assert ["falling behind" in each.finding for each in findings] == [True] * count
 
 
 def test_group_that_may_commit_infrequently_is_undecided():
     group = history(sample(), late=100)
-    assert ([each.severity for each in group_findings([group])], group.is_suspicious) == (
+    assert ([each.severity for each in group_findings([group])], group_checks.is_suspicious(group)) == (
         [NOT_CHECKED],
         False,
     )
@@ -113,7 +125,10 @@ def test_group_that_may_commit_infrequently_is_undecided():
             "1 of 2 members have no partition",
         ),
         (history(*[sample(state="PreparingRebalance")] * 9), "does not finish its rebalance"),
-        (history(*[sample(members=("a", each)) for each in "bcde"]), "joined or left: b, c, d and 1 more"),
+        (
+            history(*[sample(members=("a", each)) for each in "bcde"]),
+            "joined or left: b at h, c at h, d at h and 1 more",
+        ),
         (history(sample(members=()), start=50), "40 offsets in orders/0"),
         (history(sample(500)), "beyond the end of the log"),
     ],
@@ -130,7 +145,7 @@ def restarts(last_offset):
 
 
 def test_restart_loop_names_the_offset_only_if_it_is_stuck():
-    unseen = history(*[sample(state="Empty", members=())] * 2, late=100)._replace(restarts="10 members left")
+    unseen = replace(history(*[sample(state="Empty", members=())] * 2, late=100), restarts="10 members left")
     assert [each.evidence.partition(";")[0] for each in group_findings([unseen])] == ["10 members left"]
     (finding,) = group_findings([restarts(10)])
     assert "do not get past offset 10 of orders/0" in finding.finding
@@ -145,9 +160,9 @@ def test_offsets_are_not_held_by_transactions_that_commit():
 
 
 def test_partition_is_unassigned_only_while_the_group_stays_stable():
-    (finding,) = group_findings([history(sample(), sample(11))._replace(unread={OTHER: 4})])
+    (finding,) = group_findings([replace(history(sample(), sample(11)), unowned={OTHER})])
     assert finding.finding == "no member of group g is assigned orders/1"
-    assert not history(sample(), sample(state="PreparingRebalance"))._replace(unread={OTHER: 4}).unassigned
+    assert not replace(history(sample(), sample(state="PreparingRebalance")), unowned={OTHER}).unassigned
 
 
 @pytest.mark.parametrize(
@@ -160,12 +175,12 @@ def test_partition_is_unassigned_only_while_the_group_stays_stable():
     ],
 )
 def test_limit_that_deleted_unread_records_is_named(retention, limit):
-    (finding,) = group_findings([history(sample(), start=50)._replace(retention=retention)])
+    (finding,) = group_checks.group_findings([history(sample(), start=50)], lambda _: retention)
     assert finding.finding.startswith(f"{limit} deleted")
 
 
 def test_many_groups_with_one_problem_are_counted():
-    groups = [history(sample(500))._replace(name=f"g{index}") for index in range(20)]
+    groups = [replace(history(sample(500)), name=f"g{index}") for index in range(20)]
     assert [each.finding for each in group_findings(groups)][5:] == [
         "15 more groups have offsets outside the log"
     ]
@@ -173,9 +188,8 @@ def test_many_groups_with_one_problem_are_counted():
 
 def transactions(age_s, idle_s, partitions=(KEY,), *, is_complete=True):
     owner = Transaction("pay day", 0, 7, 0, "Ongoing", (5000 - age_s) * 1000, 900_000, partitions)
-    return list(
-        transaction_findings({KEY: Blocker(7, 3, 5000 - idle_s, 9)}, [owner], 5000, is_complete=is_complete)
-    )
+    blocker = OpenTransaction(KEY, PartitionProducer(0, 7, 0, 0, (5000 - idle_s) * 1000, 0, 3), owner)
+    return list(transaction_findings([blocker], {KEY: 12}, 5000, is_complete=is_complete))
 
 
 def test_transaction_is_reported_if_old_or_idle():
@@ -249,7 +263,7 @@ def test_missing_broker_is_one_finding_with_its_effects():
 
 def test_out_of_sync_replicas_are_traced_to_their_cause():
     behind = partition(in_sync=(0, 1))
-    (disk,) = replication(behind, directories=[Directory(2, "/data", "KAFKA_STORAGE_ERROR")])
+    (disk,) = replication(behind, directories=[LogDir(2, "/data", (), -1, -1, broker_error(56, ""))])
     (move,) = replication(behind, adding={KEY: [2]})
     (lagging,) = replication(behind)
     assert "/data of broker 2 is offline" in disk.finding

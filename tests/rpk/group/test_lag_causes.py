@@ -1,43 +1,40 @@
 """Diagnosis of the causes of consumer lag from measurements of a group."""
 
+import time
+from dataclasses import replace
+
 import pytest
 
-from rpk.group.lag_causes import (
-    FATAL,
-    WARNING,
-    GroupSamples,
-    OpenTransaction,
-    PartitionOffsets,
-    Throttling,
-    causes,
-)
+from rpk.client.kafka.groups import Member
+from rpk.client.kafka.open_transactions import OpenTransaction
+from rpk.client.kafka.transactions import PartitionProducer, Transaction
+from rpk.group.diagnosis import FATAL, WARNING, causes
+from rpk.group.history import Bounds, GroupHistory, GroupSample, Throttling
 
+BLOCKER = OpenTransaction(
+    ("t", 0), PartitionProducer(0, 7, 0, 0, int(time.time() * 1000), 0, 0), Transaction("payments", 0)
+)
 THROTTLING = Throttling(40.0, ["client-id app is limited to 100 bytes per second"])
 
-NO_MEMBERS = {"states": ("Empty",) * 7, "members": 0}
+NO_MEMBERS = {"states": ("Empty",) * 7, "members": ("",) * 7}
 
 
-def measurement(
-    before, after, *, states=("Stable",) * 7, members=2, changes=0, transactions=(), throttling=None
-):
-    """Return a measurement. `before` and `after` hold (committed offset, end offset) for each partition."""
+def measurement(before, after, *, states=("Stable",) * 7, members=None, **fields):
+    """Return a history. `before` and `after` hold (committed offset, end offset) for each partition, and `members`
+    the one-letter member ids of each sample.
+    """
 
-    def partition_offsets(pairs):
-        return {
-            ("t", at): PartitionOffsets(committed=committed, start=0, end=end, stable=end)
-            for at, (committed, end) in enumerate(pairs)
-        }
+    def sample(state, ids, pairs):
+        committed = {("t", at): offset for at, (offset, _) in enumerate(pairs) if offset is not None}
+        return GroupSample(state, [Member(each, None, each, "h", (), ()) for each in ids], committed)
 
-    return GroupSamples(
-        seconds=10.0,
-        states=states,
-        members=members if isinstance(members, tuple) else (members,),
-        changes=changes,
-        before=partition_offsets(before),
-        after=partition_offsets(after),
-        transactions=dict(transactions),
-        throttling=throttling,
-    )
+    first, last = ({("t", at): Bounds(0, end, end) for at, (_, end) in enumerate(p)} for p in (before, after))
+    samples = [
+        sample(state, ids, after if at else before)
+        for at, (state, ids) in enumerate(zip(states, members or ["ab"] * len(states), strict=True))
+    ]
+    ends = {key: each.end for key, each in first.items()}
+    return GroupHistory("g", samples, set(first), first, last, 10.0, overdue=ends, late=ends, **fields)
 
 
 @pytest.mark.parametrize(
@@ -46,14 +43,14 @@ def measurement(
         (measurement([(5, 5)], [(5, 5)]), [], ""),
         (measurement([(0, 900)], [(500, 1000)]), [], "it catches up"),
         (
-            measurement([(5, 9)], [(5, 9)], states=("Empty",), members=0),
+            measurement([(5, 9)], [(5, 9)], **NO_MEMBERS),
             [("no_members", FATAL)],
             "4 records pending in 1 partition",
         ),
         (
             measurement([(0, 9)], [(0, 9)], states=("Stable", "PreparingRebalance", "PreparingRebalance")),
             [("rebalancing", FATAL)],
-            "not Stable in 2 of 3 samples",
+            "PreparingRebalance in 2 of 3 samples",
         ),
         (measurement([(0, 900)], [(500, 1000)], **NO_MEMBERS), [], "a consumer that never joins catches up"),
         (measurement([(None, 900)], [(500, 900)], **NO_MEMBERS), [], "its first commit"),
@@ -65,7 +62,7 @@ def measurement(
         (
             measurement([(0, 100), (None, 900)], [(50, 100), (None, 900)], **NO_MEMBERS),
             [("unread_partitions", WARNING)],
-            "in t/1, where the lag is 900 records",
+            "900 records pending in t/1",
         ),
         (measurement([(None, 900)], [(800, 1000)]), [], "a first commit counts from the start of the log"),
         (
@@ -76,36 +73,41 @@ def measurement(
         (
             measurement([(0, 100), (5, 100), (5, 100)], [(50, 100), (5, 100), (5, 100)]),
             [("unread_partitions", WARNING)],
-            "in t/1, t/2, where the lag is 190 records",
+            "190 records pending in t/1, t/2",
         ),
         (measurement([(9, 20)], [(0, 20)], **NO_MEMBERS), [("no_members", FATAL)], "20 records pending"),
         (
-            measurement([(0, 9)], [(5, 9)], states=("Stable", "Empty"), members=(1, 0)),
+            measurement([(0, 9)], [(5, 9)], states=("Stable", "Empty"), members=("a", "")),
             [("no_members", FATAL)],
             "4 records pending",
         ),
         (
-            measurement(
-                [(0, 9)], [(0, 9)], transactions=[(("t", 0), OpenTransaction(7, "pay", 61.0))], **NO_MEMBERS
-            ),
+            measurement([(0, 9)], [(0, 9)], blockers={("t", 0): BLOCKER}, **NO_MEMBERS),
             [("no_members", FATAL), ("open_transaction", FATAL)],
             "no offset advanced in 10 s",
         ),
         (
-            measurement([(0, 9), (4, 90)], [(9, 9), (4, 99)], **NO_MEMBERS)._replace(rejoins=2),
+            measurement(
+                [(0, 9), (4, 90)], [(9, 9), (4, 99)], states=("Empty",) * 4, members=("", "a", "b", "")
+            ),
             [("rebalancing", FATAL)],
-            "2 rejoins in 10 s; no offset advanced in t/1",
+            "joined 2 times; no offset advanced in 10 s; 95 records pending in t/1",
         ),
         (
-            measurement([(5, 5)], [(5, 5)])._replace(unassigned={("t", 1): 7}),
+            replace(measurement(*[[(5, 5), (None, 7)]] * 2), counted={("t", 0)}, unowned={("t", 1)}),
             [("unread_partitions", WARNING)],
-            "7 records unread in t/1",
+            "7 records pending in t/1",
         ),
-        (measurement([(0, 9)], [(0, 9)], changes=3), [("rebalancing", FATAL)], "membership changed 3 times"),
         (
-            measurement([(0, 9)], [(0, 9)], transactions=[(("t", 0), OpenTransaction(7, "payments", 61.0))]),
+            measurement([(0, 9)], [(0, 9)], members=("abcd", "abc", "ab", "a", "a", "a", "a")),
+            [("rebalancing", FATAL)],
+            "3 rebalances",
+        ),
+        (measurement([(0, 900)], [(500, 900)], members=("ab", "a", *["ac"] * 5)), [], "one restart"),
+        (
+            measurement([(0, 9)], [(0, 9)], blockers={("t", 0): BLOCKER}),
             [("open_transaction", FATAL)],
-            "the transaction of payments has been idle for 61 s and blocks 9 records",
+            "s and blocks 9 records",
         ),
         (
             measurement([(0, 9), (9, 9)], [(0, 9), (9, 9)]),
@@ -133,3 +135,16 @@ def test_lag_causes_and_evidence_follow_from_the_measurement(measured, expected,
     diagnosed = causes(measured)
     assert [(cause.cause, cause.severity) for cause in diagnosed] == expected
     assert not diagnosed or expected_text in diagnosed[0].evidence
+
+
+@pytest.mark.parametrize(
+    ("commits", "changes", "is_named"), [(1000, 6, True), (20, 6, False), (1000, 1, False)]
+)
+def test_slow_group_is_told_if_it_commits_after_every_record(commits, changes, is_named):
+    log = "__consumer_offsets", 3
+    group = measurement([(0, 5000)], [(1000, 9000)], commit_log=log)
+    group.before[log], group.after[log] = Bounds(0, 0, 0), Bounds(0, commits, commits)
+    for at in range(1, changes):
+        group.samples[at].committed["t", 0] = at
+    (cause,) = causes(group)
+    assert (cause.cause, "commit once per poll" in cause.fix) == ("too_slow", is_named)

@@ -5,7 +5,8 @@ from contextlib import closing
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from rpk.group import diagnosis, empty_ranges
+from rpk.group import empty_ranges
+from rpk.group.sampler import Sampler
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -18,14 +19,15 @@ def test_commits_without_members_count_as_reading(invoke, tmp_path, monkeypatch)
         settings = {"bootstrap.servers": broker.bootstrap, "group.id": "job", "enable.auto.commit": False}
         with closing(Consumer(settings)) as consumer:
             consumer.assign([TopicPartition("t", 0, 0)])
-            describe = diagnosis.describe
+            consumer.commit(consumer.poll(60), asynchronous=False)
+            sample = Sampler.sample
 
-            def commit_and_describe(*arguments):
+            def commit_and_sample(*arguments):
                 consumer.commit(consumer.poll(60), asynchronous=False)
-                return describe(*arguments)
+                return sample(*arguments)
 
             with monkeypatch.context() as patch:
-                patch.setattr(diagnosis, "describe", commit_and_describe)
+                patch.setattr(Sampler, "sample", commit_and_sample)
                 reading = invoke(
                     "group", "why", "job", "--for", "60ms", "--timeout", "1m", "--format", "json"
                 )
