@@ -120,9 +120,12 @@ def _date_records(survey: Survey, sampler: Sampler, groups: Sequence[GroupHistor
             key: bounds[key].stable if at < 0 else min(at, bounds[key].stable) for key, at in offsets.items()
         }
 
-    logs = {each.name: each.commit_log for each in groups if each.commit_log and each.first.members}
-    recent = first_younger(logs.values(), LATE_S)
-    commits = {name: bounds[key].stable - recent[key] for name, key in logs.items() if key in recent}
+    logs = {each.name: each.commit_logs for each in groups if each.first.members}
+    recent = first_younger((key for each in logs.values() for key in each), LATE_S)
+    commits = {
+        name: max((bounds[key].stable - recent[key] for key in each if key in recent), default=0)
+        for name, each in logs.items()
+    }
     busy = {name for name, count in commits.items() if count >= lag_causes.COMMITS_PER_S_MIN * LATE_S}
     keys = {key: None for each in groups for key in _judged(each) if each.lag_in(key) or each.name in busy}
     dated = survey.limit(AREA, "partitions with committed offsets", list(keys), PARTITIONS_MAX)

@@ -82,8 +82,8 @@ class GroupHistory:
     seconds: float = 0.0
     unowned: set[TopicPartition] = field(default_factory=set)
     """The subscribed partitions that had no member in the first sample, although the group was stable."""
-    commit_log: TopicPartition | None = None
-    """The group's partition of the offsets topic, if this user may describe it."""
+    commit_logs: set[TopicPartition] = field(default_factory=set)
+    """The partitions of the offsets topic that may be the group's, if this user may describe them."""
     overdue: Mapping[TopicPartition, int] = field(default_factory=dict)
     """The offset that a working consumer would have reached. The caller sets it."""
     late: Mapping[TopicPartition, int] = field(default_factory=dict)

@@ -239,12 +239,13 @@ class _Rules:
         group = self._group
         # Other groups write to the same partition, so this group's offsets must also change between most samples.
         changes = sum(old.committed != new.committed for old, new in pairwise(group.samples))
-        if group.commit_log is None or 2 * changes < len(group.samples):
+        if not group.commit_logs or 2 * changes < len(group.samples):
             return ""
-        commits, records = group.written(group.commit_log), sum(map(group.read, group.counted))
+        log = max(group.commit_logs, key=group.written)
+        commits, records = group.written(log), sum(map(group.read, group.counted))
         if not is_commit_per_record(commits, records, group.seconds):
             return ""
-        return f"{position(group.commit_log)} received {commits} commits while it consumed {records} records in {self._period}"
+        return f"{position(log)} received {commits} commits while it consumed {records} records in {self._period}"
 
     def _slow_fix(self) -> str:
         members, partitions = len(self._group.last.members), len(self._group.counted)

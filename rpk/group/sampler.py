@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from rpk.client.kafka.groups import OFFSETS_TOPIC, offsets_partition
+from rpk.client.kafka.groups import OFFSETS_TOPIC, offsets_partitions
 from rpk.client.kafka.model import LATEST
 from rpk.group.history import Bounds, GroupHistory, GroupSample
 from rpk.group.lag import counted_partitions
@@ -45,15 +45,13 @@ class Sampler:
         topics.update(*(each.topics for each in samples.values()))
         metadata = self._client.metadata(sorted({*topics, OFFSETS_TOPIC}))
         partitions = {t.name: [(t.name, each.index) for each in t.partitions] for t in metadata.topics}
-        log_count = len(partitions.get(OFFSETS_TOPIC, ()))
         histories = []
         for group in groups:
             if (sample := samples.get(group.name)) is None:
                 continue
             counted = counted_partitions(group, sample.committed, partitions)
             history = GroupHistory(group.name, [sample], counted, {}, {})
-            if log_count:
-                history.commit_log = OFFSETS_TOPIC, offsets_partition(group.name, log_count)
+            history.commit_logs = offsets_partitions(group, metadata)
             # An assignment in an unknown format has no partitions.
             if group.state == "Stable" and group.protocol_type == "consumer" and (owners := sample.owners):
                 history.unowned = {
@@ -63,9 +61,8 @@ class Sampler:
         bounds = self._bounds(histories)
         for each in histories:
             each.before = each.after = bounds
-            each.counted = {key for key in each.counted if key in bounds}
-            each.unowned = {key for key in each.unowned if key in bounds}
-            each.commit_log = each.commit_log if each.commit_log in bounds else None
+            for keys in (each.counted, each.unowned, each.commit_logs):
+                keys.difference_update(keys.difference(bounds))
         return histories
 
     def sample(self, histories: Sequence[GroupHistory]) -> list[GroupHistory]:
@@ -102,7 +99,9 @@ class Sampler:
         ongoing.sort(key=lambda each: each.started_ms)
         for each in watched:
             each.after = after
-            each.holders = [one.transactional_id for one in ongoing if each.commit_log in one.partitions]
+            each.holders = [
+                one.transactional_id for one in ongoing if each.commit_logs.intersection(one.partitions)
+            ]
 
     def offsets(
         self, keys: Iterable[TopicPartition], timestamp: int, *, read_committed: bool = False
@@ -115,7 +114,7 @@ class Sampler:
         return {key: each.offset for key, each in listed.items() if not isinstance(each, RpkError)}
 
     def _bounds(self, histories: Iterable[GroupHistory]) -> dict[TopicPartition, Bounds]:
-        keys = {key for each in histories for key in (*each.counted, *each.unowned, each.commit_log) if key}
+        keys = {key for each in histories for key in each.counted | each.unowned | each.commit_logs}
         listed = self._client.offsets.bounds(sorted(keys))
         self.partition_errors |= {key: each for key, each in listed.items() if isinstance(each, RpkError)}
         known = {

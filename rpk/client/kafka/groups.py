@@ -16,7 +16,7 @@ from rpk.client.kafka.group_descriptions import GroupDescription as GroupDescrip
 from rpk.client.kafka.group_descriptions import Member as Member
 from rpk.client.kafka.group_descriptions import describe_on, failed_description
 from rpk.client.kafka.leaders import call_coordinators, find_coordinator
-from rpk.client.kafka.model import SHARE, TopicPartition, by_topic
+from rpk.client.kafka.model import SHARE, Metadata, TopicPartition, by_topic
 from rpk.client.kafka.protocol import Message
 from rpk.out.errors import RpkError
 
@@ -438,12 +438,21 @@ class Groups:
         }
 
 
-def offsets_partition(group: str, partition_count: int) -> int:
-    """Return the group's partition of the offsets topic."""
-    units, value = group.encode("utf-16-be", "surrogatepass"), 0
+def offsets_partitions(group: GroupDescription, metadata: Metadata) -> set[TopicPartition]:
+    """Return the partitions of the offsets topic that may be the group's: one or two that its coordinator leads.
+
+    Apache Kafka takes the absolute value of the name's hash, whereas the bundled broker clears its sign bit.
+    """
+    topic = metadata.topic(OFFSETS_TOPIC)
+    if topic is None or not topic.partitions:
+        return set()
+    units, value = group.name.encode("utf-16-be", "surrogatepass"), 0
     for at in range(0, len(units), 2):  # Java's String.hashCode
-        value = (31 * value + (units[at] << 8 | units[at + 1])) & 0x7FFFFFFF
-    return value % partition_count
+        value = (31 * value + (units[at] << 8 | units[at + 1])) % 2**32
+    found = (
+        topic.partitions[each % 2**31 % len(topic.partitions)] for each in (value, min(value, 2**32 - value))
+    )
+    return {(OFFSETS_TOPIC, each.index) for each in found if each.leader == group.coordinator}
 
 
 def _first_retriable(codes: Iterable[int]) -> int:

@@ -142,7 +142,7 @@ def test_lag_causes_and_evidence_follow_from_the_measurement(measured, expected,
 )
 def test_slow_group_is_told_if_it_commits_after_every_record(commits, changes, is_named):
     log = "__consumer_offsets", 3
-    group = measurement([(0, 5000)], [(1000, 9000)], commit_log=log)
+    group = measurement([(0, 5000)], [(1000, 9000)], commit_logs={log})
     group.before[log], group.after[log] = Bounds(0, 0, 0), Bounds(0, commits, commits)
     for at in range(1, changes):
         group.samples[at].committed["t", 0] = at
