@@ -80,7 +80,7 @@ def command(
             "not_checked": [each.as_data() for each in not_checked],
             "history": history,
         },
-        *_views(findings),
+        *(_views(findings) if findings else [Text(_all_clear(not_checked))]),
         *([history_view(history)] if since else []),
         *_not_checked_views(not_checked),
     )
@@ -152,10 +152,15 @@ def _apply_fixes(run: Run, findings: Sequence[Finding]) -> bool:
     return ran
 
 
+def _all_clear(not_checked: Sequence[Finding]) -> str:
+    """Return the summary of a report without findings. Other hosts' tuning is never checked, by design."""
+    if any(each.area != "host" for each in not_checked):
+        return "Not everything could be checked; the checks that ran passed."
+    return "No problems found in the cluster." if not_checked else "No problems found."
+
+
 def _views(findings: Sequence[Finding]) -> list[View]:
     """Render the findings as a table, followed by their evidence, effects and fixes."""
-    if not findings:
-        return [Text("No problems found.")]
     lines = []
     for each in findings:
         lines.append(f"{each.finding}{f': {each.evidence}' if each.evidence else ''}")

@@ -70,7 +70,7 @@ def test_a_corrected_command_creates_a_cluster_without_findings(lan, admin):
     done = bootstrap(admin, admin.hosts)
     print(done.stderr, done.stdout)
     assert "bootstrap.servers=203.0.113.1:9092,203.0.113.2:9092,203.0.113.3:9092" in done.stdout
-    assert "No problems found" in admin.rpk("doctor").stdout
+    assert "HOW TO FIX" not in admin.rpk("doctor").stdout
     first = lan.servers[0]
     assert lan.ssh(first, "cat /proc/sys/net/ipv4/ip_local_reserved_ports") == "33145,33155\n"
     assert json.loads(lan.ssh(first, "rpk redpanda tune status --format json"))["persistent"] is True

@@ -238,7 +238,7 @@ def test_watch_does_not_repeat_an_overview_whose_counts_grow(admin_api, invoke, 
 def test_skipped_checks_are_listed_and_pass_strict(admin_api, health_and_doctor, responses, expected):
     _, doctor = health_and_doctor(admin_api(0, {OVERVIEW: overview(), **responses}), flags=("--strict",))
     assert doctor.status == 0
-    assert doctor.stdout.startswith("No problems found.")
+    assert doctor.stdout.startswith("Not everything could be checked")
     for check in (*expected, "the tuning of 127.0.0.1"):
         assert f"\n{check}: " in doctor.stdout.partition("NOT CHECKED")[2]
 

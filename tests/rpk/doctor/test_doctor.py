@@ -5,7 +5,9 @@ import socket
 
 import pytest
 
+from rpk.cluster.health.finding import NOT_CHECKED, Finding
 from rpk.config.settings import Settings, Value
+from rpk.doctor import command
 from rpk.doctor.checks import Clients, _transforms, diagnose
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.fakes.admin import FakeAdmin
@@ -118,3 +120,18 @@ def test_fix_restarts_a_dead_majority(tmp_path):
         assert cluster.json("doctor")["ok"]
     finally:
         cluster.purge()
+
+
+@pytest.mark.parametrize(
+    ("areas", "sentence"),
+    [
+        ((), "No problems found.\n"),
+        (("host",), "No problems found in the cluster.\n"),
+        (("host", "groups"), "Not everything could be checked"),
+    ],
+)
+def test_no_problems_is_claimed_only_for_what_was_checked(invoke, monkeypatch, areas, sentence):
+    skipped = [Finding(area, NOT_CHECKED, "a check", "a reason") for area in areas]
+    monkeypatch.setattr(command, "_collect", lambda *_, **__: skipped)
+    result = invoke("doctor", "--strict")
+    assert (result.status, result.stdout.startswith(sentence)) == (0, True)

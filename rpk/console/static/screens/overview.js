@@ -27,7 +27,7 @@ export function Overview() {
     ${!isExplained && loaded(state, (loadedState) => html`<${Summary} state=${loadedState} />`)}
     <section class="card">
       <h2>Health</h2>
-      ${loaded(doctor, ({ findings }) => health(findings, isImpaired), "Checking the cluster…")}
+      ${loaded(doctor, (report) => health(report, isImpaired), "Checking the cluster…")}
       <${SkippedChecks} checks=${doctor.data?.not_checked ?? []} />
     </section>
     ${data && html`<${Brokers} state=${data} />`}
@@ -88,14 +88,15 @@ function BrokerConfigs({ broker }) {
 }
 
 /**
- * @param {Finding[]} findings
+ * @param {Queries["findings"]} report
  * @param {boolean} isImpaired
  */
-function health(findings, isImpaired) {
+function health({ findings, not_checked }, isImpaired) {
   if (findings.length) return html`<${Findings} findings=${findings} />`;
   if (isImpaired)
     return html`<p><${Badge} tone="warn">Degraded<//> A broker or replica is unavailable or catching up.</p>`;
-  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> found no problems.</p>`;
+  const verdict = not_checked.length ? "could not check everything" : "found no problems";
+  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> ${verdict}.</p>`;
 }
 
 /** @type {Column<Queries["brokers"]["brokers"][number]>[]} */
