@@ -146,7 +146,7 @@ def test_isolated_broker_is_reported_with_a_partial_view(cluster):
         cluster, lambda health: health["isolated_nodes"] == [0] and not reasons(health)
     )
     assert reports.health["nodes_down"] == [0]
-    assert "broker 0 is running but isolated" in reports.health_error
+    assert "an injected network partition isolates a broker: rpk container heal" in reports.health_error
     assert "broker 0 is running but isolated" in reports.doctor
     assert "no leader" not in cluster.rpk("doctor", "--topic", "orders", expected=10).stdout
 
@@ -164,7 +164,7 @@ def test_broken_link_is_reported_in_both_directions(cluster):
     cluster.rpk("container", "partition", "0", "--from", "1")
     reports = wait_for_reports(cluster, lambda health: len(health["broken_links"]) == 2)
     assert reports.health["nodes_down"] == []
-    assert "broker 0 cannot reach broker 1" in reports.health_error
+    assert "rpk container heal" in reports.health_error
     assert "broker 1 cannot reach broker 0" in reports.doctor
 
 
