@@ -1,10 +1,16 @@
 """The documents refer only to files, headings and log messages that exist, and the indexes are complete."""
 
 import ast
+import inspect
+import pkgutil
 import re
 from functools import cache
 from pathlib import Path
 
+from rpk.client.kafka.client import KafkaClient
+from rpk.client.kafka.errors import broker_error
+from rpk.config.run import Run
+from rpk.out.output import Output
 from tests.compatibility import python_api
 from tools import reference
 
@@ -65,6 +71,22 @@ def test_a_package_readme_names_its_own_modules():
         for path, name in find_all(r"`(\w+\.py)`", readmes)
         if name not in elsewhere and not any(path.parent.rglob(name))
     ] == []
+
+
+def test_the_names_in_the_contributor_guide_exist():
+    """Its imports and dotted names resolve, and so do the methods and keyword arguments of its calls."""
+    text = (ROOT / "CONTRIBUTING.md").read_text()
+    dotted = re.findall(r"`((?:rpk|engine)(?:\.\w+){2,})", text)
+    for module, names in re.findall(r"from ((?:rpk|engine)[\w.]+) import ([\w, ]+)", text):
+        dotted += [f"{module}.{name.strip()}" for name in names.split(",") if name.strip()]
+    for name in dotted:
+        if "frobnicate" not in name:
+            pkgutil.resolve_name(name)
+    for owner, kind in (("out", Output), ("run", Run), ("client", KafkaClient)):
+        methods = set(re.findall(rf"(?<![\w/.]){owner}\.(\w+)\(", text)) - {"frobnicate"}
+        assert [name for name in methods if not hasattr(kind, name)] == []
+    (keyword,) = re.findall(r"broker_error\([^)=]*?(\w+)=", text)
+    assert keyword in inspect.signature(broker_error).parameters
 
 
 def test_the_index_lists_every_page_once():

@@ -135,8 +135,8 @@ def broker_error(
 ) -> RpkError:
     """Convert a Kafka error code to an RpkError.
 
-    action: the operation that failed. message: the broker's error message, which is always kept. rights: the
-    permissions that the request needed, used to explain authorization errors.
+    action: the operation that failed. message: the broker's error message, which is always kept. required_acls:
+    the permissions that the request needed, used to explain authorization errors.
     """
     name = error_name(code)
     kind: type[RpkError] = OperationFailed
