@@ -10,5 +10,6 @@ FORMATS = {
     20: ("89986fb4", ["share_groups", "streams_groups", "schemas", "tiered", "iceberg"]),
     21: ("ee5124e5", ["tiered_compaction", "cloud_topics", "unmounted"]),
     22: ("70bdafd2", []),
+    23: ("0792e890", ["on_write", "imports"]),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""

@@ -64,7 +64,9 @@ def topics(broker):
         configs = {key: entry.value for key, entry in entries.items() if entry.source == own_source}
         partitions = [records[name, number] for number in sorted(own[name].partitions)]
         if configs.get("cleanup.policy") == "compact":
-            latest = [{message.key(): message for message in each}.values() for each in partitions]
+            # In offset order, which does not depend on how far compaction has come.
+            by_key = [{message.key(): message for message in each} for each in partitions]
+            latest = [sorted(each.values(), key=lambda message: message.offset()) for each in by_key]
             partitions = [[message for message in each if message.value() is not None] for each in latest]
         actual[name] = {"configs": configs, "partitions": [list(map(_record, each)) for each in partitions]}
     return actual

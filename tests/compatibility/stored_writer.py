@@ -252,6 +252,19 @@ def transforms(broker):
     wait_until(lambda: committed() == 2, "both transforms commit")
 
 
+def on_write(broker):
+    create(broker, "masked", _tiered_if_possible(broker))
+    with Program(broker.directory / "home", broker.checkout) as program:
+        (program.home / "mask.py").write_text(TRANSFORMS["module.py"])
+        program.json("transform", "deploy", "mask.py", "--on-write", "masked", *broker.rpk_flags())
+    broker.produce("masked", *numbered(2))
+    wait_until(lambda: uploaded(broker, "masked"), "masked is uploaded")
+
+
+def imports(broker):
+    create(broker, "importing", {"import.source": "cluster:topic"})
+
+
 def tiered(broker):
     """Create a tiered topic whose first segments are only in the bucket."""
     create(broker, "tiered", {**TIERED, "segment.bytes": "2048", "retention.local.target.bytes": "1"})
@@ -327,7 +340,7 @@ FEATURES = {
             schemas,
             transforms,
         ),
-        *(tiered, tiered_compaction, cloud_topics, unmounted, iceberg, transactions),
+        *(tiered, tiered_compaction, cloud_topics, unmounted, iceberg, on_write, imports, transactions),
     )
 }
 

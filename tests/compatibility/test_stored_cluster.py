@@ -130,7 +130,7 @@ def check_restore(directory, stored):
             *broker.rpk_flags(),
         )
         assert_contains(expected, contents(broker, features))
-        for name in ("users", "schemas", "tiered", "iceberg"):
+        for name in sorted({"users", "schemas", "tiered", "iceberg", "on_write"}.intersection(features)):
             CONTINUE_BY_FEATURE[name](broker)
         broker.produce("input", (b"key", b"more"))
         wait_until(lambda: broker.values("from-script") == [b"seen more"], "the restored transform runs")
@@ -209,6 +209,11 @@ def transforms(broker):
         assert broker.values(topic) == [*before[topic], value]
 
 
+def on_write(broker):
+    broker.produce("masked", (b"key", b"more"))
+    assert broker.values("masked") == [b"VALUE 0", b"VALUE 1", b"MORE"]
+
+
 def tiered(broker):
     append(broker, "tiered")
     resume(broker, "archivist", "tiered")
@@ -246,6 +251,7 @@ CONTINUE_BY_FEATURE = {
             transactions,
             schemas,
             transforms,
+            on_write,
             tiered,
             unmounted,
             iceberg,
