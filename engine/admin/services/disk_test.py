@@ -24,6 +24,8 @@ FREE_SPACE_DIVISOR = 10
 """The test uses at most the free space divided by this number."""
 DIRECT_IO_ALIGNMENT = 4096
 """Direct I/O requires a multiple of this size."""
+SLOW_MS, SLOW_QUEUED_MS = 100, 1_000
+"""The median latency of a slow disk with one request at a time, and with several, which also wait for each other."""
 
 DurationMs = Annotated[int, Meta(ge=1, le=300_000)]
 Parallelism = Annotated[int, Meta(ge=1, le=256)]
@@ -42,7 +44,7 @@ class DiskTest(Struct, frozen=True, tag="disk"):
     skip_read: bool = False
 
 
-def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str, object]:
+def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str, int]:
     """Return latency percentiles in microseconds and rates, under the Admin API's field names."""
     times = sorted(micros)
     count = len(times)
@@ -56,6 +58,7 @@ def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str
         "p99": at(0.99),
         "p999": at(0.999),
         "max_latency": at(1.0),
+        "requests": count,
         "rps": max(int(count / seconds), min(count, 1)),  # readers take 0 as not measured
         "bps": int(count * request_size / seconds),
     }
@@ -111,29 +114,38 @@ def measure(directory: str, test: DiskTest) -> list[dict[str, object]]:
                 fcntl.fcntl(handle, fcntl.F_SETFL, fcntl.fcntl(handle, fcntl.F_GETFL) | os.O_DIRECT)
         except OSError:
             direct = False
-        warning = {} if direct else {"warning": "measured through the page cache: direct I/O is unavailable"}
         flags = os.RWF_DSYNC if test.dsync else 0
         written = array("L")
         started = time.time()
         seconds = run(lambda data, at: os.pwritev(handle, [data], at, flags), test, blocks, written)
         if not test.skip_write:
-            results.append(_result("write run", written, seconds, started, size) | warning)
+            results.append(_result("write", written, seconds, started, test, is_direct=direct))
         if not test.skip_read:
             read = array("L")
             started = time.time()
             written_blocks = min(blocks, len(written))
             seconds = run(lambda data, at: os.preadv(handle, [data], at), test, written_blocks, read)
-            results.append(_result("read run", read, seconds, started, size) | warning)
+            results.append(_result("read", read, seconds, started, test, is_direct=direct))
     return results
 
 
-def _result(info: str, times: "array[int]", seconds: float, began: float, size: int) -> dict[str, object]:
+def _result(
+    action: str, times: "array[int]", seconds: float, began: float, test: DiskTest, *, is_direct: bool
+) -> dict[str, object]:
+    measured = summary(times, seconds, test.request_size)
+    median_ms = measured["p50"] // 1000
+    is_slow = median_ms >= (SLOW_MS if test.parallelism == 1 else SLOW_QUEUED_MS)
+    warnings = [f"the disk is slow: the median {action} takes {median_ms} ms"] if is_slow else []
+    if not is_direct:
+        warnings.append("measured through the page cache: direct I/O is unavailable")
     return {
-        "info": info,
+        "info": f"{action} run",
         "start_time": int(began),
         "end_time": int(began + seconds),
         "duration": int(seconds * 1000),
-        **summary(times, seconds, size),
+        "is_slow": is_slow,
+        **measured,
+        **({"warning": "; ".join(warnings)} if warnings else {}),
     }
 
 

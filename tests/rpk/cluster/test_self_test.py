@@ -1,6 +1,11 @@
 """Starting, stopping and reading `rpk cluster self-test` on three brokers."""
 
+from types import SimpleNamespace
+
 import pytest
+
+from engine.admin.services import disk_test
+from rpk.client.admin_api import diagnostics
 
 pytestmark = pytest.mark.timeout(240)
 SHORT_DURATIONS = ("--disk-duration-ms", "100", "--network-duration-ms", "200", "--no-confirm")
@@ -49,3 +54,30 @@ def test_self_test_runs_on_selected_brokers_exclusively_and_stops(cluster):
 def test_start_requires_confirmation(cluster):
     refused = cluster.rpk("cluster", "self-test", "start", expected=2)
     assert "--no-confirm" in refused.stderr
+
+
+def test_slow_disks_get_a_true_rate_and_a_warning(invoke, home, monkeypatch, tmp_path):
+    def report(node, write_ms):
+        now = SimpleNamespace(ns=0)
+        clock = SimpleNamespace(
+            time=lambda: 0, monotonic=lambda: now.ns / 1e9, perf_counter_ns=lambda: now.ns
+        )
+        with monkeypatch.context() as patch:
+            patch.setattr(disk_test, "time", clock)
+            patch.setattr(disk_test.os, "pwritev", lambda *_: setattr(now, "ns", now.ns + write_ms * 10**6))
+            rows = disk_test.measure(str(tmp_path), disk_test.DiskTest(duration_ms=100, skip_read=True))
+        return {
+            "node_id": node,
+            "status": "idle",
+            "results": [rows[0] | {"name": "4KB", "test_type": "disk"}],
+        }
+
+    reports = [report(0, 5), report(1, 200), report(2, 1500)]
+    monkeypatch.setattr(diagnostics.Diagnostics, "self_test_status", lambda _: reports)
+    done = invoke("cluster", "self-test", "status", "-X", "admin.hosts=127.0.0.1:1")
+    assert "0.667 req/sec" in done.stdout
+    assert "the median write takes 1500 ms" in done.stdout
+    assert [line.split(" is slow")[0] for line in done.stderr.splitlines()] == [
+        "warning: the disk of broker 2",
+        "warning: the disk of broker 1",
+    ]
