@@ -23,6 +23,8 @@ class ReadReplicaLog(Log):
         self.partition = partition
         self.config = config
         self.bucket = bucket
+        self.stale_code: ErrorCode | None = None
+        """Set if the last sync failed: INVALID_TOPIC_EXCEPTION if the source topic is gone, else KAFKA_STORAGE_ERROR."""
         self.on_durable = self.on_failure = self.take_snapshot = self.transactions = None
         self.snapshot = self.failed = None
         self.damage = ()

@@ -318,7 +318,8 @@ def command(
 
     Exit status 0 means that everything requested was printed. It is 3 if a timeout expires before -n records or the
     whole range have been read, or the brokers stay unavailable; 1 if records are deleted before they are read; and 5
-    if the topic is deleted. Outages and rebalances do not count as idle time.
+    if the topic is deleted. A stale read replica gives 1 if its source topic is gone, otherwise 3.
+    Outages and rebalances do not count as idle time.
 
     A group commits records once they are decoded, written to stdout and, on Linux, read from the pipe; `-o :end`
     drains the group. A reader can still fail after reading. To commit only processed records, use --exec: the
@@ -474,9 +475,12 @@ def _plan_fetches(
 def _reading(
     run: Run, source: RecordConsumer | BatchConsumer, selection: Selection
 ) -> Iterator[tuple[Interrupt, Selection]]:
-    """Handle signals during a read, and close its connections afterwards."""
+    """Handle signals during a read, and close its connections afterwards. Fail if it read a stale read replica."""
     from rpk.topic.interrupt import Interrupt
+    from rpk.topic.read_replicas import staleness
 
+    if selection.watch is not None:
+        selection.watch.read_replicas = source.read_replicas
     with Interrupt() as interrupt, closing(source):
         try:
             yield interrupt, replace(selection, cancelled=lambda: bool(interrupt.signal_number))
@@ -487,6 +491,8 @@ def _reading(
                 # Ends the line on which the terminal echoed ^C.
                 print(file=run.out.stderr, flush=True)
         interrupt.end()
+    if (stale := staleness(run, source.read_replicas)) is not None:
+        raise stale
 
 
 def _consume_range(

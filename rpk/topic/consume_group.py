@@ -59,6 +59,8 @@ class GroupSession(ConsumeSession):
         self._has_end_offsets = drain
         self._needs_bounds_check = drain or bool(selection.per_partition)
         self._end_offsets = source.offsets_at(partitions, LATEST) if drain else {}
+        if not drain:
+            source.find_read_replicas(partitions)
         earliest = source.offsets_at(self._end_offsets, EARLIEST)
         self._undrained = {
             key: earliest[key] for key, end in self._end_offsets.items() if earliest[key] < end

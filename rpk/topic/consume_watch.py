@@ -1,4 +1,4 @@
-"""Distinguishes a quiet topic from an outage or a deletion, which librdkafka retries without reporting them."""
+"""Distinguishes a quiet topic from an outage, a deletion or a stale read replica, which librdkafka does not report."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION
-from rpk.client.kafka.model import LATEST
+from rpk.client.kafka.model import LATEST, READ_REPLICA_EPOCH
 from rpk.out.errors import NotFound, RpkError, TransientError
+from rpk.topic.read_replicas import STALE, staleness
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
@@ -31,6 +32,9 @@ class PartitionWatch:
     def __init__(self, run: Run, *, outage_s: float, read_committed: bool) -> None:
         self.outage_s = outage_s
         self.problem: RpkError | None = None
+        self.read_replicas: set[str] = set()
+        """The read replicas among the topics."""
+        self._is_stale = False
         self._run = run
         self._read_committed = read_committed
         self._client: KafkaClient | None = None
@@ -38,7 +42,8 @@ class PartitionWatch:
         self._warned = False
 
     def check(self, partitions: Collection[TopicPartition], silent_s: float) -> None:
-        """Probe if it is time to; raise RpkError for a deleted topic or an outage that has lasted too long.
+        """Probe if it is time to; raise RpkError for a deleted topic, an outage that has lasted too long, or a
+        read replica that will get no more records.
 
         silent_s: the time since the last record.
         """
@@ -47,6 +52,9 @@ class PartitionWatch:
             return
         self.end_offsets(partitions)
         if self.problem is None:
+            stale = self.warn_if_stale()
+            if stale is not None and not stale.retryable and silent_s >= QUIET_INTERVAL_S:
+                raise stale
             return
         failing_s = time.monotonic() - self._failing_since_s
         if min(failing_s, silent_s) >= self.outage_s:
@@ -54,6 +62,16 @@ class PartitionWatch:
         if failing_s >= RETRY_INTERVAL_S and not self._warned:
             self._warned = True
             self._run.out.warning(f"{_reason(self.problem)}; retrying for up to {self.outage_s:g}s")
+
+    def warn_if_stale(self) -> RpkError | None:
+        """Return the error of a stale read replica, and warn when one has become stale."""
+        error = staleness(self._run, self.read_replicas)
+        if error is not None and error.name != STALE:
+            return None  # an outage, which the probes report
+        if error is not None and not self._is_stale:
+            self._run.out.warning(_reason(error))
+        self._is_stale = error is not None
+        return error
 
     def end_offsets(self, partitions: Collection[TopicPartition]) -> dict[TopicPartition, int] | None:
         """Return the end offsets, or None if a partition is unavailable. Raises NotFound for a deleted topic."""
@@ -113,6 +131,11 @@ class PartitionWatch:
             )
         except RpkError as error:
             return dict.fromkeys(partitions, error)
+        self.read_replicas.update(
+            topic
+            for (topic, _), end in ends.items()
+            if not isinstance(end, RpkError) and end.leader_epoch >= READ_REPLICA_EPOCH
+        )
         return {key: end if isinstance(end, RpkError) else end.offset for key, end in ends.items()}
 
 

@@ -139,6 +139,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
     from rpk.topic.copy_transform import on_write_transform
     from rpk.topic.interrupt import Interrupt
     from rpk.topic.produce_limits import topic_configs
+    from rpk.topic.read_replicas import replica_names, staleness
 
     run = current()
     target = run if to_profile is None else with_profile(run, to_profile)
@@ -185,6 +186,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 error = _failure(rows, source, destination)
                 if error is None:
                     destination.release()
+                    error = staleness(run, replica_names([topic]))
             except BaseException as failure:
                 _report_unfinished(run, destination, failure)
                 raise

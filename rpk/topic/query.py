@@ -18,6 +18,7 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.topic.offsets import END, OffsetRange, parse_offset_range
 from rpk.topic.query_result import print_result
 from rpk.topic.query_tables import NEEDS_EXTENSION, TopicTables, quoted
+from rpk.topic.read_replicas import replica_names, staleness
 
 Decode = Callable[[Any], bytes | None]
 
@@ -88,12 +89,13 @@ def command(
         closing(duckdb.connect(f"{directory}/records")) as database,
     ):
         decode = _decoder(run) if use_schema_registry else None
-        tables = TopicTables(
-            run,
-            database,
-            find=lambda name: _topic(run, name),
-            load=lambda topic: _load(run, database, topic, offset_range, decode),
-        )
+        loaded: list[Topic] = []
+
+        def load(topic: Topic) -> None:
+            loaded.append(topic)
+            _load(run, database, topic, offset_range, decode)
+
+        tables = TopicTables(run, database, find=lambda name: _topic(run, name), load=load)
         try:
             tables.execute(sql)
             print_result(run, database)
@@ -104,6 +106,8 @@ def command(
             ) from error
     if FIELD_OF_BYTES.search(sql):
         run.out.notice("value is a byte string and has no fields: use decode(value)->>'$.name'")
+    if (stale := staleness(run, replica_names(loaded))) is not None:
+        raise stale
 
 
 def _hint(cause: str) -> str | None:

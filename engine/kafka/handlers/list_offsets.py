@@ -11,7 +11,14 @@ from typing import TYPE_CHECKING
 from engine.base.tasks import enter_task
 from engine.kafka.dispatch import ColdApi
 from engine.partition.errors import PartitionError
-from engine.partition.timestamps import LATEST, ListedOffset, boundary_offset, is_local_boundary
+from engine.partition.read_replica_log import ReadReplicaLog
+from engine.partition.timestamps import (
+    LATEST,
+    LATEST_TIERED,
+    ListedOffset,
+    boundary_offset,
+    is_local_boundary,
+)
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -69,7 +76,9 @@ async def _search(
     partition: "Partition", index: int, timestamp: int, isolation: int, context: "RequestContext"
 ) -> dict[str, object]:
     """Look up an offset in the partition's records or in object storage."""
-    partitions = context.services.partitions
+    partitions, log = context.services.partitions, partition.log
+    if timestamp == LATEST_TIERED and isinstance(log, ReadReplicaLog) and log.stale_code is not None:
+        return _error(index, log.stale_code)
     try:
         listed = await partitions.list_offset(
             partition,
@@ -109,5 +118,6 @@ API = ColdApi(
     versions=(1, 11),
     handle=handle,
     kips=(79, 98, 207, 320, 405, 734, 1005, 1023),
+    deviations=("a stale read replica returns an error for the latest tiered offset (-5)",),
     starts_inline=True,
 )

@@ -215,7 +215,7 @@ class ArchivedReads:
         run: Callable[[BatchSearch], Awaitable[Found]] | None,
     ) -> ListedOffset:
         location = self._locate_archive(partition)
-        if location is None:
+        if location is None or not location.manifest:  # an empty partition of a read replica has none
             return await partition.list_offset(timestamp, isolation, run=run)
         if timestamp in {LATEST_TIERED, EARLIEST_PENDING_UPLOAD}:
             offset = location.end_offset - (timestamp == LATEST_TIERED)

@@ -31,6 +31,7 @@ from engine.tiered.read.manifest_cache import Manifests
 from engine.tiered.read.reader import ArchiveReader
 from engine.tiered.read.remote_reads import ArchivedReads, ArchiveLocation, BucketReader
 from engine.tiered.read.segment_reader import SegmentReader
+from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.config.cluster_config import ClusterConfig
@@ -172,11 +173,14 @@ class ReadService:
                     await self._sync_partition(partition, log)
                 except TieredError as error:
                     topic, index = partition.topic_partition
+                    is_gone = isinstance(error, _SourceGone)
+                    if is_gone or log.stale_code is None:  # a bucket's error does not bring the source back
+                        log.stale_code = (
+                            ErrorCode.INVALID_TOPIC_EXCEPTION if is_gone else ErrorCode.KAFKA_STORAGE_ERROR
+                        )
                     fix = f"rpk topic delete {topic}; then create it again to follow a new source topic"
                     READ_REPLICA_STALE.report(
-                        topic,
-                        f"partition {index}: {error}",
-                        fix=fix if isinstance(error, _SourceGone) else None,
+                        topic, f"partition {index}: {error}", fix=fix if is_gone else None
                     )
                     self._sync_errors[partition] = str(error)
                 except ControllerError as error:
@@ -188,6 +192,7 @@ class ReadService:
                 except Exception:
                     logger.exception("syncing the read replica %s-%d failed", *partition.topic_partition)
                 else:
+                    log.stale_code = None
                     topic = partition.topic_partition.topic
                     if self._sync_errors.pop(partition, None) is not None and not any(
                         each.topic_partition.topic == topic for each in self._sync_errors

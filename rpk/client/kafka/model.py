@@ -16,6 +16,9 @@ TopicPartition = tuple[str, int]
 EARLIEST = -2
 LATEST = -1
 MAX_TIMESTAMP = -3
+LATEST_TIERED = -5
+READ_REPLICA_EPOCH = 1 << 30
+"""The lowest leader epoch of a read replica in the bundled engine."""
 SHARE = "share"
 """The protocol type of groups whose members share partitions (KIP-932)."""
 

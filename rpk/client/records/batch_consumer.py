@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.errors import broker_error, is_retriable
 from rpk.client.kafka.leaders import find_leaders
-from rpk.client.kafka.model import TopicPartition
+from rpk.client.kafka.model import READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
@@ -95,6 +95,7 @@ class BatchConsumer:
         self._on_error = on_error
         self._next_offsets: dict[TopicPartition, int] = {}
         self._by_broker: dict[int, list[TopicPartition]] | None = None
+        self.read_replicas: set[str] = set()
         self._preferred_replicas: dict[TopicPartition, int] = {}
         """The preferred read replicas that leaders named in this round."""
         self._replicas: set[TopicPartition] = set()
@@ -114,7 +115,11 @@ class BatchConsumer:
         listed = self._client.offsets.list(
             dict.fromkeys(partitions, timestamp_ms), read_committed=self._options.read_committed
         )
-        return {key: result_or_raise(each).offset for key, each in listed.items()}
+        found = {key: result_or_raise(each) for key, each in listed.items()}
+        self.read_replicas.update(
+            key[0] for key, each in found.items() if each.leader_epoch >= READ_REPLICA_EPOCH
+        )
+        return {key: each.offset for key, each in found.items()}
 
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Replace the assignment with these partitions and start offsets."""

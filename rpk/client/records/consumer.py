@@ -12,6 +12,7 @@ from __future__ import annotations
 import operator
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from itertools import compress, count
 from typing import Any, TypeVar
 
@@ -19,7 +20,7 @@ import confluent_kafka
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.errors import RequiredAcls
-from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
+from rpk.client.kafka.model import EARLIEST, LATEST, READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.records.librdkafka import (
     CORRUPT_MESSAGE,
     FETCH_WAIT_MS,
@@ -95,6 +96,8 @@ class RecordConsumer:
         self._topic_partition = confluent_kafka.TopicPartition
         self._exception = confluent_kafka.KafkaException
         self.reached: dict[TopicPartition, int] = {}
+        self.read_replicas: set[str] = set()
+        """The topics whose listed end offsets showed them to be read replicas."""
         self._corruption_errors: dict[TopicPartition, RpkError] = {}
         self._starts: dict[TopicPartition, int] = {}
         self._rebalanced = False
@@ -161,6 +164,12 @@ class RecordConsumer:
             lambda: self._offsets_at(keys, timestamp_ms, deadline), "listing offsets", deadline
         )
 
+    def find_read_replicas(self, partitions: Iterable[TopicPartition]) -> None:
+        """Fill `read_replicas` for a read that lists no offsets. One attempt: outages are left to the read."""
+        firsts = {key[0]: key for key in sorted(partitions, reverse=True)}
+        with suppress(RpkError):
+            self._offsets_at(list(firsts.values()), LATEST, Deadline(_REQUEST_S))
+
     def _retry(self, attempt: Callable[[], T], action: str, deadline: Deadline) -> T:
         return retry(attempt, action, deadline, debug=self._debug, waiting=self._waiting)
 
@@ -187,6 +196,8 @@ class RecordConsumer:
         for item in listed:
             if item.error is not None:
                 raise library_error(item.error, f"cannot list the offsets of {item.topic}/{item.partition}")
+            if (item.leader_epoch or 0) >= READ_REPLICA_EPOCH:
+                self.read_replicas.add(item.topic)
         return {(item.topic, item.partition): item.offset for item in listed}
 
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
