@@ -12,7 +12,7 @@ from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
-from rpk.cluster.health.causes import FAILED_SEED, LEADERLESS, UNRESPONSIVE, fold
+from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
 from rpk.cluster.health.conditions import query_conditions
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
@@ -41,11 +41,6 @@ ADDRESS_TIMEOUT_S = 5.0
 STORAGE_TIMEOUT_S = 20.0
 """Timeout for the brokers' object storage checks."""
 _TUNE = re.compile(r"rpk (redpanda tune [a-z_]+)")
-_UNREACHABLE = re.compile(r"cannot reach broker (\d+) ")
-_CLIENT_SIDE_CAUSES = {
-    re.compile(r"^brokers? .+ (is|are) down$"): (FAILED_SEED, LEADERLESS),
-}
-"""Text of a client-side finding → the kinds of findings that it explains, or states more precisely."""
 CLOCK_SKEW_WARNING_S = 5.0
 """The clock skew above which a warning is reported."""
 CLOCK_SKEW_FATAL_S = 3600.0
@@ -151,23 +146,13 @@ def _kafka_findings(
     # Use the broker with the most complete metadata: an isolated one knows no leaders.
     seed = max(completeness, key=lambda each: completeness[each])
     with clients.kafka(seed) as client:
-        findings = list(map(_linked, client_side.findings(clients, client, admin_host, down)))
+        findings = list(client_side.findings(clients, client, admin_host, down))
     with clients.kafka(seed) as client:
         findings += topic_findings(client, topics)
     advertised = {each._replace(shard_check=None) for each in findings}
     return findings + [
         each for seed in probes.seeds.values() for each in seed.expiring if each not in advertised
     ]
-
-
-def _linked(finding: Finding) -> Finding:
-    """Link a client-side finding to the other findings about the same problem."""
-    if finding.area == "listeners" and (match := _UNREACHABLE.match(finding.finding)):
-        return finding._replace(kinds=(UNRESPONSIVE,), nodes=(int(match[1]),))
-    for pattern, kinds in _CLIENT_SIDE_CAUSES.items():
-        if pattern.search(finding.finding):
-            return finding._replace(explains=kinds)
-    return finding
 
 
 def _admin_findings(clients: Clients, probes: Probes, overview: Json, namer: PartitionNamer) -> list[Finding]:

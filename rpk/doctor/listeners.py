@@ -10,6 +10,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.configs import BROKER
 from rpk.client.kafka.diagnose import advertised_error
 from rpk.client.kafka.single_attempt import SingleAttemptClient
+from rpk.cluster.health.causes import UNRESPONSIVE
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.config.settings import is_on_this_host
 from rpk.doctor.survey import Configs, error_text, named_brokers
@@ -186,6 +187,8 @@ def _unreachable(
             f"{error_text(error)}; it leads {counted(led, 'partition')}",
             f"if broker {node} is stopped or frozen, restart it; if it is up (rpk cluster health), "
             f"set {_SETTING} to an address that this host can reach",
+            kinds=(UNRESPONSIVE,),
+            nodes=(node,),
         )
     if error.retryable and address != bootstrap:
         error = advertised_error(node, address, bootstrap, error)

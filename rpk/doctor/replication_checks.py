@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.cluster.health.causes import FAILED_SEED, LEADERLESS
 from rpk.cluster.health.finding import FATAL, WARNING, Finding
 from rpk.doctor.survey import Configs, integer, named, named_brokers, named_partitions
 from rpk.out.errors import RpkError
@@ -71,7 +72,8 @@ def replication_findings(state: Replication) -> Iterator[Finding]:
     if missing:
         verb, pronoun = ("is", "it") if len(missing) == 1 else ("are", "them")
         fix = f"start {pronoun}; if the process is running, its log shows why it cannot reach the controller"
-        yield _cause(state, absent, missing, "broker", f"{named_brokers(missing)} {verb} down", fix)
+        down = _cause(state, absent, missing, "broker", f"{named_brokers(missing)} {verb} down", fix)
+        yield down._replace(explains=(FAILED_SEED, LEADERLESS))
     failed = [(each, each.error.name) for each in state.directories if each.error]
     for each, error in failed:
         finding = f"log directory {each.directory} of broker {each.broker} is offline ({error})"
