@@ -12,7 +12,10 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
-from tests.support import properties  # noqa: F401  # registers the profiles
+from tests.support import (
+    default_ports,
+    properties,  # noqa: F401  # registers the profiles
+)
 from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
@@ -20,6 +23,7 @@ from tests.support.seeds import FIRST_SEED
 pytest_plugins = ["tests.support.journal", "tests.support.skips"]
 
 settings.load_profile("test")
+default_ports.refuse_connections()
 
 MARK = "PYTEST_SESSION_MARK"
 GRACE_SECONDS = 10.0

@@ -11,6 +11,7 @@ import inspect
 import json
 import os
 import pkgutil
+import runpy
 import signal
 import sys
 import tempfile
@@ -131,4 +132,5 @@ def serve(checkout):
 
 
 if __name__ == "__main__":
+    runpy.run_path(str(Path(__file__).parents[1] / "support/default_ports.py"))["refuse_connections"]()
     serve(Path(sys.argv[1]))

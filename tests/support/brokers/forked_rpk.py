@@ -10,6 +10,7 @@ import importlib
 import io
 import marshal
 import os
+import runpy
 import select
 import signal
 import socket
@@ -151,6 +152,7 @@ def standard_stream(descriptor):
 if __name__ == "__main__":
     for name in PRELOADED:
         importlib.import_module(name)
+    runpy.run_path(str(Path(__file__).parents[1] / "default_ports.py"))["refuse_connections"]()
     gc.freeze()  # a collection in a child would copy every page
     adopt_client(serve(socket.socket(fileno=int(sys.argv[1]))))
     signal.alarm(int(os.environ.pop(TIMEOUT_VARIABLE, TIMEOUT_S)))

@@ -21,6 +21,7 @@ class Rpk:
             for name, value in os.environ.items()
             if not name.startswith(("RPK_", "REDPANDA_", "XDG_"))
         } | {"RPK_BROKERS": brokers, "HOME": str(home), "PYTHONUNBUFFERED": ""}
+        self.environment["RPK_ADMIN_HOSTS"] = "127.0.0.1:1"  # a stalled producer queries the Admin API
         self.brokers = brokers
         self.forked_program = forked_program
 
