@@ -73,6 +73,7 @@ def cluster(request, tmp_path):
 
 
 @pytest.mark.parametrize("cluster", [3], indirect=True)
+@pytest.mark.soak
 def test_damaged_replica_recovers_from_other_replicas(cluster):
     expected = create_and_fill_topic(cluster, "load", len(DAMAGE), 3)
     victim = cluster.brokers[0]

@@ -141,6 +141,7 @@ def run_fuzzer(directory: Path, frames: int, number: int) -> None:
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.soak
 def test_broker_survives_3000_malformed_frames(tmp_path):
     run_fuzzer(tmp_path, 3_000, FIRST_SEED)
 

@@ -189,6 +189,7 @@ def test_broker_partitioned_from_the_controller_still_serves_clients(lan):
     cut.rpk("topic", "describe", "through", *flags)
 
 
+@pytest.mark.soak
 def test_broker_that_formed_its_own_cluster_refuses_to_join_another(lan):
     one, two, _, _ = lan.hosts
     for host in (one, two):

@@ -36,6 +36,7 @@ from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 pytestmark = pytest.mark.timeout(600)
 
 RECORDED = sorted(path.parent.name for path in RELEASES.glob("*/cluster.tar.xz"))
+NEWEST = FORMATS[max(FORMATS)][0]
 
 
 def unpack(release, directory):
@@ -49,7 +50,9 @@ def test_recorded_cluster_is_readable_and_writable_after_an_upgrade(tmp_path, re
     check_upgrade(tmp_path, unpack(release, tmp_path))
 
 
-@pytest.mark.parametrize("release", RECORDED)
+@pytest.mark.parametrize(
+    "release", [each if each == NEWEST else pytest.param(each, marks=pytest.mark.soak) for each in RECORDED]
+)
 def test_a_new_cluster_is_restored_from_a_recorded_bucket(tmp_path, release):
     stored = unpack(release, tmp_path)
     shutil.rmtree(tmp_path / "data")

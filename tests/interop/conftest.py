@@ -46,10 +46,13 @@ def bundled_bootstrap(tmp_path_factory):
 
 
 @pytest.fixture(
-    params=["bundled", pytest.param("apache-kafka", marks=pytest.mark.xdist_group("apache-kafka"))]
+    params=[
+        "bundled",
+        pytest.param("apache-kafka", marks=[pytest.mark.xdist_group("apache-kafka"), pytest.mark.soak]),
+    ]
 )
 def bootstrap(request):
-    """`host:port` of the engine under test."""
+    """`host:port` of the engine under test. Apache Kafka mostly checks the test itself, so it runs in `make soak`."""
     name = "bundled_bootstrap" if request.param == "bundled" else "apache_kafka_bootstrap"
     return request.getfixturevalue(name)
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.interop.scenario import RECORDS, go_files
 
-pytestmark = [pytest.mark.interop, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize("client", ["franz", "sarama"])

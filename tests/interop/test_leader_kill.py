@@ -40,15 +40,15 @@ SLOW_COORDINATOR_FAILOVER_CLIENT = "kafkajs"
 """
 
 CLIENTS = (
-    "kcat",
+    pytest.param("kcat", marks=pytest.mark.soak),
     "confluent-kafka",
     "confluent-kafka+consumer",
     pytest.param("aiokafka", marks=pytest.mark.soak),
-    "kafka-python",
+    pytest.param("kafka-python", marks=pytest.mark.soak),
     pytest.param("kafkajs", marks=pytest.mark.soak),  # 45 s
     "java",
     pytest.param("java+consumer", marks=pytest.mark.soak),
-    "franz-go",
+    pytest.param("franz-go", marks=pytest.mark.soak),
 )
 """The clients under test. The suffix "+consumer" selects the consumer group protocol (KIP-848)."""
 

@@ -97,6 +97,7 @@ def test_producer_is_throttled_to_its_quota(broker):
     assert sum(delays) > 0
 
 
+@pytest.mark.soak
 def test_throttled_consumer_receives_every_record(broker):
     """Throttled fetches return empty responses; the consumer must continue and lose no records."""
     producer = Producer({"bootstrap.servers": broker.bootstrap, "batch.size": RECORD_BYTES, "linger.ms": 0})
@@ -139,6 +140,7 @@ def kafka_configs(broker, *words):
     return run.stdout
 
 
+@pytest.mark.soak
 def test_kafka_configs_sets_and_describes_quotas(broker):
     if reason := apache_kafka.missing():
         pytest.skip(reason)

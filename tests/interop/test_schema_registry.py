@@ -174,6 +174,7 @@ def test_rpk_reads_a_nested_message_that_is_declared_before_a_map(broker, regist
     assert json.loads(shown) == {"deleted": "x"}
 
 
+@pytest.mark.soak
 def test_javascript_client_round_trips_all_three_formats(broker, schemas_js_home, topic):
     run = subprocess.run(
         ["node", str(Path(__file__).with_name("schemas.mjs")), broker.registry_url, topic],

@@ -227,6 +227,7 @@ def test_java_client_works_across_session_expiry(secure, java_client):
 
 
 @pytest.mark.parametrize("client", ["franz", "sarama"])
+@pytest.mark.soak
 def test_go_client_works_across_session_expiry(secure, go_module, client):
     assert (
         run(secure, "go", "run", *go_files(f"secure_{client}.go", "secure_common.go"), cwd=go_module)
@@ -234,6 +235,7 @@ def test_go_client_works_across_session_expiry(secure, go_module, client):
     )
 
 
+@pytest.mark.soak
 def test_kafkajs_works_across_session_expiry(secure, kafkajs_home):
     environment = {**os.environ, "KAFKAJS_HOME": str(kafkajs_home), "KAFKAJS_NO_PARTITIONER_WARNING": "1"}
     program = Path(__file__).with_name("secure_kafkajs.mjs")

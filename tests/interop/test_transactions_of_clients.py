@@ -37,6 +37,7 @@ def test_java_client_commits_aborts_and_is_fenced(bootstrap, created_topic, java
     assert epoch(bootstrap, created_topic) > 3
 
 
+@pytest.mark.soak
 def test_franz_go_commits_and_aborts(bootstrap, created_topic, go_module):
     lines = output("go", "run", *go_files("transactions.go"), bootstrap, created_topic, cwd=go_module)
     assert lines[-1] == f"read {KEPT}"

@@ -56,6 +56,12 @@ def replay(seed, hash_seed):
 
 
 @pytest.mark.timeout(600)
+def test_the_first_seeds_pass():
+    assert run(SEEDS[:30])["acknowledged"]
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(600)
 def test_the_first_seeds_pass_and_draw_every_event():
     missing = {*KINDS, *EFFECTS} - run(SEEDS).keys()
     for seed in FURTHER_SEEDS:

@@ -194,6 +194,7 @@ def test_fields_of_values_are_columns(broker, bucket):
     }
 
 
+@pytest.mark.soak
 def test_documented_commands_query_the_table(tmp_path, broker, bucket):
     page = DOCS.read_text().replace("/tmp/bucket", str(bucket))
     blocks = re.findall(r"```(sh|python)\n(.*?)```", page, re.DOTALL)

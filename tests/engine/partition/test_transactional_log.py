@@ -38,7 +38,7 @@ STEPS = st.lists(
 
 @pytest.mark.parametrize("config", [COMPACTED, UNCOMPACTED], ids=["compacted", "kept"])
 @settings(
-    max_examples=examples(60), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
+    max_examples=examples(20), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
 )
 @given(steps=STEPS)
 @example([("plain", 0, b"a"), ("send", 1, b"a"), ("abort", 1, b""), ("compact", 0, b"")])

@@ -171,6 +171,7 @@ def test_another_cluster_recovers_a_topic_from_the_bucket(broker, admin, bucket,
         ].result(60)
 
 
+@pytest.mark.soak
 def test_previous_owner_stops_uploading_until_the_topic_is_returned(broker, admin, bucket, other):
     tiered(broker, admin, bucket, "o", lambda: produce(broker, "o", range(1000)))
     other_admin = AdminClient({"bootstrap.servers": other.bootstrap})

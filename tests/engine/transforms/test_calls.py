@@ -123,7 +123,7 @@ export default async (record) => {{
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ("while (true) ;", Problem.TIME),
+        pytest.param("while (true) ;", Problem.TIME, marks=pytest.mark.soak),
         ("const all = []; while (true) all.push('x'.repeat(1e6) + all.length)", Problem.MEMORY),
         ("throw new Error('mine')", Problem.ERROR),
     ],

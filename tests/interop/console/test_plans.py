@@ -2,12 +2,13 @@
 
 import json
 
+import pytest
 from playwright.sync_api import expect
 
 from tests.support.clients.console_browser import BIG, MARKS
 from tests.support.data.sample_records import create_topic, produce
 
-pytestmark = MARKS
+pytestmark = [*MARKS, pytest.mark.soak]
 
 
 def test_an_edit_keeps_its_draft_and_shows_its_diff(screen, site):

@@ -3,12 +3,13 @@
 import json
 import struct
 
+import pytest
 from playwright.sync_api import expect
 
 from tests.support.clients.console_browser import BIG, MARKS
 from tests.support.data.sample_records import create_topic, produce
 
-pytestmark = MARKS
+pytestmark = [*MARKS, pytest.mark.soak]
 START_MS = 1_700_000_000_000
 
 

@@ -4,12 +4,13 @@ import json
 import os
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from tests.support.clients.console_browser import BIG, MARKS, MARKUP
 from tests.support.data.sample_records import create_topic, produce
 
-pytestmark = MARKS
+pytestmark = [*MARKS, pytest.mark.soak]
 
 
 def test_schemas_are_compared_and_checked(screen):

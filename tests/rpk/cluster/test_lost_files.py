@@ -65,6 +65,7 @@ def test_an_emptied_follower_is_refilled_while_its_leader_stays(cluster):
     cluster.wait(lambda: len(sizes(cluster, "again")) == 1, "the copies differ")
 
 
+@pytest.mark.soak
 def test_an_older_copy_of_a_disk_is_recognised(cluster, tmp_path):
     cluster.rpk("topic", "create", "copied", "-p", "3", "-r", "3")
     produce(cluster, "copied", range(500))

@@ -90,6 +90,7 @@ def test_invalid_config_and_untuned_host_are_reported(invoke, tmp_path):
 
 
 @pytest.mark.timeout(240)
+@pytest.mark.soak
 def test_fix_restarts_a_dead_majority(tmp_path):
     cluster = LocalCluster(tmp_path)
     try:

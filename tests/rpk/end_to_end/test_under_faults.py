@@ -157,6 +157,7 @@ def test_producer_fails_over_from_an_unreachable_leader(cluster, fault):
     assert produce.returncode == 0
 
 
+@pytest.mark.soak
 def test_read_only_commands_report_the_other_brokers_while_the_first_is_frozen(cluster):
     cluster.rpk("topic", "create", "replicated", "-p", "3", "-r", "3")
     cluster.rpk("topic", "create", "single", "-p", "3", "-r", "1")

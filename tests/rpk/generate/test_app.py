@@ -108,6 +108,7 @@ def test_java_app_produces_and_consumes(secure, tmp_path, java_class_path):  # n
 
 @pytest.mark.interop
 @pytest.mark.timeout(600)
+@pytest.mark.soak
 def test_go_app_produces_and_consumes(secure, tmp_path, go_module):  # noqa: F811
     project = tmp_path / "go"
     secure.rpk("generate", "app", "-o", str(project))

@@ -19,7 +19,12 @@ from tests.support.kubernetes.certificates import create_rotation_secrets
 from tests.support.kubernetes.control_plane import CHART, NAMESPACE
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.interop, pytest.mark.xdist_group("kubernetes"), pytest.mark.timeout(600)]
+pytestmark = [
+    pytest.mark.interop,
+    pytest.mark.soak,
+    pytest.mark.xdist_group("kubernetes"),
+    pytest.mark.timeout(600),
+]
 POLICIES = "/apis/admissionregistration.k8s.io/v1"
 NUMBERS = itertools.count()
 

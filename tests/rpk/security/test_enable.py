@@ -147,7 +147,7 @@ def test_disable_works_from_the_original_profile(cluster):
 
 
 @pytest.mark.parametrize(
-    "step", [3, 4, 9, 10, *(pytest.param(step, marks=pytest.mark.soak) for step in (2, 7, 8, 11))]
+    "step", [3, 10, *(pytest.param(step, marks=pytest.mark.soak) for step in (2, 4, 7, 8, 9, 11))]
 )
 def test_killed_enable_can_be_resumed_or_rolled_back(cluster, step):
     process = subprocess.Popen(

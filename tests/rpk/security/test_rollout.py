@@ -257,7 +257,10 @@ def certificate_of(invoke, *flags):
     return as_json(invoke, "security", "status", *flags)["brokers"][0]["certificate"]["sha256"]
 
 
-@pytest.mark.parametrize("journal", ["missing", "stale password", "stale CA"])
+@pytest.mark.parametrize(
+    "journal",
+    ["missing", *(pytest.param(each, marks=pytest.mark.soak) for each in ("stale password", "stale CA"))],
+)
 def test_another_superuser_rotates_and_disables(broker, invoke, home, tmp_path, journal):
     as_json(invoke, "security", "enable")
     shared = tmp_path / "carol.yaml"

@@ -155,6 +155,7 @@ def test_a_failed_item_is_reported_and_a_second_run_restores_it(broker, bucket):
     assert clients.committed("share") == {("orders", 0): 12}, "restored items are not restored again"
 
 
+@pytest.mark.soak
 def test_a_missing_segment_fails_its_topic_until_the_records_are_trimmed(broker, bucket):
     clients, manifest = Clients(broker), bucket.manifest("orders")
     last = manifest.segments[-1]
