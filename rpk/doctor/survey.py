@@ -104,13 +104,12 @@ def error_text(error: RpkError) -> str:
 
 
 def capped(findings: Sequence[Finding], noun: str) -> Iterator[Finding]:
-    """Yield the first FINDINGS_MAX findings, and one that counts the rest."""
+    """Yield the first FINDINGS_MAX findings, and one that counts the rest and keeps their fixes."""
     yield from findings[:FINDINGS_MAX]
     if rest := findings[FINDINGS_MAX:]:
-        summary = f"{len(rest)} more {noun}"
-        yield Finding(
-            rest[0].area, rest[0].severity, summary, f"the next one: {rest[0].finding}", rest[0].fix
-        )
+        first, count = rest[0], f"{len(rest)} more {noun}"
+        summary = Finding(first.area, first.severity, count, f"the next one: {first.finding}", first.fix)
+        yield summary.with_fixes_of(rest)
 
 
 def named(names: Iterable[object]) -> str:

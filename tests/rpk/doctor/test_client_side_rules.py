@@ -186,6 +186,14 @@ def test_many_groups_with_one_problem_are_counted():
     ]
 
 
+def test_counted_groups_keep_their_fixes():
+    groups = [replace(history(sample(500)), name=f"g{index}") for index in range(8)]
+    *_, summary = group_findings(groups)
+    assert [summary.fix, *summary.other_fixes] == [
+        one.fix for each in groups[5:] for one in group_findings([each])
+    ]
+
+
 def transactions(age_s, idle_s, partitions=(KEY,), *, is_complete=True):
     owner = Transaction("pay day", 0, 7, 0, "Ongoing", (5000 - age_s) * 1000, 900_000, partitions)
     blocker = OpenTransaction(KEY, PartitionProducer(0, 7, 0, 0, (5000 - idle_s) * 1000, 0, 3), owner)
