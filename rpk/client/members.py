@@ -14,13 +14,16 @@ from rpk.out.errors import (
     TransientError,
     results_or_raise,
 )
+from rpk.out.fix import setting_fix
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from rpk.client.admin import AdminClient, Json
 
-ADDRESSES_HINT = "list every broker's Admin API in -X admin.hosts=HOST:PORT,…; save it with rpk profile set"
+ADDRESSES_HINT = setting_fix(
+    "list every broker's Admin API in {}; save it with rpk profile set", "admin.hosts=HOST:PORT,…"
+)
 
 V = TypeVar("V")
 
@@ -99,7 +102,7 @@ def incomplete_error(message: str, errors: Mapping[int, RpkError]) -> RpkError:
     return OperationFailed(
         message,
         cause="; ".join(name_broker(node, error.message) for node, error in errors.items()),
-        hint=next((error.hint for error in errors.values() if error.hint), None),
+        hint=next((error.fix for error in errors.values() if error.fix), None),
     )
 
 

@@ -27,6 +27,7 @@ from rpk.config.run import Run
 from rpk.config.settings import Settings, is_on_this_host
 from rpk.config.tls_profile import tls_hint
 from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError, TransientError
+from rpk.out.fix import setting_fix
 from rpk.out.output import NOT_SHOWN
 
 CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
@@ -403,18 +404,21 @@ def _no_response_error(failure: NoResponse, address: str) -> RpkError:
             f"TLS is enabled, but {address} uses plaintext HTTP",
             hint="remove https:// from the address"
             if address.startswith("https://")
-            else "-X registry.tls.enabled=false",
+            else setting_fix("{}", "registry.tls.enabled=false"),
             name="TLS_TO_PLAINTEXT",
         )
     if isinstance(error, ConnectionRefusedError):
         here = is_on_this_host(address)
-        hint = "set another address with -X registry.hosts=HOST:8081"
+        hint = "set another address with {}"
         if here:
             hint = f"start a local cluster with rpk container start, or {hint}"
         return TransientError(
             f"no Schema Registry at {address}: nothing is listening on that port",
             cause="connection refused",
-            hint=f"{hint}; a broker serves the Schema Registry only if its redpanda.yaml has a schema_registry section",
+            hint=setting_fix(
+                f"{hint}; a broker serves the Schema Registry only if its redpanda.yaml has a schema_registry section",
+                "registry.hosts=HOST:8081",
+            ),
             name="CONNECTION_REFUSED",
         )
     if isinstance(error, socket.gaierror | LookupTimedOut):
@@ -443,7 +447,7 @@ def _no_response_error(failure: NoResponse, address: str) -> RpkError:
         cause=str(error) or "the server closed the connection",
         hint=None
         if failure.target.https
-        else "if the registry requires TLS, set -X registry.tls.enabled=true",
+        else setting_fix("if the registry requires TLS, set {}", "registry.tls.enabled=true"),
         name="CONNECTION_CLOSED",
     )
 
@@ -470,11 +474,12 @@ def _status_error(action: str, address: str, http_response: Response, decoded: J
         )
     name, hint = NAMES.get(code, f"HTTP_{status}"), HINTS.get(code)
     if status == 401:
-        hint = "set RPK_PASS=PASSWORD and -X user=NAME, or save them with rpk profile set user=NAME --password-file FILE"
-        hint += "; registry.user and RPK_REGISTRY_PASS set separate credentials for the registry"
-        return AuthError(
-            f"authentication failed at {address}", cause=message, hint=hint, name=name, code=code
+        fix = setting_fix(
+            "set RPK_PASS=PASSWORD and {}, or save them with rpk profile set user=NAME --password-file FILE; "
+            "registry.user and RPK_REGISTRY_PASS set separate credentials for the registry",
+            "user=NAME",
         )
+        return AuthError(f"authentication failed at {address}", cause=message, hint=fix, name=name, code=code)
     if status == 403:
         hint = f"grant access with rpk security acl create --allow-principal USER --operation OPERATION {_acl_flag(message)}"
         return AuthError(message, hint=hint, name=name, code=code)
@@ -505,6 +510,6 @@ def _not_a_registry_error(address: str, text: bytes) -> RpkError:
     return ConfigError(
         f"{address} is not a Schema Registry",
         cause=f"the server sent {text[:60].decode('utf-8', 'replace')!r}",
-        hint="set the Schema Registry address with -X registry.hosts=HOST:8081",
+        hint=setting_fix("set the Schema Registry address with {}", "registry.hosts=HOST:8081"),
         name="NOT_A_REGISTRY",
     )

@@ -13,6 +13,7 @@ from rpk.config.endpoints import Endpoint, host_port, parse_endpoint, parse_host
 from rpk.config.keys import BY_NAME, KEYS
 from rpk.config.token import user_of
 from rpk.out.errors import ConfigError, UsageError
+from rpk.out.fix import setting_fix
 
 KAFKA_PORT = 9092
 ADMIN_PORT = 9644
@@ -143,7 +144,9 @@ class Settings:
             if mechanism:
                 raise ConfigError(
                     f"sasl.mechanism is {mechanism} but no user is set",
-                    hint="set the user too: -X user=NAME, RPK_USER, or the profile's kafka_api.sasl.user",
+                    hint=setting_fix(
+                        "set the user too: {}, RPK_USER, or the profile's kafka_api.sasl.user", "user=NAME"
+                    ),
                 )
             return None
         mechanism = mechanism or MECHANISMS[0]
@@ -215,7 +218,7 @@ class Settings:
             raise ConfigError(
                 "registry.pass is set but registry.user is not",
                 cause=f"set by {self.values['registry.pass'].source}",
-                hint="set the user too: -X registry.user=NAME, or RPK_REGISTRY_USER",
+                hint=setting_fix("set the user too: {}, or RPK_REGISTRY_USER", "registry.user=NAME"),
             )
         return self.admin_login
 
@@ -286,7 +289,7 @@ class Settings:
         if self.flag("globals.no_default_cluster"):
             raise ConfigError(
                 f"no {noun} is set and globals.no_default_cluster forbids localhost",
-                hint=f"select a profile (rpk profile use NAME) or add -X {key}=HOST:PORT",
+                hint=setting_fix("select a profile (rpk profile use NAME) or add {}", f"{key}=HOST:PORT"),
             )
 
 

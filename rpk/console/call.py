@@ -11,6 +11,7 @@ import msgspec
 
 from rpk.config.run import Run
 from rpk.out.errors import AuthError, RpkError
+from rpk.out.fix import Fix
 from rpk.out.wording import plural
 
 POLL_S = 4.0
@@ -96,9 +97,21 @@ class Plan:
     """Text that the user must type to confirm a change that destroys data."""
 
 
+def advice(fix: str | Fix) -> str:
+    """Word a fix for a browser, where settings come from a profile and no flag can be passed."""
+    if isinstance(fix, Fix) and fix.property:
+        return f"{fix.worded('')} (settings are in the console's profile)"
+    return str(fix)
+
+
 def error_json(error: RpkError) -> Mapping[str, str | None]:
     """Convert an error to the JSON form that the page displays."""
-    return {"name": error.name, "message": error.message, "cause": error.cause, "hint": error.hint}
+    return {
+        "name": error.name,
+        "message": error.message,
+        "cause": error.cause,
+        "hint": advice(error.fix) or None,
+    }
 
 
 def as_json_string(number: int | None) -> str | None:

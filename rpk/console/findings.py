@@ -7,7 +7,7 @@ from typing import TypedDict
 
 from rpk.cluster.health.cluster_checks import NAMED_MAX
 from rpk.cluster.health.finding import Finding
-from rpk.out.fix import Fix
+from rpk.console.call import advice
 from rpk.out.wording import plural
 
 PARTITIONS_MAX = 3
@@ -33,17 +33,10 @@ def finding_row(finding: Finding) -> FindingRow:
         "severity": finding.severity,
         "finding": finding.finding,
         "evidence": finding.evidence,
-        "fix": _advice(finding.fix),
+        "fix": advice(finding.fix),
         "effects": list(finding.effects),
-        "other_fixes": list(map(_advice, finding.other_fixes)),
+        "other_fixes": list(map(advice, finding.other_fixes)),
     }
-
-
-def _advice(fix: str | Fix) -> str:
-    """Word a fix for a browser, where settings come from a profile and no flag can be passed."""
-    if isinstance(fix, Fix) and fix.property:
-        return f"{fix.worded('')} (settings are in the console's profile)"
-    return str(fix)
 
 
 def name_topics(names: Sequence[str], count: int) -> str:

@@ -60,7 +60,7 @@ def registry_findings(results: Mapping[str, RpkError | None], absent: int) -> It
             error_text(first),
             "correct registry.hosts, or add a schema_registry section to the broker's redpanda.yaml and restart it"
             if first.name == "CONNECTION_REFUSED"
-            else first.hint or "",
+            else first.fix,
         )
 
 

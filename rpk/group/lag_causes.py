@@ -135,7 +135,8 @@ class _Rules:
         if not any(each.members for each in group.samples) and not group.advanced:
             evidence += f"; no offset advanced in {self._period}"
             fix += (
-                "; if they assign their own partitions, as Flink does, set --for above their commit interval"
+                "; if they assign their own partitions, as Flink does, sample for longer than their commit interval: "
+                f"rpk group why {quote(group.name)} --for 60s"
             )
         return Cause(Kind.NO_MEMBERS, f"{self._subject} has no members", evidence, fix)
 

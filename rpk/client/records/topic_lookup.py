@@ -23,6 +23,7 @@ from rpk.config.address_sources import KAFKA
 from rpk.config.run import Run
 from rpk.config.settings import split_address
 from rpk.out.errors import ConfigError
+from rpk.out.fix import setting_fix
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
@@ -94,7 +95,9 @@ class TopicLookup:
         raise ConfigError(
             f"the certificate of {address} is not trusted for producing and consuming",
             cause=self._certificate_error,
-            hint="set -X tls.ca=FILE to the CA that signed the certificate, not to the certificate itself",
+            hint=setting_fix(
+                "set {} to the CA that signed the certificate, not to the certificate itself", "tls.ca=FILE"
+            ),
             name="CERTIFICATE_NOT_TRUSTED",
         )
 

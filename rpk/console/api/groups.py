@@ -22,6 +22,7 @@ from rpk.console.call import (
     Params,
     Plan,
     Step,
+    advice,
     as_json_string,
     pluralize,
 )
@@ -159,7 +160,12 @@ def names(call: Call, _params: Params) -> GroupList:
     return {
         "groups": [{"name": each.name, "state": each.state, "type": each.type} for each in listings],
         "problems": [
-            {"name": each.name, "message": each.message, "cause": each.cause, "hint": each.hint}
+            {
+                "name": each.name,
+                "message": each.message,
+                "cause": each.cause,
+                "hint": advice(each.fix) or None,
+            }
             for each in errors
         ],
     }

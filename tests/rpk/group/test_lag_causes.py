@@ -148,3 +148,9 @@ def test_slow_group_is_told_if_it_commits_after_every_record(commits, changes, i
         group.samples[at].committed["t", 0] = at
     (cause,) = causes(group)
     assert (cause.cause, "commit once per poll" in cause.fix) == ("too_slow", is_named)
+
+
+def test_advice_to_sample_longer_is_a_whole_command():
+    """The console shows it too, and has no --for."""
+    (cause,) = causes(measurement([(5, 9)], [(5, 9)], **NO_MEMBERS))
+    assert "rpk group why g --for " in cause.fix
