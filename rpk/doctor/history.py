@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from rpk.client import admin
 from rpk.client.hosts import Hosts
+from rpk.client.records import probe
 from rpk.doctor.survey import not_checked
 from rpk.out.errors import NotFound, RpkError
 from rpk.out.tables import Text
@@ -42,8 +43,8 @@ def read_history(run: Run, seconds: float) -> tuple[list[Json], list[Finding]]:
     gaps = []
     if nodes := response["unchecked_nodes"]:
         gaps.append(f"{hosts.subject(nodes)} down or without a history")
-    if hidden := response["hidden_count"]:
-        gaps.append(f"{hidden} concern resources that this user may not describe")
+    if response["hidden_count"]:  # counts each broker's copy, of any age
+        gaps.append("some entries, possibly older ones, concern resources that this user may not describe")
     first_ms = (time.time() - seconds) * 1000
     recent = [each for each in merge(response["conditions"], hosts) if each["until_ms"] >= first_ms]
     return recent, [not_checked("cluster", _CHECK, gap) for gap in gaps]
@@ -55,6 +56,8 @@ def merge(rows: Iterable[Json], hosts: Hosts) -> list[Json]:
     latest: dict[object, tuple[list[Json], int]] = {}
     for row in sorted(rows, key=lambda row: row["since_ms"]):
         event = row.get("event")
+        if row["kind"] == "topic_deleted" and row["subject"].startswith(probe.PREFIX):
+            continue  # every rpk container start deletes one
         offset = event["offset"] if event else -1
         key = (row["kind"], row["subject"], offset) if event else row["summary"]
         group, until_ms = latest.get(key, ([], 0))

@@ -1,14 +1,17 @@
 """`rpk doctor --since` lists outages, changes and deletions once, and explains a loss by an earlier limit."""
 
 import json
+from contextlib import nullcontext
+from unittest.mock import MagicMock
 
 import msgspec
 import pytest
 
 from engine.rpc.messages import ConditionPeriod
 from rpk.client.hosts import Host, Hosts
+from rpk.client.records.probe import PREFIX
 from rpk.cluster.health.finding import Finding, Loss
-from rpk.doctor.history import explain_losses, merge
+from rpk.doctor.history import explain_losses, merge, read_history
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import wait_until
@@ -44,6 +47,23 @@ def test_a_change_is_listed_once_although_a_broker_applied_it_late():
         (10_000, [0, 1]),
         (10_000, [0]),
     ]
+
+
+def test_the_probe_topic_of_a_local_start_is_not_listed():
+    rows = [row(0, "topic_deleted", 10, 10, name, offset=7) for name in (f"{PREFIX}1.2", "orders")]
+    assert [each["subject"] for each in merge(rows, Hosts())] == ["orders"]
+
+
+def test_hidden_entries_are_not_counted_once_for_each_broker(monkeypatch):
+    client = MagicMock()
+    client.cluster.condition_history.return_value = {
+        "conditions": [],
+        "unchecked_nodes": [],
+        "hidden_count": 3,
+    }
+    monkeypatch.setattr("rpk.client.admin.connect", lambda _: nullcontext(client))
+    _, (gap,) = read_history(None, 60)
+    assert gap.evidence.startswith("some entries")
 
 
 def test_the_shards_of_a_host_are_one_entry_for_each_outage():
