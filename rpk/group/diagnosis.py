@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, NamedTuple
 from rpk.client.kafka.open_transactions import find_open
 from rpk.group import lag_causes
 from rpk.group.history import GroupHistory, Throttling
-from rpk.group.lag_causes import Kind
+from rpk.group.lag_causes import Kind, named
 from rpk.group.sampler import Sampler, description_error, discount_markers, restarting_groups
 from rpk.out.errors import RpkError
+from rpk.out.wording import counted
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.groups import GroupDescription, Member
@@ -104,11 +105,27 @@ def healthy_summary(group: GroupHistory) -> str:
         text = f"The group is keeping up: {written:.0f} records written and {read:.0f} committed per second."
         if group.self_assigned:
             text += " Its consumers assign their own partitions and commit without joining."
-        return text
-    text = "There is no lag."
-    if group.empty_until:
-        text += " The lag shown by rpk group describe consists of transaction markers and aborted records."
-    return text
+    else:
+        text = "There is no lag."
+        if group.empty_until:
+            text += (
+                " The lag shown by rpk group describe consists of transaction markers and aborted records."
+            )
+        if not group.last.committed:
+            text += " The group has no committed offsets."
+    return " ".join([text, *_outside_log(group)])
+
+
+def _outside_log(group: GroupHistory) -> Iterator[str]:
+    """Describe the committed offsets that are outside the log, which the lag does not show."""
+    outside, bounds = group.outside_log, group.before
+    if deleted := {key: bounds[key].start - at for key, at in outside.items() if at < bounds[key].start}:
+        yield (
+            f"Records were deleted before the group consumed them ({counted(sum(deleted.values()), 'offset')} in "
+            f"{named(deleted)}); rpk doctor --since 24h names the cause."
+        )
+    if ahead := outside.keys() - deleted.keys():
+        yield f"The group has committed offsets beyond the end of {named(ahead)}; rpk doctor shows the fix."
 
 
 def describe(client: KafkaClient, name: str) -> GroupDescription:

@@ -105,7 +105,7 @@ class _Rules:
         return Cause(
             Kind.HELD_OFFSETS,
             f"{self._subject} cannot fetch its offsets while {holder} holds them",
-            f"UNSTABLE_OFFSET_COMMIT for at least {self._period} in {_named(held)}; "
+            f"UNSTABLE_OFFSET_COMMIT for at least {self._period} in {named(held)}; "
             "consumers that start or take over these partitions wait until the transaction ends",
             f"reuse the transactional.id across restarts, which ends such a transaction; {abort}",
         )
@@ -201,7 +201,7 @@ class _Rules:
             )
         commits = self._commit_per_record()
         if (keys := trends[Trend.SKEWED] or trends[Trend.SLOW]) and not is_throttled:
-            where = f" in {_named(keys)}, which receives most records" if trends[Trend.SKEWED] else ""
+            where = f" in {named(keys)}, which receives most records" if trends[Trend.SKEWED] else ""
             yield Cause(
                 Kind.TOO_SLOW,
                 f"{self._subject} is falling behind{where}"
@@ -272,7 +272,7 @@ class _Rules:
         if keys := self._group.unassigned:
             yield Cause(
                 Kind.UNASSIGNED,
-                f"no member of {self._subject} is assigned {_named(keys)}",
+                f"no member of {self._subject} is assigned {named(keys)}",
                 f"{self._pending(keys)}, although the group is stable and subscribes to the topic",
                 "restart the consumers, or wait until they refresh their metadata (metadata.max.age.ms or "
                 "topic.metadata.refresh.interval.ms, 5 minutes by default); with auto.offset.reset=latest they skip the "
@@ -280,13 +280,14 @@ class _Rules:
             )
 
     def _pending(self, keys: Collection[TopicPartition]) -> str:
-        return f"{counted(sum(map(self._group.lag_in, keys)), 'record')} pending in {_named(keys)}"
+        return f"{counted(sum(map(self._group.lag_in, keys)), 'record')} pending in {named(keys)}"
 
     def _next_record(self, key: TopicPartition) -> str:
         return f"rpk topic consume {key[0]} -p {key[1]} -o {self._group.position(key)} -n 1 shows the next record"
 
 
-def _named(keys: Iterable[TopicPartition]) -> str:
+def named(keys: Iterable[TopicPartition]) -> str:
+    """Name the first few partitions."""
     return listed(map(position, sorted(keys)), NAMED_MAX)
 
 

@@ -8,7 +8,7 @@ import pytest
 from rpk.client.kafka.groups import Member
 from rpk.client.kafka.open_transactions import OpenTransaction
 from rpk.client.kafka.transactions import PartitionProducer, Transaction
-from rpk.group.diagnosis import FATAL, WARNING, causes
+from rpk.group.diagnosis import FATAL, WARNING, causes, healthy_summary
 from rpk.group.history import Bounds, GroupHistory, GroupSample, Throttling
 
 BLOCKER = OpenTransaction(
@@ -154,3 +154,21 @@ def test_advice_to_sample_longer_is_a_whole_command():
     """The console shows it too, and has no --for."""
     (cause,) = causes(measurement([(5, 9)], [(5, 9)], **NO_MEMBERS))
     assert "rpk group why g --for " in cause.fix
+
+
+@pytest.mark.parametrize(
+    ("committed", "bounds", "expected"),
+    [
+        (10, Bounds(100, 100, 100), "deleted before the group consumed them (90 offsets in t/0)"),
+        (40, Bounds(0, 5, 5), "beyond the end of t/0"),
+        (None, Bounds(0, 0, 0), "no committed offsets"),
+    ],
+)
+def test_no_lag_is_qualified_if_the_group_has_not_read_the_records(committed, bounds, expected):
+    group = measurement([(committed, 0)], [(committed, 0)], **NO_MEMBERS)
+    group.before = group.after = {("t", 0): bounds}
+    assert expected in healthy_summary(group)
+
+
+def test_no_lag_is_not_qualified_for_a_group_that_has_read_everything():
+    assert healthy_summary(measurement([(5, 5)], [(5, 5)])) == "There is no lag."
