@@ -133,6 +133,7 @@ def build_project(directory, environment=None, *flags):
     [pytest.param({}, "v", marks=pytest.mark.soak), ({"transform.go": GO_REGISTRY}, '{"type":"string"}' * 2)],
     ids=["template", "registry"],
 )
+@pytest.mark.soak
 def test_go_with_the_sdk(tmp_path, replaced, expected):
     write_project(tmp_path, "go", replaced)
     module = build_project(tmp_path)
@@ -145,6 +146,7 @@ def test_go_with_the_sdk(tmp_path, replaced, expected):
 
 
 @needs_go
+@pytest.mark.soak
 def test_go_without_the_sdk(tmp_path):
     """Cover the runtime, memory use and imports of a module from the standard Go compiler."""
     (tmp_path / "go.mod").write_text("module transform\n\ngo 1.21\n")
