@@ -160,8 +160,20 @@ class RecordConsumer:
         if not keys:
             return {}
         deadline = Deadline(self._timeout_s)
+
+        def refresh_leaders(_tries: int) -> None:
+            # librdkafka caches that a partition has no leader, for longer than the default timeout.
+            names = {topic for topic, _ in keys}
+            with suppress(self._exception):  # the next attempt reports the cause
+                self._consumer.list_topics(
+                    names.pop() if len(names) == 1 else None, timeout=deadline.remaining_s(_REQUEST_S)
+                )
+
         return self._retry(
-            lambda: self._offsets_at(keys, timestamp_ms, deadline), "listing offsets", deadline
+            lambda: self._offsets_at(keys, timestamp_ms, deadline),
+            "listing offsets",
+            deadline,
+            refresh_leaders,
         )
 
     def find_read_replicas(self, partitions: Iterable[TopicPartition]) -> None:
@@ -170,8 +182,14 @@ class RecordConsumer:
         with suppress(RpkError):
             self._offsets_at(list(firsts.values()), LATEST, Deadline(_REQUEST_S))
 
-    def _retry(self, attempt: Callable[[], T], action: str, deadline: Deadline) -> T:
-        return retry(attempt, action, deadline, debug=self._debug, waiting=self._waiting)
+    def _retry(
+        self,
+        attempt: Callable[[], T],
+        action: str,
+        deadline: Deadline,
+        between: Callable[[int], None] = lambda _: None,
+    ) -> T:
+        return retry(attempt, action, deadline, between=between, debug=self._debug, waiting=self._waiting)
 
     def _offsets_at(
         self, partitions: list[TopicPartition], timestamp_ms: int, deadline: Deadline

@@ -1,0 +1,37 @@
+"""A read that starts while one partition has no leader."""
+
+from confluent_kafka.admin import AdminClient
+
+from rpk.client.records.consumer import RecordConsumer
+from rpk.out.errors import RpkError
+from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.waiting import wait_until
+
+
+def test_consume_continues_once_the_leader_is_back(invoke, tmp_path, monkeypatch):
+    with ClusterProcesses(tmp_path / "cluster") as cluster:
+        monkeypatch.setenv("RPK_BROKERS", cluster.brokers[0].bootstrap)
+        assert invoke("topic", "create", "t", "-p", "3", "-r", "1").status == 0
+        assert invoke("topic", "produce", "t", "-f", r"%p %v\n", stdin="0 a\n1 a\n2 a\n").status == 0
+        broker, list_offsets, failures = cluster.brokers[2], RecordConsumer._offsets_at, []
+
+        def restart_after_failure(*arguments):
+            try:
+                return list_offsets(*arguments)
+            except RpkError as error:
+                failures.append(error.name)
+                if len(failures) == 1:
+                    broker.start()
+                    wait_until(lambda: all(each.leader >= 0 for each in partitions()))
+                raise
+
+        def partitions():
+            return admin.list_topics("t", 30).topics["t"].partitions.values()
+
+        admin = AdminClient({"bootstrap.servers": cluster.brokers[0].bootstrap, "log_level": 0})
+        broker.stop()
+        wait_until(lambda: any(each.leader < 0 for each in partitions()))
+        monkeypatch.setattr(RecordConsumer, "_offsets_at", restart_after_failure)
+        result = invoke("topic", "consume", "t", "-o", ":end", "-f", "%v", "--timeout", "60s")
+    assert (result.status, result.stdout) == (0, "aaa"), result.stderr
+    assert 0 < failures.count("LEADER_NOT_AVAILABLE") < 10, "retries must not use cached metadata"
