@@ -260,6 +260,9 @@ class FlakyConsumer:
             partition.offset = 7
         return partitions
 
+    def list_topics(self, topic, timeout):
+        pass
+
     def commit(self, offsets, asynchronous):
         self._raise_next_error()
         self.committed += offsets

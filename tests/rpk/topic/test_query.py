@@ -118,7 +118,7 @@ def loaded(monkeypatch, tmp_path):
     def topic(_run, name):
         if name not in names:
             raise NotFound(f"topic {name} does not exist")
-        return SimpleNamespace(name=name, partitions=[SimpleNamespace(index=0)])
+        return SimpleNamespace(name=name, partitions=[SimpleNamespace(index=0, leader_epoch=0)])
 
     def records(_run, partitions, *_):
         read.append(partitions[0][0])
