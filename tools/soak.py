@@ -165,7 +165,9 @@ def run_part(name: str, run: Run) -> None:
     sys.stdout.write(f"== {name}; replay with: make soak PARTS={name} RPK_SEED={run.seed}\n")
     sys.stdout.flush()
     command = [sys.executable, "-m", "pytest", *selection(part), f"--journal={RESULTS / name}.jsonl"]
-    command += [f"--hypothesis-seed={run.seed}", f"--numprocesses={part.workers}", "--dist=loadgroup"]
+    command += [f"--numprocesses={part.workers}", "--dist=loadgroup"]
+    if part.properties:  # the other parts use fixed examples, for which a seed is an error
+        command.append(f"--hypothesis-seed={run.seed}")
     started = time.monotonic()
     try:
         status = subprocess.call(
