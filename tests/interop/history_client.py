@@ -196,7 +196,9 @@ class HistoryClient:
 
         def described(header, record):
             content = record.key, None if record.value is None else zlib.crc32(record.value)
-            times = header.log_append_time, shown(record.timestamp), shown(header.max_timestamp)
+            # Compaction may or may not remove the trimmed records of a batch, which count for its max timestamp.
+            newest = shown(header.max_timestamp) if header.base_offset >= start else None
+            times = header.log_append_time, shown(record.timestamp), newest
             return record.offset, *content, header.codec, *times
 
         start = self.start_offset(topic)

@@ -180,9 +180,9 @@ def test_histories_leave_the_same_log(brokers, seeds):
         broker.delete(each.topic for each in histories)
     assert not comparison.differences, "\n".join(comparison.differences)
     # Lookups are checked against the log's records, because Apache Kafka's can return a trimmed record, and find
-    # nothing behind a segment without timestamps. Otherwise it must follow the same rule.
+    # nothing behind a segment without timestamps, or a record without one. Otherwise it must follow the same rule.
     untrimmed = (each for each in before.values() if not each.log["start"])
-    assert not [pair for each in untrimmed for pair in each.wrong_lookups.values() if pair[0] != (-1, -1)]
+    assert not [pair for each in untrimmed for pair in each.wrong_lookups.values() if pair[0][1] != -1]
     records = "records, isolation 0"
     shortened = [seed for seed in seeds if set(before[seed].log[records]) - set(after[seed].log[records])]
     assert len(shortened) > len(seeds) / 4, "too few cleanups removed anything for a comparison"
