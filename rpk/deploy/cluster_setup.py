@@ -234,7 +234,8 @@ class ClusterSetup:
         for broker in self._admin().brokers.all():
             if broker["node_id"] in node_ids and broker["membership_status"] == "active":
                 self._admin().brokers.decommission(broker["node_id"])
-        wait_until(lambda: all(map(self._is_removed, node_ids)), DECOMMISSION_S, POLL_S)
+        if wait_until(lambda: all(map(self._is_removed, node_ids)), DECOMMISSION_S, POLL_S):
+            return []
         return [node for node in node_ids if not self._is_removed(node)]
 
     def _is_removed(self, node_id: int) -> bool:
