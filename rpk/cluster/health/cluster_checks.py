@@ -210,16 +210,17 @@ def _disk_failures(failures: Sequence[Entry]) -> Iterator[Finding]:
         own = [each for each in failures if each.node == node]
         errors = [each.detail for each in own]
         finding = f"files of broker {node} are missing or cannot be written"
+        fix = disk_failure_fix(own)
         yield Finding(
             "disk",
             FATAL,
             finding,
             join_names(errors, limit=NAMED_MAX),
-            disk_failure_fix(own),
+            fix,
             kinds=("disk_failures",),
             explains=("unusable_storage_failed", LEADERLESS, UNDER_REPLICATED, STALLED),
             nodes=(node,),
-            shard_check=(disk_failure_fix(own), node),
+            shard_check=(fix, node),
             as_effect=f"{counted(len(errors), 'storage failure')} on broker {node}: {errors[0]}",
         )
 
