@@ -1,10 +1,10 @@
-"""What differs between the kinds of object storage: properties, URLs and the precondition of an exclusive write."""
+"""Object storage providers: their properties, URL formats and conditional write preconditions."""
 
 from typing import NamedTuple
 
 
 class Provider(NamedTuple):
-    """A kind of object storage. What a particular server can do is found by trying it."""
+    """A kind of object storage. A server's capabilities are probed at run time."""
 
     name: str
     """A stable identifier, which the Admin API reports."""
@@ -17,7 +17,7 @@ class Provider(NamedTuple):
     schemes: frozenset[str]
     """The URI schemes that other programs use for it."""
     precondition: str
-    """What makes a write fail if the object exists."""
+    """The precondition of a conditional write, which fails if the object exists."""
 
     def is_path_style(self, host: str | None, url_style: str | None) -> bool:
         """Return whether URLs name the bucket (on Azure, the account) in the path instead of the host name.
@@ -47,8 +47,8 @@ S3 = Provider(
 )
 """Amazon S3 and compatible servers.
 
-Google Cloud Storage applies If-None-Match only to reads, and rejects its own x-goog-if-generation-match beside the x-amz
-headers of a signed S3 request.
+Google Cloud Storage applies If-None-Match only to reads. It also rejects its own x-goog-if-generation-match
+header in a signed S3 request, because that request has x-amz headers.
 """
 AZURE = Provider(
     name="azure",

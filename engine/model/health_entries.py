@@ -26,7 +26,7 @@ _ERRNOS = {
 
 
 class Entry(NamedTuple):
-    """One problem of a broker, or of a replica on it."""
+    """A health report entry for a problem with a broker or one of its replicas."""
 
     kind: str
     """The name of the overview's list that has it as text."""

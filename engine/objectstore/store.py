@@ -191,7 +191,8 @@ class ObjectStore:
         False may also mean that this request was retried after its first attempt had succeeded. Raises
         `ConditionalWriteUnsupported` instead of overwriting.
         """
-        if self.settings.provider is not DIRECTORY:  # a file system without hard links says so
+        # A directory needs no probe: the write itself fails on a file system without hard links.
+        if self.settings.provider is not DIRECTORY:
             await self.require_conditional_writes(timeout_s=timeout_s)
         return await self._create(key, data, timeout_s)
 

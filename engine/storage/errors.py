@@ -12,7 +12,7 @@ class DiskFailure(NamedTuple):
     partition: str | None
     """topic/number; None if it concerns the whole data directory."""
     errno: str | None
-    """ENOENT also stands for files that were replaced."""
+    """The errno name. Replaced files are reported as ENOENT, like missing ones."""
 
 
 class StorageError(OperatingError):

@@ -61,7 +61,7 @@ _RULED_OUT = {
     Kind.SOME_CONSUMERS_STOPPED: "--for 60s rules out infrequent commits and quotas",
     Kind.TOO_SLOW: "rules out quotas",
 }
-"""What `rpk group why` adds to doctor's evidence."""
+"""The other causes that `rpk group why` can rule out, for each cause that doctor reports."""
 
 
 class Retention(NamedTuple):

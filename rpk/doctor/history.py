@@ -1,4 +1,4 @@
-"""What happened in the cluster, for `rpk doctor --since`: ended conditions, outages, changes and deletions."""
+"""Cluster history for `rpk doctor --since`: ended conditions, outages, changes and deletions."""
 
 from __future__ import annotations
 

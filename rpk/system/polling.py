@@ -19,7 +19,7 @@ class Polling:
         self._end_s = time.monotonic() + limit_s
 
     def restart(self) -> None:
-        """Record progress, which makes the limit one on the time without progress."""
+        """Reset the deadline after progress, so that the limit acts as an idle timeout."""
         self._end_s = time.monotonic() + self._limit_s
 
     def __iter__(self) -> Iterator[None]:

@@ -240,7 +240,7 @@ class Destination:
         self.client.renew(self._timeout_s)
         if on_write_transform(self.client, self.name) == transform:
             return
-        # The broker that answers may learn of a change after the leaders, so no batch of this run is certain.
+        # The queried broker may learn of a change after the leaders, so no batch of this run is certain.
         doubtful = [
             f"partition {partition} from offset {self.extents[partition].end}"
             for partition, count in self.written.items()

@@ -139,7 +139,10 @@ def _fix_with_overrides(condition: conditions.Condition, overrides: object) -> s
 
 
 def may_see(permissions: Permissions | None, condition: ActiveCondition) -> bool:
-    """Return whether the ACLs allow a caller to describe the condition's resource. None stands for a superuser."""
+    """Return whether the ACLs allow a caller to describe the condition's resource.
+
+    `permissions` is None for a superuser.
+    """
     if permissions is None:
         return True
     resource = _RESOURCES.get(condition.resource)

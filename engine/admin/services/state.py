@@ -77,7 +77,7 @@ class BrokerView(NamedTuple):
     """The disk usage that the broker last reported."""
     high_disk_usage: bool = False
     entries: tuple[Entry, ...] = ()
-    """Its damaged and incomplete replicas, disk failures, certificate problems and refused handshake."""
+    """The broker's problems: damaged or incomplete replicas, and disk, certificate or handshake failures."""
     records_gone: tuple[str, ...] = ()
     """Partitions that permanently lost records at this broker's start, with the offsets."""
     set_aside: tuple[str, ...] = ()

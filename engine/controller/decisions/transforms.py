@@ -214,7 +214,7 @@ def _topics_error(state: ClusterState, new: Transform, limits: Limits) -> str | 
     for name in (new.input_topic, *new.written_topics):
         topic = state.topics.by_name.get(name)
         if topic is None and new.on_write:
-            continue  # it is in force from the topic's creation
+            continue  # the transform applies as soon as the topic is created
         if topic is None:
             return missing_topic(name)
         if topic.internal:

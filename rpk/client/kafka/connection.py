@@ -65,7 +65,7 @@ class Connection:
         self._response_count = 0
         self.dialing = False
         self.has_timed_out = False
-        """Whether a request has gone unanswered."""
+        """Whether a request on this connection has timed out."""
         self.local_host = ""
         """The local IP address of the socket."""
         self._socket: socket.socket | ssl.SSLSocket | None = None
