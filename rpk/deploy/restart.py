@@ -16,6 +16,7 @@ from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
 from rpk.deploy import rolling, servers
 from rpk.deploy.host_setup import START_S, STEP_S
+from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.servers import Server, run_on_all
 from rpk.deploy.stages import Stages, plan_table
 from rpk.out.output import DONE_FIELDS
@@ -62,6 +63,8 @@ def command(
         running = [each for each in inspected if each not in stopped and not progress.has(each)]
         done = [each for each in inspected if each not in stopped and each not in running]
         if dry_run:
+            if not stopped:  # otherwise the risks change once they have started
+                warn_about_risks(run)
             actions = ((done, "nothing: already restarted"), (stopped, "start"), (running, "restart"))
             rows = [{"host": each.name, "does": does} for group, does in actions for each in group]
             run.out.document({"ok": True, "plan": rows}, plan_table(rows))
@@ -124,3 +127,4 @@ def _restart(run: Run, progress: _Progress, hosts: Sequence[Server], expected: i
     run_on_all(hosts, restart)
     progress.add(hosts)
     rolling.wait_healthy(run, expected, rolling.HEALTHY_S)
+    wait_in_sync(run)

@@ -16,6 +16,7 @@ from rpk.cluster.health.hints import main_hint
 from rpk.cluster.health.reasons import describe_reasons
 from rpk.config.run import Run
 from rpk.deploy import inventory, servers
+from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.servers import Server, run_on_all
 from rpk.out.errors import NotFound, RpkError, Unhealthy
 from rpk.system.polling import Polling
@@ -31,7 +32,6 @@ Hosts: TypeAlias = Annotated[
 ]
 HEALTHY_S = 300.0
 POLL_S = 0.5
-TOPICS_NAMED_MAX = 5
 
 
 def cluster_uuid(run: Run) -> str:
@@ -95,11 +95,8 @@ def inspect_members(run: Run, hosts: Sequence[Remote]) -> list[Server]:
 def prepare(run: Run, limit_s: float = 0) -> int:
     """Check that a host can be restarted, and return the number of brokers. Raises Unhealthy after `limit_s`."""
     overview = wait_healthy(run, 0, limit_s)
-    if alone := overview.get("single_replica_topics"):
-        run.out.warning(
-            f"{', '.join(alone[:TOPICS_NAMED_MAX])}{' and others' if len(alone) > TOPICS_NAMED_MAX else ''}: only one replica; "
-            "unavailable while the broker restarts (add replicas with rpk topic alter-config TOPIC --set replication.factor=3)"
-        )
+    wait_in_sync(run)
+    warn_about_risks(run)
     return len(overview["all_nodes"])
 
 

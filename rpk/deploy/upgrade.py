@@ -17,6 +17,7 @@ from rpk.config.shared_flags import SshConfig
 from rpk.deploy import release, servers
 from rpk.deploy.host_setup import START_S, STEP_S
 from rpk.deploy.release import PACKAGED_PROGRAM, Release
+from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.rolling import (
     HEALTHY_S,
     Hosts,
@@ -84,6 +85,8 @@ def command(
                 check_server(server, target, is_explicit=to is not None)
             remaining = [server for server in inspected if not is_upgraded(server, target)]
             if dry_run:
+                if remaining:
+                    warn_about_risks(run)
                 show_plan(run, inspected, target)
                 return
             if remaining:
@@ -179,6 +182,7 @@ def upgrade(run: Run, server: Server, target: Release, expected: int) -> None:
             hint="check journalctl -u redpanda on that host",
         ) from error
     host.run(f"rm -f {program}{PREVIOUS_SUFFIX}", timeout_s=STEP_S)
+    wait_in_sync(run)
 
 
 def roll_back(host: Remote, program: str) -> str:

@@ -13,6 +13,7 @@ from lightkube.types import PatchType
 
 from engine.controller.tables.versions import SUPPORTED
 from rpk.client import admin
+from rpk.client.restart_probes import sync_delay
 from rpk.config.run import Run
 from rpk.config.settings import Settings
 from rpk.kubernetes.rollout import Member, ObservedState, PendingRemoval, Pod, Step, next_step
@@ -147,12 +148,11 @@ class Brokers:
         return None
 
     def _restart_delay(self, ordinal: int) -> str | None:
-        for each in range(self._set.spec.replicas):
-            with self._admin(each) as client:
-                if (percent := client.brokers.in_sync_percent()) < 100:
-                    return f"only {percent}% of the replicas of pod {each} are in sync"
-        with self._admin(ordinal) as client:
-            risks = client.brokers.restart_risks(limit=3)
+        ordinals = range(self._set.spec.replicas)
+        with self._admin(*ordinals) as client:
+            if delay := sync_delay(client, {f"pod {each}": self._address(each) for each in ordinals}):
+                return delay
+            risks = client.brokers.restart_risks(limit=3, address=self._address(ordinal))
         accepted = self._annotations[f"{PREFIX}accepted-risks"].split(",")
         for risk, partitions in risks.items():
             if partitions and risk not in accepted:
@@ -210,11 +210,14 @@ class Brokers:
         matched = re.match(rf"{re.escape(self._name)}-(\d+)\.", host)
         return int(matched[1]) if matched and host == self._host(int(matched[1])) else None
 
+    def _address(self, ordinal: int) -> str:
+        return f"{self._host(ordinal)}:{ADMIN_PORT}"
+
     def _admin(self, *ordinals: int) -> admin.AdminClient:
         return self._admin_with(ordinals, self._run.settings)
 
     def _admin_with(self, ordinals: Sequence[int], settings: Settings) -> admin.AdminClient:
-        addresses = [f"{self._host(ordinal)}:{ADMIN_PORT}" for ordinal in ordinals]
+        addresses = [self._address(ordinal) for ordinal in ordinals]
         return admin.connect_to(self._run, addresses, TIMEOUT_S, settings=settings, quiet=True)
 
 

@@ -103,6 +103,12 @@ def restart_in_turn(lan, colleague):
     lan.ssh(lan.servers[1], f"sed -i s/9092/ninety/ {config}")
     assert "kafka_api" in colleague.rpk("cluster", "restart", *colleague.ssh, check=False).stderr
     lan.ssh(lan.servers[1], f"sed -i s/ninety/9092/ {config}")
+    colleague.rpk("topic", "create", "pair", "-r", "2")
+    wait_healthy(colleague, 6)
+    warnings = colleague.rpk("cluster", "restart", "--dry-run", *colleague.ssh).stderr
+    assert "lose their majority are unavailable: pair;" in warnings
+    assert "cannot check" not in warnings
+    colleague.rpk("topic", "delete", "pair")
     assert pids() == before
     killed_after(colleague, "restart ", "cluster", "restart", *colleague.ssh)
     done = json.loads(colleague.rpk("cluster", "restart", *colleague.ssh, "--format", "json").stdout)

@@ -65,13 +65,13 @@ class Brokers(Area):
         """Return the readiness status, or the error, of each address."""
         return self._client.get_each(path("status/ready"))
 
-    def restart_risks(self, limit: int) -> dict[str, list[str]]:
+    def restart_risks(self, limit: int, address: str | None = None) -> dict[str, list[str]]:
         """Return the partitions that a restart of the responding broker would affect, by risk."""
-        return dict(self._get("broker/pre_restart_probe", limit=str(limit))["risks"])
+        return dict(self._get("broker/pre_restart_probe", address=address, limit=str(limit))["risks"])
 
-    def in_sync_percent(self) -> int:
+    def in_sync_percent(self, address: str | None = None) -> int:
         """Return the percentage of the responding broker's replicas that are in sync."""
-        return int(self._get("broker/post_restart_probe")["load_reclaimed_pc"])
+        return int(self._get("broker/post_restart_probe", address=address)["load_reclaimed_pc"])
 
     def loggers(self, address: str, *, levels: bool = False) -> list[dict[str, Json]]:
         """List a broker's loggers, optionally with their levels."""
