@@ -29,7 +29,7 @@ Resource = Literal["cluster", "topic", "group", "transactional_id"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kind:
-    """One kind of problem. `summary` and `fix` may contain ``{subject}``; ``broker {subject}`` declares a node id."""
+    """One kind of problem. `summary` and `fix` may contain ``{subject}``."""
 
     name: str
     """A stable identifier in snake case, for scripts and metric labels."""
@@ -51,11 +51,8 @@ class Kind:
     explains: tuple[str, ...] = ()
     """The `unhealthy_reasons` of the health overview, and the other kinds, that this problem causes."""
     log_level: int = logging.WARNING
-
-    @property
-    def is_about_broker(self) -> bool:
-        """Whether the subject is a node id."""
-        return "broker {subject}" in self.summary
+    is_about_broker: bool = False
+    """Whether the subject is a node id."""
 
     def report(self, subject: str, cause: str, *, fix: str | None = None) -> None:
         """Record an occurrence. `subject` is empty for the whole broker; `cause` must not contain secrets."""

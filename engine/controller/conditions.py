@@ -34,7 +34,14 @@ class Problem(NamedTuple):
 
 
 def _kind(
-    name: str, area: str, summary: str, fix: str, *, after_s: float, resource: Resource = "cluster"
+    name: str,
+    area: str,
+    summary: str,
+    fix: str,
+    *,
+    after_s: float,
+    resource: Resource = "cluster",
+    is_about_broker: bool = False,
 ) -> Kind:
     return Kind(
         name=name,
@@ -45,6 +52,7 @@ def _kind(
         resource=resource,
         after_s=after_s,
         log_level=logging.INFO,
+        is_about_broker=is_about_broker,
     )
 
 
@@ -65,6 +73,7 @@ REPLACED_BROKER = Kind(
     after_s=5.0,
     explains=("nodes_down", "under_replicated_partitions", "rpc_handshake_refused", "rpc_caller_refused"),
     log_level=logging.INFO,
+    is_about_broker=True,
 )
 MAINTENANCE = _kind(
     "maintenance_mode_left_on",
@@ -72,6 +81,7 @@ MAINTENANCE = _kind(
     "broker {subject} is still in maintenance mode",
     "when the work on it is done: rpk cluster maintenance disable {subject}",
     after_s=60.0,
+    is_about_broker=True,
 )
 DECOMMISSION_BLOCKED = _kind(
     "decommission_blocked",
@@ -79,6 +89,7 @@ DECOMMISSION_BLOCKED = _kind(
     "the decommission of broker {subject} cannot finish: no broker can take its replicas",
     "start or add a broker, lower the topics' replication.factor, or cancel with rpk cluster brokers recommission {subject}",
     after_s=10.0,
+    is_about_broker=True,
 )
 MOVE_BLOCKED = _kind(
     "partition_move_blocked",
@@ -86,6 +97,7 @@ MOVE_BLOCKED = _kind(
     "partition moves cannot finish because their destination, broker {subject}, is down",
     "start that broker, or rpk cluster partitions move-cancel --node {subject}",
     after_s=20.0,
+    is_about_broker=True,
 )
 MOVE_SOURCE_DOWN = _kind(
     "partition_move_source_down",
@@ -93,6 +105,7 @@ MOVE_SOURCE_DOWN = _kind(
     "partition moves cannot finish because their source, broker {subject}, is down",
     "start that broker, as cancelling the moves does not restore the partitions",
     after_s=20.0,
+    is_about_broker=True,
 )
 BALANCER_STALLED = _kind(
     "partition_balancer_stalled",
@@ -160,6 +173,7 @@ EMPTY_BROKER = _kind(
     "broker {subject} has no partitions because automatic balancing is off",
     "rpk cluster partitions balance",
     after_s=20.0,
+    is_about_broker=True,
 )
 
 

@@ -36,6 +36,7 @@ UNSTABLE_PEER = Kind(
     logger=logger,
     expires_s=WINDOW_S,
     explains=(FREQUENT_ELECTIONS.name,),
+    is_about_broker=True,
 )
 
 

@@ -31,6 +31,7 @@ PEER_REFUSED = Kind(
     expires_s=10.0,
     explains=("nodes_down", "unreachable_nodes", "advertised_rpc_address_unreachable", CALLER_REFUSED.name),
     log_level=logging.DEBUG,
+    is_about_broker=True,
 )
 FIXES: dict[int, str] = {
     Refusal.VERSION: "run the same release on all brokers, and upgrade one release at a time",

@@ -64,6 +64,7 @@ UNREACHABLE = Kind(
     expires_s=ALIVE_S,
     explains=("unreachable_nodes", "under_replicated_partitions", "stalled_replicas"),
     log_level=logging.ERROR,
+    is_about_broker=True,
 )
 # Such a broker may be unable to accept the request for its own conditions.
 PEER_OUT_OF_FILES = Kind(
@@ -75,6 +76,7 @@ PEER_OUT_OF_FILES = Kind(
     critical=True,
     expires_s=ALIVE_S,
     explains=(*UNREACHABLE.explains, "disk_failures"),
+    is_about_broker=True,
 )
 
 

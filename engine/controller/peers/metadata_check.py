@@ -45,6 +45,7 @@ METADATA_CONFLICT = Kind(
     critical=True,
     explains=("nodes_down",),
     log_level=logging.ERROR,
+    is_about_broker=True,
 )
 
 

@@ -16,6 +16,15 @@ def listed(overrides=(), *, summary="kafka_connections_max is reached", expires_
     return describe(Condition(kind, "", summary, "", FIX, 60, 5, 7), list(overrides))
 
 
+@pytest.mark.parametrize(
+    ("is_about_broker", "summary", "node"), [(True, "{subject} is slow", 2), (False, "broker {subject}", -1)]
+)
+def test_the_kind_declares_whether_its_subject_is_a_broker(is_about_broker, summary, node):
+    logger = logging.getLogger(__name__)
+    kind = Kind(name="k", area="a", summary=summary, fix="", logger=logger, is_about_broker=is_about_broker)
+    assert describe(Condition(kind, "2", summary, "", "", 60, 5, 7), []).subject_node == node
+
+
 def test_a_fix_names_the_overrides_that_shadow_it_and_keeps_the_others():
     other = "1:kafka_connections_max_per_ip=3"
     assert listed([other]).fix == FIX
