@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, NamedTuple
@@ -25,7 +24,7 @@ from rpk.doctor.broker_checks import BrokerChecks
 from rpk.doctor.probes import Probes, probe
 from rpk.doctor.topic_checks import topic_findings
 from rpk.out.errors import RpkError
-from rpk.out.fix import Fix, setting_fix
+from rpk.out.fix import setting_fix
 from rpk.out.output import NOT_SHOWN
 
 if TYPE_CHECKING:
@@ -40,7 +39,6 @@ ADDRESS_TIMEOUT_S = 5.0
 """Timeout for the requests of one check to an address that has responded."""
 STORAGE_TIMEOUT_S = 20.0
 """Timeout for the brokers' object storage checks."""
-_TUNE = re.compile(r"rpk (redpanda tune [a-z_]+)")
 CLOCK_SKEW_WARNING_S = 5.0
 """The clock skew above which a warning is reported."""
 CLOCK_SKEW_FATAL_S = 3600.0
@@ -276,7 +274,5 @@ def host_findings(rows: Iterable[Row], *, fixable: bool) -> Iterator[Finding]:
     """Report the failed rows of `rpk redpanda check`. `fixable`: the rows describe this host, so tuners can fix them."""
     for row in rows:
         if row.passed is False:
-            tune = _TUNE.fullmatch(row.fix)
-            command = tuple(tune[1].split()) if tune and fixable else ()
             severity = FATAL if row.severity == FATAL else WARNING
-            yield Finding("host", severity, row.mismatch, fix=Fix(row.fix, command))
+            yield Finding("host", severity, row.mismatch, fix=row.fix if fixable else str(row.fix))

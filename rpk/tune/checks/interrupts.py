@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from rpk.out.wording import and_more
-from rpk.tune.checks.row import Row, boolean
+from rpk.tune.checks.row import Row, boolean, tuner_fix
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.irq.irqbalance_file import banned
 from rpk.tune.parameters import Parameters
@@ -64,7 +64,7 @@ def _settings(
         name,
         condition,
         passed,
-        f"rpk redpanda tune {tuner}",
+        tuner_fix(tuner),
         current=current,
         failure=condition.removesuffix(" set") + " is not set",
     )
@@ -79,7 +79,7 @@ def _bans(facts: HostFacts, name: str, condition: str, irqs: Sequence[int], tune
         name,
         condition,
         not missing,
-        f"rpk redpanda tune {tuner}",
+        tuner_fix(tuner),
         failure=f"irqbalance can move {'NIC' if tuner == 'net' else 'disk'} IRQs",
         current=f"IRQ {','.join(map(str, missing))}: managed by irqbalance, expected banned"
         if missing

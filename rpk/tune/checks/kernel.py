@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from rpk.tune.checks.row import Row, boolean
+from rpk.tune.checks.row import Row, boolean, tuner_fix
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.tuners import aio_events, clocksource, net, swappiness
 
@@ -18,7 +18,7 @@ def check_kernel(facts: HostFacts, *, bundled_engine: bool = False) -> list[Row]
     version = _VERSION.match(facts.machine.kernel)
     clock = facts.clock
     good = clock.current in clocksource.FAST_SOURCES if clock.current is not None else None
-    fix = "rpk redpanda tune clocksource"
+    fix = tuner_fix("clocksource")
     timer = (
         facts.machine.fstrim_timer if facts.machine.fstrim_timer.loaded else facts.machine.rpk_fstrim_timer
     )
@@ -75,7 +75,7 @@ def _limit(facts: HostFacts, name: str, condition: str, path: str, desired: int,
         required=f">= {desired}",
         current=text if text is not None else "unknown",
         passed=int(text) >= desired if known and text is not None else None,
-        fix=f"rpk redpanda tune {tuner}",
+        fix=tuner_fix(tuner),
     )
 
 
@@ -87,5 +87,5 @@ def _exact(facts: HostFacts) -> Row:
         required=str(swappiness.DESIRED),
         current=text if text is not None else "unknown",
         passed=None if text is None else text == str(swappiness.DESIRED),
-        fix="rpk redpanda tune swappiness",
+        fix=tuner_fix("swappiness"),
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from rpk.tune.actions import Comparison, canonical
-from rpk.tune.checks.row import Row, at_least, boolean
+from rpk.tune.checks.row import Row, at_least, boolean, tuner_fix
 from rpk.tune.facts.host import HostFacts
 
 MIB = 1 << 20
@@ -35,7 +35,7 @@ def check_memory(facts: HostFacts) -> list[Row]:
             "transparent_hugepages",
             "Transparent huge pages active",
             None if thp is None else thp != "never",
-            "rpk redpanda tune transparent_hugepages",
+            tuner_fix("transparent_hugepages"),
             failure="Transparent huge pages are disabled",
             current=None if thp is None else f"{'true' if thp != 'never' else 'false'} ({thp})",
         ),

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from rpk.out.fix import Fix
+
 FATAL, WARNING, INFO = "fatal", "warning", "info"
 
 
@@ -16,7 +18,7 @@ class Row:
     current: str
     severity: str = WARNING
     passed: bool | None
-    fix: str = ""
+    fix: str | Fix = ""
     name: str = ""
     """Stable identifier."""
     failure: str = ""
@@ -49,8 +51,13 @@ class Row:
             "current": self.current,
             "severity": self.severity,
             "passed": self.passed,
-            "fix": self.fix if self.passed is False else "",
+            "fix": str(self.fix) if self.passed is False else "",
         }
+
+
+def tuner_fix(tuner: str) -> Fix:
+    """Return the advice to run a tuner, which `rpk doctor --fix` can apply."""
+    return Fix(f"rpk redpanda tune {tuner}", ("redpanda", "tune", tuner))
 
 
 def shown(value: object) -> str:
@@ -62,7 +69,7 @@ def boolean(
     name: str,
     condition: str,
     passed: bool | None,
-    fix: str,
+    fix: str | Fix,
     *,
     severity: str = WARNING,
     current: str | None = None,

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from rpk.system.host import HostReader
 from rpk.system.mounts import mount_of
 from rpk.tune.actions import Comparison, canonical
-from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown
+from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown, tuner_fix
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.parameters import BROKER_UNIT
 from rpk.tune.tuners.disk_write_cache import needs_no_flush
@@ -119,7 +119,7 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
             "ballast_file",
             "Ballast file present",
             None if data.filesystem == "zfs" else data.ballast,
-            "rpk redpanda tune ballast_file",
+            tuner_fix("ballast_file"),
             failure="Ballast file is missing",
         ),
     ]
@@ -150,7 +150,7 @@ def _target(facts: HostFacts, source: str, problem: str | None) -> list[Row]:
             "scheduler",
             f"Dir '{source}' I/O scheduler tuned",
             all(text in ("none", "noop") for text in schedulers.values()) if schedulers else None,
-            "rpk redpanda tune disk_scheduler",
+            tuner_fix("disk_scheduler"),
             failure=f"Dir '{source}' I/O scheduler is not tuned",
             current=_mismatches(schedulers, "scheduler", "none", "noop"),
         ),
@@ -158,7 +158,7 @@ def _target(facts: HostFacts, source: str, problem: str | None) -> list[Row]:
             "nomerges",
             f"Dir '{source}' nomerges tuned",
             all(text == "2" for text in merges.values()) if merges else None,
-            "rpk redpanda tune disk_nomerges",
+            tuner_fix("disk_nomerges"),
             failure=f"Dir '{source}' nomerges is not tuned",
             current=_mismatches(merges, "nomerges", "2"),
         ),
@@ -172,7 +172,7 @@ def _target(facts: HostFacts, source: str, problem: str | None) -> list[Row]:
                 "write_cache",
                 f"Dir '{source}' write cache tuned",
                 all(text == "write through" for text in caches.values()),
-                "rpk redpanda tune disk_write_cache",
+                tuner_fix("disk_write_cache"),
                 failure=f"Dir '{source}' write cache is not tuned",
                 current=_mismatches(caches, "write_cache", "write through"),
             )

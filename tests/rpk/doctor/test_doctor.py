@@ -8,7 +8,8 @@ import pytest
 from rpk.cluster.health.finding import NOT_CHECKED, Finding
 from rpk.config.settings import Settings, Value
 from rpk.doctor import command
-from rpk.doctor.checks import Clients, _transforms, diagnose
+from rpk.doctor.checks import Clients, _transforms, diagnose, host_findings
+from rpk.tune.checks.row import boolean, tuner_fix
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.fakes.admin import FakeAdmin
 from tests.support.fakes.kafka import FakeBroker
@@ -66,6 +67,15 @@ def test_stopped_transform_is_reported():
     ]
     (reported,) = _transforms(FakeAdmin(lambda *_: listed))
     assert (reported.finding, reported.evidence) == ("transform mask stopped", "in/1 offset 7: no")
+
+
+def test_only_the_checks_of_this_host_offer_their_tuners():
+    rows = [boolean("a", "A", False, tuner_fix("net")), boolean("b", "B", False, "rpk redpanda tune all")]
+    assert [each.commands for each in host_findings(rows, fixable=True)] == [
+        [("redpanda", "tune", "net")],
+        [],
+    ]
+    assert [each.commands for each in host_findings(rows, fixable=False)] == [[], []]
 
 
 def test_invalid_config_and_untuned_host_are_reported(invoke, tmp_path):
