@@ -132,7 +132,8 @@ def test_switch_from_plaintext_to_required_tls_loses_no_connection(run):
         await until(lambda: cluster.encrypted() == {(1, 2), (2, 1)})  # node 1 has switched to TLS too
         for node_id in (1, 2):
             cluster.change(node_id, certificates[node_id], TlsMode.TLS_ONLY)
-            await asyncio.sleep(0.2)  # less than `GRACE_S`
+            server = cluster.nodes[node_id]._server
+            await until(lambda server=server: all(caller.encrypted for caller in server.callers))
             assert cluster.nodes[node_id].end_plain() == 0
         assert cluster.encrypted() == {(1, 2), (2, 1)}
         assert cluster.downs == []

@@ -58,7 +58,7 @@ def test_deployed_transform_writes_output_logs_and_offsets(transforms):
     assert (actual[0].key(), actual[0].headers()) == (b"k", [("a", b"1")])
 
     def lines():
-        actual = transforms.messages("_redpanda.transform_logs", 10_000, seconds=0.5)
+        actual = transforms.all_messages("_redpanda.transform_logs")
         return [json.loads(each.value()) for each in actual if each.key() == b"mask"]
 
     transforms.wait(lambda: len(lines()) == 500, "its lines are in the log")
@@ -148,7 +148,7 @@ def transform(record):
     assert transforms.values("ended", 2) == ["a", "b"]
 
     def lines():
-        actual = transforms.messages("_redpanda.transform_logs", 10_000, seconds=0.5)
+        actual = transforms.all_messages("_redpanda.transform_logs")
         return [json.loads(each.value())["body"]["stringValue"] for each in actual if each.key() == b"ends"]
 
     transforms.wait(lambda: "got b" in lines(), "its lines are in the log")
@@ -296,7 +296,7 @@ def test_killing_the_worker_skips_no_record(transforms, broker):
         os.kill(worker, signal.SIGKILL)
         transforms.wait(lambda gone=worker: gone not in worker_processes(broker)[0], "it is gone")
         transforms.wait(lambda: not lag(), "all are transformed")
-    assert list(dict.fromkeys(transforms.values("killed", 10_000, seconds=2))) == values
+    assert list(dict.fromkeys(each.value().decode() for each in transforms.all_messages("killed"))) == values
 
 
 LEAKS = {

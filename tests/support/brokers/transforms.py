@@ -6,10 +6,10 @@ import json
 import time
 import urllib.error
 import urllib.request
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 from tests.support.waiting import WAIT_SECONDS_MAX
@@ -113,6 +113,19 @@ class Transforms:
             return received
         finally:
             consumer.close()
+
+    def all_messages(self, topic):
+        """Return the messages that the topic's first partition holds now; none if the topic does not exist yet."""
+        settings = {"group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True}
+        with closing(Consumer({"bootstrap.servers": self.bootstrap, **settings})) as consumer:
+            if topic not in consumer.list_topics(timeout=WAIT_SECONDS_MAX).topics:
+                return []
+            consumer.assign([TopicPartition(topic, 0, 0)])
+            received = []
+            while (message := consumer.poll(WAIT_SECONDS_MAX)).error() is None:
+                received.append(message)
+            assert message.error().code() == KafkaError._PARTITION_EOF
+            return received
 
     def values(self, topic, count, partition=0, seconds=WAIT_SECONDS_MAX):
         """Return the decoded values of the first `count` messages of a partition."""

@@ -32,6 +32,7 @@ from engine.rpc.messages import MarkerResult
 from engine.wire.error_codes import ErrorCode
 from tests.engine.kafka.handlers.direct_calls import call_handler, versions
 from tests.support.fakes.internal_topic import FakeTopic
+from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 TOPIC_T = SimpleNamespace(name="t", topic_id=UUID(int=1), partitions=(0, 1))
 
@@ -140,8 +141,10 @@ def test_end_txn_commits_and_writes_markers_once(version):
         other = ErrorCode.INVALID_TXN_STATE if version < 5 else ErrorCode.CONCURRENT_TRANSACTIONS
         assert await world.end(version, committed=False) == other
         world.gate.set()
-        await asyncio.sleep(0.01)
-        assert await world.end(version) == 0
+        async with asyncio.timeout(WAIT_SECONDS_MAX):
+            while (error := await world.end(version)) == ErrorCode.CONCURRENT_TRANSACTIONS:  # noqa: ASYNC110 - as a client retries
+                await asyncio.sleep(0)
+        assert error == 0
         assert world.markers == [(True, (TopicPartition("t", 0), TopicPartition("t", 1)))]
 
     run(scenario)
@@ -202,7 +205,7 @@ def test_add_offsets_adds_the_groups_offsets_partition(version):
         await world.init()
         assert (await world.request(add_offsets_to_txn, version, **fields)).error_code == 0
         assert await world.end() == 0
-        await asyncio.sleep(0.01)
+        await until(lambda: world.markers)
         offsets_partition = await world.groups.locate("g")
         assert world.markers == [(True, (TopicPartition("__consumer_offsets", offsets_partition),))]
 
