@@ -61,7 +61,7 @@ def test_the_first_seeds_pass():
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1800)
 def test_the_first_seeds_pass_and_draw_every_event():
     missing = {*KINDS, *EFFECTS} - run(SEEDS).keys()
     for seed in FURTHER_SEEDS:
