@@ -141,6 +141,8 @@ class _Peer:
 
     last_contact: float = NEVER
     """When its last message or response arrived."""
+    contact_since: float = NEVER
+    """When contact resumed after the last silence of `ALIVE_S`, such as a pause or a network partition."""
     received_at: float = NEVER
     """When its last message arrived. If a link is broken one way, only responses do."""
     relay: int | None = None
@@ -377,7 +379,7 @@ class Gossip:
         self._accept_relayed(message)
         forwarded = self._accept_forwarded(message)
         unreached = None
-        if self._clock.monotonic() - other.since >= UNREACHABLE_S:
+        if self._clock.monotonic() - max(other.since, other.contact_since) >= UNREACHABLE_S:
             unreached = self._network.unreachable(message.node, UNREACHABLE_S)
         return messages.GossipResponse(
             incarnation=message.incarnation,
@@ -580,7 +582,10 @@ class Gossip:
         other = self._peers.get(node_id)
         if other is None:
             return
-        other.last_contact = self._clock.monotonic()
+        now = self._clock.monotonic()
+        if now - other.last_contact > ALIVE_S:
+            other.contact_since = now
+        other.last_contact = now
         if node_id not in self._in_contact:
             logger.info("broker %d is alive", node_id)
             self._in_contact.add(node_id)

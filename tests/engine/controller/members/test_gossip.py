@@ -8,6 +8,7 @@ from engine.base.clock import SystemClock
 from engine.base.conditions import TABLE
 from engine.controller.leaders import Leaders
 from engine.controller.members.gossip import DrainReport, Gossip, Report
+from engine.rpc import messages
 from engine.rpc.errors import RemoteError
 from engine.rpc.hello import Identity
 from engine.rpc.methods import Method
@@ -141,6 +142,25 @@ async def test_a_peer_without_file_descriptors_is_recognized_by_its_errno(monkey
     finally:
         await broker1.stop()
         await broker2.stop()
+
+
+async def test_a_peer_that_returns_from_a_pause_is_not_yet_reported_as_unreachable(monkeypatch):
+    receiver, peer = await GossipBroker(1).start(), await GossipBroker(2).start()
+    await peer.gossip.close()
+    receiver.gossip.set_others([2])
+    peer.network.set_peer(1, *receiver.network.address)
+    monkeypatch.setattr(receiver.network, "unreachable", lambda *_: "no response to the handshake")
+    message = messages.Gossip(node=2, incarnation=1, since=0, upto=0, leaders=(), report={})
+    reported = []
+    try:
+        for now in (100, 101, 113, 115, 117):
+            monkeypatch.setattr(SystemClock, "monotonic", lambda _, now=now: now)
+            if (await Method.GOSSIP.call(peer.network, 1, message, timeout_ms=60_000)).unreached:
+                reported.append(now)
+    finally:
+        await receiver.stop()
+        await peer.network.close()
+    assert reported == [117]
 
 
 async def test_a_failed_connection_keeps_its_errno():
