@@ -222,7 +222,8 @@ class Local(Remote):
 
 def _as_root(script: str) -> str:
     # The working directory may be unreadable to the service's user, or hold another redpanda.yaml.
-    word = shlex.quote(f"cd /; PATH=$PATH:/usr/sbin:/sbin\n{script}")
+    # dash skips a script's EXIT trap if a signal ends it, such as SIGPIPE after rpk was killed.
+    word = shlex.quote(f"cd /; PATH=$PATH:/usr/sbin:/sbin; trap 'exit 1' HUP INT PIPE TERM\n{script}")
     return f'if [ "$(id -u)" = 0 ]; then exec sh -c {word}; else exec sudo -n sh -c {word}; fi'
 
 

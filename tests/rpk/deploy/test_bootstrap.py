@@ -84,6 +84,17 @@ def test_deployment_lock_is_exclusive(tools, monkeypatch):
         pass
 
 
+@pytest.mark.parametrize("name", ["HUP", "PIPE", "TERM"])
+def test_a_script_cleans_up_after_a_signal(tools, name):
+    """A script gets SIGPIPE if it prints after rpk was killed."""
+    (tools / "id").write_text("#!/bin/sh\necho 0\n")
+    (tools / "id").chmod(0o755)
+    script = f"trap 'echo >{tools}/cleaned' EXIT; kill -{name} $$"
+    with pytest.raises(OperationFailed), Local("10.0.0.1").holding(script):
+        pass
+    assert (tools / "cleaned").exists()
+
+
 def test_shell_startup_output_is_excluded_from_script_output(tools):
     fake_ssh(tools, 'shift $(($# - 1))\necho machine=welcome\nexec sh -c "$1"')
     (tools / "id").write_text("#!/bin/sh\necho 0\n")
