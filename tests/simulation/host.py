@@ -67,6 +67,7 @@ class Host:
         self.received: tuple[Batch, ...] = ()
         self.stepped: object = None
         self.reported_generation = 0
+        self.repairable: list[Batch] = []
         self.backup: Image | None = None
         """An earlier copy of the disk."""
         self.wall = HostClock(lambda: world.now_ms)
@@ -339,6 +340,8 @@ class Host:
         if ready.truncation is not None:
             disk.write(TruncateWrite(ready.truncation.end, ready.truncation.generation))
             self._truncate(ready.truncation.end)
+        if ready.truncation is not None or ready.reset is not None:
+            self._report_damage()
         for mark in ready.marks:
             disk.write(MarkWrite(mark))
             self._extend_chain(mark.after, mark.term, mark)
@@ -465,13 +468,18 @@ class Host:
             return
         damaged = [batch for batch in self.disk.volatile.batches if not disks.looks_whole(batch)]
         lost = [batch for batch in damaged if not self._repair_batch(batch)]
-        commit = self.core.commit.offset
         left = [batch for batch in self.disk.volatile.batches if not disks.looks_whole(batch)]
-        holes = [batch for batch in left if batch.next_offset > commit and batch not in lost]
-        self.core.set_damaged_from(max(holes[0].base_offset, commit) if holes else None)
+        self.repairable = [batch for batch in left if batch not in lost]
+        self._report_damage()
         self.drain()
         if left:
             self.world.later(self.world.random.randint(10, 60), self.repair_damage, incarnation)
+
+    def _report_damage(self) -> None:
+        """Report the first known corrupt batch that is uncommitted and still in the log."""
+        commit, batches = self.core.commit.offset, self.disk.volatile.batches
+        holes = [batch for batch in self.repairable if batch.next_offset > commit and batch in batches]
+        self.core.set_damaged_from(max(holes[0].base_offset, commit) if holes else None)
 
     def _repair_batch(self, damaged: Batch) -> bool:
         """Try to repair a batch from a peer. Return False if it is permanently lost because no other member has it."""

@@ -529,7 +529,8 @@ class World:
         if host.core is None:
             self._restart(host)
         is_back = leader is None or host.core.log.durable >= leader.core.commit
-        if is_back and not host.core.lost_log:
+        # Until the refill is durable a crash undoes it, and the next loss would affect a majority.
+        if is_back and not host.core.lost_log and host.disk.durable.integrity is Integrity.COMPLETE:
             self.faults_paused_for = None
         else:
             self.later(TICK, self._resume_faults)

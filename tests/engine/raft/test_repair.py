@@ -138,6 +138,25 @@ def test_corrupt_uncommitted_tail_is_discarded(in_memory, waiting):
     in_memory(scenario)
 
 
+def test_truncated_damage_no_longer_limits_the_durable_position(in_memory, waiting):
+    async def scenario(world):
+        old, *others = await filled(world, waiting, 10)
+        group = old.group()
+        world.hub.cut({old.node_id}, {node.node_id for node in others})
+        old.append(b"never committed" * 50)
+        await waiting(lambda: group.log.durable_offset == 11)
+        flip(Path(group.log.active.path), group.log.active.size - 70)
+        await old.storage.scrubber.check(group.log, group.log.active)
+        assert group.core.log.durable.offset == 10
+        await waiting(lambda: any(node.group().refusal(1) is None for node in others), "a new leader")
+        next(node for node in others if node.group().refusal(1) is None).append(b"after")
+        world.hub.heal()
+        await waiting(lambda: group.core.log.durable.offset == 11, "the new batch to count")
+        assert (group.log.damage, old.manager.repair.repaired) == ((), 0)
+
+    in_memory(scenario)
+
+
 def test_a_hole_counts_for_no_majority():
     group = Group(logs={node: [(1, 9)] for node in (1, 2, 3)}, terms=dict.fromkeys((1, 2, 3), 1))
     group[2].set_damaged_from(5)
