@@ -19,6 +19,7 @@ REGRESSION_SEEDS = {
     2778227: "a leadership transfer to a replica whose disk lost synced data deposes the leader that would notice",
     9144075: "a truncation removes a corrupt batch, whose offset then lies inside a new one",
     9146630: "a crash undoes a refill that was not yet durable",
+    9148877: "a disk is about to lose synced data while a third replica campaigns",
 }
 SOAK_SEEDS = 5_000
 SOAK_CHUNK = 250

@@ -514,8 +514,9 @@ class World:
     def _lose_synced_data(self) -> None:
         host, leader = self.hosts[self.faults_paused_for], self._leader()
         voters = leader.core.configuration.voters if leader is not None else ()
-        # Only a leader can notice the loss, and a host in a later term deposes it first.
-        follows = host is not leader and host.node in voters and host.disk.volatile.term <= leader.core.term
+        # Only a leader can notice the loss, and any host in a later term can depose it first.
+        term = max(each.disk.volatile.term for each in self.hosts.values())
+        follows = host is not leader and host.node in voters and term <= leader.core.term
         if follows and not self.is_healing:
             self._crash_only(host)
             self.count("lie")
