@@ -148,6 +148,7 @@ async def test_a_peer_that_returns_from_a_pause_is_not_yet_reported_as_unreachab
     receiver, peer = await GossipBroker(1).start(), await GossipBroker(2).start()
     await peer.gossip.close()
     receiver.gossip.set_others([2])
+    await receiver.gossip.close()  # its timer would take a step of the clock for a pause of its own
     peer.network.set_peer(1, *receiver.network.address)
     monkeypatch.setattr(receiver.network, "unreachable", lambda *_: "no response to the handshake")
     message = messages.Gossip(node=2, incarnation=1, since=0, upto=0, leaders=(), report={})
