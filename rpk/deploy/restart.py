@@ -46,7 +46,8 @@ def command(
     """Restart the brokers' services, one host at a time.
 
     Applies changes to redpanda.yaml, and cluster properties that need a restart. Stopped brokers start first. Each
-    other host transfers its leadership and restarts once the cluster is healthy, so clients keep working.
+    other host transfers its leadership and restarts once the cluster is healthy. Clients keep working, except on
+    topics with too few replicas; the command warns about those and continues, so check with --dry-run first.
 
     If the command fails or is interrupted, run it again. Within an hour, it skips the hosts that it has restarted,
     unless their settings have changed since.

@@ -67,7 +67,8 @@ def command(
 
     Reaches the hosts as rpk cluster bootstrap did, or at the brokers' addresses if it was run elsewhere. Copies the new
     release to all hosts, then restarts one broker at a time, transferring its leadership first and waiting for a healthy
-    cluster afterwards. Clients keep working.
+    cluster afterwards. Clients keep working, except on topics with too few replicas; the command warns about those and
+    continues, so check with --dry-run first.
 
     If a broker fails to restart, it is rolled back and the command stops. To roll back the whole cluster, pass the
     previous release in --to; see docs/upgrading.md for the limits. If interrupted, run the command again to resume.
