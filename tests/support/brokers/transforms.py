@@ -97,7 +97,7 @@ class Transforms:
         assert not producer.flush(WAIT_SECONDS_MAX)
         assert not failures, failures[:3]
 
-    def messages(self, topic, count, partition=0, seconds=WAIT_SECONDS_MAX):
+    def messages(self, topic, count, partition=0):
         """Return the first `count` messages of a partition, or fewer on timeout."""
         consumer = Consumer(
             {"bootstrap.servers": self.bootstrap, "group.id": "unused", "enable.auto.commit": False}
@@ -105,7 +105,7 @@ class Transforms:
         try:
             consumer.assign([TopicPartition(topic, partition, 0)])
             received = []
-            deadline = time.monotonic() + seconds
+            deadline = time.monotonic() + WAIT_SECONDS_MAX
             while len(received) < count and time.monotonic() < deadline:
                 received += [
                     each for each in consumer.consume(count - len(received), 0.2) if each.error() is None
@@ -127,9 +127,9 @@ class Transforms:
             assert message.error().code() == KafkaError._PARTITION_EOF
             return received
 
-    def values(self, topic, count, partition=0, seconds=WAIT_SECONDS_MAX):
+    def values(self, topic, count, partition=0):
         """Return the decoded values of the first `count` messages of a partition."""
-        return [each.value().decode() for each in self.messages(topic, count, partition, seconds)]
+        return [each.value().decode() for each in self.messages(topic, count, partition)]
 
     def wait(self, condition, description):
         """Poll `condition()` and return its first true result."""
