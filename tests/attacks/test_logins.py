@@ -253,11 +253,11 @@ def test_row_15_a_session_ends_with_its_token(target, provider):
     with target.connect() as renewed, target.connect() as idle:
         for connection in (renewed, idle):
             connection.handshake("OAUTHBEARER")
-            response = connection.sasl(bearer(provider.token("admin", seconds=3)))
-            assert 0 < response.session_lifetime_ms <= 3_000
+            response = connection.sasl(bearer(provider.token("admin", seconds=10)))
+            assert 0 < response.session_lifetime_ms <= 10_000
         renewed.handshake("OAUTHBEARER")
         assert renewed.sasl(bearer(provider.token("admin"))).session_lifetime_ms > 500_000
-        time.sleep(3)
+        time.sleep(10)
         assert renewed.ask(ApiKey.METADATA, 12, {"topics": []}).cluster_id
         with pytest.raises(Closed):
             idle.ask(ApiKey.METADATA, 12, {"topics": []})

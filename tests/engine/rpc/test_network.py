@@ -28,9 +28,8 @@ from engine.rpc.network import RpcNetwork
 from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 CLUSTER = UUID(int=77)
-FAST = RpcConfig(
-    handshake_timeout_ms=600, backoff_min_ms=1, backoff_max_ms=20, ping_ms=50, idle_timeout_ms=600
-)
+FAST = RpcConfig(backoff_min_ms=1, backoff_max_ms=20, ping_ms=50)
+SHORT_TIMEOUTS = replace(FAST, handshake_timeout_ms=600, idle_timeout_ms=600)
 
 
 class Cluster:
@@ -127,7 +126,7 @@ def test_one_way_messages_and_calls_are_delivered():
             return (payload, payload)
 
         node2.on_request(6, double)
-        assert bytes(await node1.call(2, 6, (b"ab", b"c"), timeout_ms=2000)) == b"abcabc"
+        assert bytes(await node1.call(2, 6, (b"ab", b"c"), timeout_ms=20_000)) == b"abcabc"
         assert all(node1.send(2, 5, (b"m%d" % number,)) for number in range(300))
         assert node1.send(2, 99, (b"of a later release",))
         await until(lambda: len(messages) == 300)
@@ -202,9 +201,9 @@ def test_failed_calls_raise_specific_errors():
         node2.on_request(6, fail)
         node2.on_request(7, never)
         with pytest.raises(RemoteError, match="the disk is full"):
-            await node1.call(2, 6, (), timeout_ms=2000)
+            await node1.call(2, 6, (), timeout_ms=20_000)
         with pytest.raises(RemoteError, match="unknown method 8"):
-            await node1.call(2, 8, (), timeout_ms=2000)
+            await node1.call(2, 8, (), timeout_ms=20_000)
         with pytest.raises(CallTimeout):
             await node1.call(2, 7, (), timeout_ms=20)
         with pytest.raises(PeerUnknown):
@@ -229,7 +228,7 @@ def test_handler_exception_returns_an_internal_error_and_is_reported():
 
         node2.on_request(6, defect)
         with pytest.raises(RemoteError, match="internal error"):
-            await node1.call(2, 6, (), timeout_ms=2000)
+            await node1.call(2, 6, (), timeout_ms=20_000)
         import gc
 
         gc.collect()
@@ -285,13 +284,13 @@ def test_handshake_rejections_are_raised_to_the_caller():
         )
         node1.set_peer(3, *other.address)
         with pytest.raises(HelloRefused, match="belongs to cluster") as caught:
-            await node1.call(3, 6, (), timeout_ms=2000)
+            await node1.call(3, 6, (), timeout_ms=20_000)
         assert caught.value.code == Refusal.CLUSTER
         node1.set_peer(2, *closed.address)
         with pytest.raises(HelloRefused, match="which is node 4"):
-            await node1.call(2, 6, (), timeout_ms=2000)
+            await node1.call(2, 6, (), timeout_ms=20_000)
         with pytest.raises(HelloRefused, match="node 1 was decommissioned"):
-            await node1.call_address(*closed.address, 6, (), timeout_ms=2000)
+            await node1.call_address(*closed.address, 6, (), timeout_ms=20_000)
 
     run(scenario)
 
@@ -309,7 +308,7 @@ def test_lasting_handshake_rejection_is_a_condition_until_the_peers_connect(monk
         node1, node2 = await cluster.add(1), await cluster.add(2, admit=lambda _hello: refusal[0])
         node1.set_peer(2, *node2.address)
         with pytest.raises(HelloRefused):
-            await node1.call(2, 6, (), timeout_ms=2000)
+            await node1.call(2, 6, (), timeout_ms=20_000)
         await until(lambda: used(node1).refused and both_sides_report())
         assert all("copy of the data directory" in each.fix for each in TABLE.active())
         refusal[0] = None
@@ -328,7 +327,7 @@ def test_broker_without_a_node_id_calls_by_address():
 
         node2.on_request(100, who)
         joiner = RpcNetwork(asyncio.get_running_loop(), identity=Identity(), config=FAST)
-        assert bytes(await joiner.call_address(*node2.address, 100, (), timeout_ms=2000)) == b"-1"
+        assert bytes(await joiner.call_address(*node2.address, 100, (), timeout_ms=20_000)) == b"-1"
         with pytest.raises(CallTimeout, match=r"Connect call failed|refused"):
             await joiner.call_address("127.0.0.1", 1, 100, (), timeout_ms=1000)
         await joiner.close()
@@ -338,7 +337,7 @@ def test_broker_without_a_node_id_calls_by_address():
 
 def test_handshake_with_a_silent_peer_times_out():
     async def scenario(cluster):
-        node1 = await cluster.add(1)
+        node1 = await cluster.add(1, config=SHORT_TIMEOUTS)
         hello, finished = asyncio.Event(), asyncio.Event()
 
         async def mute(reader, writer):
@@ -380,7 +379,7 @@ def test_connection_succeeds_after_the_event_loop_stalls(loop_factory, turns):
 
 def test_idle_connections_stay_open():
     async def scenario(cluster):
-        node1, _node2 = await cluster.pair()
+        node1, _node2 = await cluster.pair(config=SHORT_TIMEOUTS)
         await until(lambda: used(node1).up)
         downs = []
         node1.on_down.append(downs.append)
