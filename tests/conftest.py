@@ -58,6 +58,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if not hasattr(config, "workerinput"):
         os.environ[MARK] = f"{os.getpid()}-{time.time_ns()}"
         signal.signal(signal.SIGTERM, lambda *_: _report_and_exit(config))
+        if sys.platform == "linux":
+            config.add_cleanup(default_ports.reserve_rpc_port().close)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

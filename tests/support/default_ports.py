@@ -3,8 +3,23 @@
 import errno
 import os
 import socket
+from contextlib import suppress
 
-PORTS = (8081, 8082, 9092, 9644, 33145)
+RPC_PORT = 33145
+PORTS = (8081, 8082, 9092, 9644, RPC_PORT)
+
+
+def reserve_rpc_port():
+    """Return a socket that keeps the kernel from assigning the RPC port to a listener on port 0.
+
+    The port is in Linux's ephemeral range, and `refuse_connections` would make that listener unreachable.
+    The socket does not listen, so the developer's broker can still bind the port.
+    """
+    reservation = socket.socket()
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    with suppress(OSError):  # a port in use is not assigned either
+        reservation.bind(("127.0.0.1", RPC_PORT))
+    return reservation
 
 
 def refuse_connections():
