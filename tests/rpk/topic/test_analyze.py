@@ -72,7 +72,7 @@ def test_batch_counts_if_its_timestamps_overlap_the_range(invoke, start_s, end_s
                 on_delivery=lambda error, _record: errors.append(error),
             )
         wait_until(lambda: producer.poll(0) or errors, "the batch is acknowledged")
-        producer.close()
+        assert producer.flush(60) == 0
         times = f"{first_s + start_s}:{first_s + end_s}"
         report = json.loads(analyze(invoke, broker, "spread", "-t", times, "--format", "json").stdout)
     assert round(report["summary"]["batches_per_second"] * report["seconds"]) == count
