@@ -7,6 +7,7 @@ import json
 import os
 import shlex
 import shutil
+import signal
 import tarfile
 
 import pytest
@@ -85,8 +86,10 @@ def test_deployment_lock_is_exclusive(tools, monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["HUP", "PIPE", "TERM"])
-def test_a_script_cleans_up_after_a_signal(tools, name):
+def test_a_script_cleans_up_after_a_signal(tools, name, request):
     """A script gets SIGPIPE if it prints after rpk was killed."""
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
+    request.addfinalizer(lambda: signal.signal(signal.SIGHUP, before))
     (tools / "id").write_text("#!/bin/sh\necho 0\n")
     (tools / "id").chmod(0o755)
     script = f"trap 'echo >{tools}/cleaned' EXIT; kill -{name} $$"
