@@ -3,6 +3,7 @@
 import gc
 import io
 import os
+import signal
 import socket
 import sys
 import time
@@ -22,6 +23,14 @@ class Result:
     status: int
     stdout: str
     stderr: str
+
+
+@pytest.fixture
+def on_hangup():
+    """A function that sets the SIGHUP handler for one test. Under nohup the signal starts out ignored."""
+    before = signal.getsignal(signal.SIGHUP)
+    yield lambda handler: signal.signal(signal.SIGHUP, handler)
+    signal.signal(signal.SIGHUP, before)
 
 
 @pytest.fixture

@@ -118,13 +118,6 @@ def test_the_limit_on_open_files_is_raised_or_reported(rpk, monkeypatch):
     assert "files" not in topics(rpk)
 
 
-@pytest.fixture
-def on_hangup():
-    before = signal.getsignal(signal.SIGHUP)
-    yield lambda handler: signal.signal(signal.SIGHUP, handler)
-    signal.signal(signal.SIGHUP, before)
-
-
 def test_a_hangup_under_nohup_does_not_stop_the_test(rpk, monkeypatch, on_hangup):
     on_hangup(signal.SIG_IGN)
     monkeypatch.setattr(_Session, "measure", lambda _session: signal.raise_signal(signal.SIGHUP))

@@ -86,10 +86,9 @@ def test_deployment_lock_is_exclusive(tools, monkeypatch):
 
 
 @pytest.mark.parametrize("name", ["HUP", "PIPE", "TERM"])
-def test_a_script_cleans_up_after_a_signal(tools, name, request):
+def test_a_script_cleans_up_after_a_signal(tools, name, on_hangup):
     """A script gets SIGPIPE if it prints after rpk was killed."""
-    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the tests may run under nohup
-    request.addfinalizer(lambda: signal.signal(signal.SIGHUP, before))
+    on_hangup(signal.SIG_DFL)
     (tools / "id").write_text("#!/bin/sh\necho 0\n")
     (tools / "id").chmod(0o755)
     script = f"trap 'echo >{tools}/cleaned' EXIT; kill -{name} $$"

@@ -291,13 +291,12 @@ def test_a_member_with_another_balancer_gets_a_hint(cli, broker):
     assert "pass --balancer" in stderr
 
 
-def test_sighup_waits_for_the_exec_command_and_commits_its_record(cli, broker):
+def test_sighup_waits_for_the_exec_command_and_commits_its_record(cli, broker, on_hangup):
     topic = filled_topic(broker, 3)
-    consumer = cli.start(
-        *("consume", topic, "-g", topic, "--exec", "kill -HUP $PPID; sleep 0.2; kill -HUP $PPID"),
-        preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL),  # the tests may run under nohup
-    )
-    _, errors = consumer.communicate(timeout=60)
+    on_hangup(signal.SIG_DFL)
+    command = "kill -HUP $PPID; sleep 0.2; kill -HUP $PPID"
+    with consuming(cli, topic, "-g", topic, "--exec", command) as consumer:
+        _, errors = consumer.communicate(timeout=WAIT_SECONDS_MAX)
     assert consumer.returncode == 129, errors
     assert committed(broker, topic) == [1]
 
