@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, KAFKA_FSYNC, TOPIC_CONFIGS
+from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, TOPIC_CONFIGS
 from benchmarks.comparison.windows import CLIENT_CPU, CPU, PERCENTILES, RATE
 from benchmarks.comparison.workloads import WORKLOADS
 from benchmarks.growth import COSTS
@@ -14,7 +14,6 @@ COLUMNS = {RATE: "operations/s", CPU: "broker CPU per operation, µs", P50: "p50
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
-HEADLINES = ("keyed_tls", "keyed", "paced", "catch_up", "commit")
 
 
 def number(value: float) -> str:
@@ -75,22 +74,19 @@ def comparison(results: Sequence[Result]) -> str:
 
 
 def summary(results: Sequence[Result]) -> str:
-    """Return the README's table: the headline cells of the largest cluster, with default settings."""
+    """Return the README's table: every cell of the largest cluster, with default settings."""
     brokers, group = max(by_size(results).items())
     run = results[0].run
     rows = [
-        [_title(result), *(_entry(result, (FSYNC, KAFKA), figure) for figure in COLUMNS)]
-        for name in HEADLINES
-        for result in group
-        if result.facts["workload"] == name
+        [_title(result), *(_entry(result, (FSYNC, KAFKA), figure) for figure in COLUMNS)] for result in group
     ]
     introduction = (
         f"Each entry is **this broker / Apache Kafka {run['kafka']}**, with default settings on "
         f"{run['cores']} cores. This broker syncs every write to disk, and Kafka does not. Bold marks a loss."
     )
     table = _table([size_name(brokers), *COLUMNS.values()], rows)
-    caveats = _score(results)
-    unsteady = sum(not result.facts.get("steady") for result in results)
+    caveats = _score(group)
+    unsteady = sum(not result.facts.get("steady") for result in group)
     if unsteady:
         caveats += (
             f" In {unsteady} of them Kafka was not steady after its warm-up, which can favor this broker."
@@ -99,7 +95,7 @@ def summary(results: Sequence[Result]) -> str:
 
 
 def tails(result: Result) -> str:
-    """Return a table of the latencies of each side, and their p99.9 relative to that of Kafka with fsync."""
+    """Return a table of the latencies of each side."""
     figures = list(dict.fromkeys(figure for side in result.medians.values() for figure in side))
     rows = [
         [
@@ -109,9 +105,7 @@ def tails(result: Result) -> str:
         for side, medians in result.medians.items()
     ]
     table = _table(["ms", *(figure.removesuffix(" ms") for figure in figures)], rows)
-    ratio = result.medians[FSYNC]["p99.9 ms"] / result.medians[KAFKA_FSYNC]["p99.9 ms"]
-    verdict = f"This broker's p99.9 is {ratio:.2f} times that of Kafka with fsync; the target is at most 0.5."
-    return f"{table}\n\n{verdict}\n\n{_runs([result])}"
+    return f"{table}\n\n{_runs([result])}"
 
 
 def growth(results: Sequence[Result]) -> str:
