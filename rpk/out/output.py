@@ -270,6 +270,16 @@ class Output:
     def warning(self, text: str) -> None:
         self._print_message(text, "warning:", "yellow")
 
+    @property
+    def is_attended(self) -> bool:
+        """Whether stderr is a terminal."""
+        return is_terminal(self.stderr)
+
+    def caution(self, text: str) -> None:
+        """Warn only on a terminal, of something that a correct script can also cause."""
+        if self.is_attended:
+            self.warning(text)
+
     def no_effect(self, flag: str, reason: str) -> None:
         """Warn that a flag which Redpanda's rpk has was accepted and changes nothing here."""
         self.warning(f"{flag} has no effect: {reason}")

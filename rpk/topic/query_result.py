@@ -36,7 +36,7 @@ def print_result(run: Run, connection: Any) -> None:  # noqa: ANN401 - DuckDB's 
         first = fetch() if out.structured else list(chain.from_iterable(chunks))
     out.stream(chain([first], chunks), table)
     for note in sorted(notes) + [_FORMULA_NOTE] * out.has_escaped_formula:
-        out.warning(note)
+        out.caution(note)
 
 
 def _unique_names(description: list[tuple[Any, ...]] | tuple[()]) -> list[str]:
