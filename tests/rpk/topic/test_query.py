@@ -122,7 +122,7 @@ def loaded(monkeypatch, tmp_path):
             raise NotFound(f"topic {name} does not exist")
         return SimpleNamespace(name=name, partitions=[SimpleNamespace(index=0, leader_epoch=0)])
 
-    def records(_run, partitions, *_):
+    def records(_run, partitions, *_, **_options):
         read.append(partitions[0][0])
         yield 0, [Row(0, 0, 0, b"key", read[-1].encode(), ())]
 
