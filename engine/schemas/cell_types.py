@@ -34,6 +34,8 @@ _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct",
 _DAY_FIRST = re.compile(rf"(\d\d?)(?:\.(\d\d?)\.|[ -]({'|'.join(_MONTHS)})[ -])(\d{{4}})(?!\d)", re.ASCII)
 _SPREADSHEET_1970 = 25_569
 """A spreadsheet's number for 1970-01-01. As Avro's count of days, it is in 2040."""
+_FAR_FUTURE_DAYS = range(2_932_532, 2_932_897)
+"""Avro's counts for the year 9999, which databases use for "no end". No spreadsheet means those."""
 _EXACT_FLOAT_MAX = 2**53
 _EXPECTED = {
     "integer": "an integer",
@@ -74,7 +76,8 @@ def _typed(text: str, types: Set[str], marks: set[str]) -> str:
     for kind in kinds:
         if time := parse_time(kind, _year_first(bare)):
             return _quoted(time.text(kind))
-    if "date" in types and bare.isdecimal() and int(bare[:20]) >= _SPREADSHEET_1970:
+    days = int(bare[:20]) if "date" in types and bare.isdecimal() else 0
+    if days >= _SPREADSHEET_1970 and days not in _FAR_FUTURE_DAYS:
         raise ValueError(
             f"may be a spreadsheet's date, which counts from 1900; write it like {EXAMPLES['date']}"
         )

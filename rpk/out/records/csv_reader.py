@@ -21,6 +21,9 @@ SEPARATORS = ",;\t|"
 _SEPARATOR_HINT = re.compile(r'"?sep=([^"\n])"?')
 """The optional first line that Excel understands."""
 _QUOTED = re.compile(r'"[^"]*"')
+_BRACKETED = re.compile(r"\([^()\t]*\)|\[[^][\t]*]")
+_COMMA_AS_TEXT = re.compile(r"[^,]*(?:\d,-?\d|, )[^,]*")
+"""A cell whose only comma reads as a decimal mark or as punctuation."""
 _OPEN_QUOTE = re.compile(rf'(?:^|[{SEPARATORS}] ?)"')
 _UNDECODED = re.compile("[\0\udc80-\udcff]")
 _HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator"
@@ -33,7 +36,7 @@ class _Incomplete(Exception):
 
 
 class CsvReader:
-    """A `Reader` of rows. Without `separator`, it takes the only one that fits the header and the first row."""
+    """A `Reader` of rows. Without `separator`, it takes the commonest one in the header that fits the first row."""
 
     def __init__(
         self,
@@ -62,7 +65,9 @@ class CsvReader:
         self._line = 1
         """The number of the first pending line."""
         self._separator = ","
-        self._skips_spaces = False
+        self._spaced: set[str] = set()
+        """The separators that a space always follows in the header."""
+        self._row_count = 0
         self._has_skipped_index = False
         self._names: list[str] = []
         csv.field_size_limit(ROW_CHARS_MAX)
@@ -111,7 +116,7 @@ class CsvReader:
     def _rows(self, lines: list[str], separator: str) -> Iterator[tuple[list[str], int]]:
         """Yield each row with the number of lines read so far, then raise `_Incomplete`."""
         rows = csv.reader(
-            self._checked(lines), delimiter=separator, skipinitialspace=self._skips_spaces, strict=True
+            self._checked(lines), delimiter=separator, skipinitialspace=separator in self._spaced, strict=True
         )
         return ((cells, rows.line_num) for cells in rows)
 
@@ -143,51 +148,68 @@ class CsvReader:
                 break
         else:
             raise _Incomplete
-        found = [each for each in SEPARATORS if each in unquoted]
+        bare = _BRACKETED.sub("_", unquoted)
+        found = sorted((each for each in SEPARATORS if each in bare), key=bare.count, reverse=True)
+        self._spaced = {
+            each
+            for each in self._declared or SEPARATORS
+            if 0 < unquoted.count(each) == unquoted.count(f"{each} ")
+        }
         if self._declared:
             found = [self._declared]
         elif self._is_tsv:
-            if found and "\t" not in found:
-                hint = "use -f csv; for a single column, pass --separator tab"
-                raise self._error(f"the header has {_shown(found[0])}, but no tab", hint)
+            for each in () if "\t" in found else found:
+                if each not in self._spaced and self._first_row(lines, each, at_end=at_end):
+                    hint = "use -f csv; for a single column, pass --separator tab"
+                    raise self._error(f"the header has {_shown(each)}, but no tab", hint)
             found = ["\t"]
         elif len(found) > 1:
-            fitting = [each for each in found if self._fits(lines, each, at_end=at_end)]
-            if len(fitting) != 1:
-                names = [_shown(each) for each in fitting or found]
+            rows = {each: row for each in found if (row := self._first_row(lines, each, at_end=at_end))}
+            found = list(rows) or found
+            if rivals := [each for each in list(rows)[1:] if self._rivals(each, found[0], bare, rows[each])]:
+                names = [_shown(each) for each in SEPARATORS if each in (found[0], *rivals)]
                 raise self._error(
                     f"the separator is ambiguous: it may be {' or '.join(names)}",
                     f"name it, as in --separator {names[-1]}",
                 )
-            found = fitting
-        separator = self._separator = found[0] if found else ","
-        self._skips_spaces = 0 < unquoted.count(separator) == unquoted.count(f"{separator} ")
+        self._separator = found[0] if found else ","
 
-    def _fits(self, lines: list[str], separator: str, *, at_end: bool) -> bool:
-        """Return whether the separator gives the header and the first row the same number of cells."""
+    def _first_row(self, lines: list[str], separator: str, *, at_end: bool) -> list[str] | None:
+        """Return the cells of the first row, if the separator makes it fit the header."""
         rows = (cells for cells, _ in self._rows(lines, separator) if "".join(cells).strip(f" {SEPARATORS}"))
         try:
-            return len(next(rows)) == len(next(rows))
+            names, cells = _column_names(next(rows)), next(rows)
         except csv.Error:
-            return False
+            return None
         except _Incomplete:
             if at_end:
-                return False
+                return None
             raise
+        return cells if _fits(cells, names) else None
+
+    def _rivals(self, other: str, commonest: str, header: str, cells: list[str]) -> bool:
+        """Return whether `other`, which gives the first row `cells`, is as plausible as the commonest separator."""
+        if commonest in self._spaced and other not in self._spaced:
+            return True  # as in "Price, EUR;Weight, kg"
+        if commonest == "," and all(_COMMA_AS_TEXT.fullmatch(each) for each in cells if "," in each):
+            return True
+        if other == "|" and commonest in ",\t":
+            return False  # a bar often lists alternatives within a cell
+        return commonest == "|" or header.count(other) == header.count(commonest)
 
     def _record(self, cells: list[str]) -> InputRecord | None:
         names = self._names
         if not names:
             self._read_header(cells)
             return None
-        if len(cells) < len(names) or any(map(str.strip, cells[len(names) :])):
+        if not _fits(cells, names):
             raise self._error(
                 f"the row has {len(cells)} cells, but the header names {len(names)}", _HEADER_HINT
             )
         if (
             len(names) == 1
             and not (self._declared or self._is_tsv)
-            and any(each in cells[0] for each in SEPARATORS[1:])
+            and any(each in cells[0] for each in ";\t")
         ):
             hint = "remove a title above the header; for a single column, pass --separator ,"
             raise self._error("the row has a separator, but the header has none", hint)
@@ -196,28 +218,30 @@ class CsvReader:
         row = dict(zip(names, cells, strict=False))
         if row.pop("", None) is not None:
             self._check_unnamed(cells)
+        self._row_count += 1
         record: InputRecord = {"value": _encode(row).encode(), "line": self._line}
         if self._key_column is not None:
             record["key"] = row[self._key_column].encode() or None
         return record
 
     def _check_unnamed(self, cells: list[str]) -> None:
-        """Warn about values in leading columns without a name, the index of pandas and R, and refuse others."""
+        """Refuse values without a name, except the leading index of pandas and R. Warn if it is no row number."""
         for at, name in enumerate(self._names):
             if name or not cells[at].strip():
                 continue
             if any(self._names[:at]):
                 raise self._error(f"column {at + 1} has a value, but no name", _HEADER_HINT)
-            if not self._has_skipped_index:
+            if not self._has_skipped_index and cells[at] not in (
+                str(self._row_count),
+                str(self._row_count + 1),
+            ):
                 self._has_skipped_index = True
                 self._warn(
                     f"column {at + 1} has no name and is skipped as a row index; name it in the header to keep it"
                 )
 
     def _read_header(self, cells: list[str]) -> None:
-        names = self._names = [cell.strip() for cell in cells]
-        while not names[-1]:
-            names.pop()
+        names = self._names = _column_names(cells)
         if repeated := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
             raise self._error(f"several columns are named {repeated[0]!r}", _HEADER_HINT)
         if self._key_column is not None and self._key_column not in filter(None, names):
@@ -227,6 +251,17 @@ class CsvReader:
 
     def _error(self, problem: str, hint: str) -> InputError:
         return InputError(problem, line=self._line, hint=hint)
+
+
+def _column_names(header: list[str]) -> list[str]:
+    names = [cell.strip() for cell in header]
+    while names and not names[-1]:
+        names.pop()
+    return names
+
+
+def _fits(cells: list[str], names: list[str]) -> bool:
+    return len(cells) >= len(names) and not any(map(str.strip, cells[len(names) :]))
 
 
 def _shown(separator: str) -> str:

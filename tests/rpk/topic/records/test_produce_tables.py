@@ -66,16 +66,61 @@ def test_ambiguous_input_is_named(data, error):
 def test_separator_is_the_only_one_that_fits(size):
     assert read(b"a;b, c\n1;2\n", size) == ([{"a": "1", "b, c": "2"}], None)
     assert read(b'"a\nb";c\n1;2\n', size) == ([{"a\nb": "1", "c": "2"}], None)
-    both = b"a;b, c;d\n1;2,5;3\n"
+    both = b"a;b, c\n1;2,5\n"
     assert read(both, size) == ([], "line 1 of the input: the separator is ambiguous: it may be ',' or ';'")
-    assert read(both, size, separator=";") == ([{"a": "1", "b, c": "2,5", "d": "3"}], None)
+    assert read(both, size, separator=";") == ([{"a": "1", "b, c": "2,5"}], None)
     assert read(b"a,b\n1,2\n", size, "tsv") == ([], "line 1 of the input: the header has ',', but no tab")
     assert read(b"a,b\n1,2\n", size, "tsv", separator="tab") == ([{"a,b": "1,2"}], None)
 
 
-def test_unnamed_index_is_skipped_with_one_warning():
+@pytest.mark.parametrize("size", [1, 1000])
+@pytest.mark.parametrize(
+    ("format", "data", "rows"),
+    [
+        ("csv", b"genre\nwar|drama\n", [{"genre": "war|drama"}]),
+        ("csv", b"side (l|r)\nl\n", [{"side (l|r)": "l"}]),
+        ("csv", b"n,rgb [r|g|b]\n1,2|3|4\n", [{"n": "1", "rgb [r|g|b]": "2|3|4"}]),
+        ("csv", b"n,l|r\n1,x|y\n", [{"n": "1", "l|r": "x|y"}]),
+        ("csv", b"a;b, c;d\n1;2,5;3\n", [{"a": "1", "b, c": "2,5", "d": "3"}]),
+        ("csv", b"a,b,to;cc\n1,x,y;z\n", [{"a": "1", "b": "x", "to;cc": "y;z"}]),
+        ("csv", b"a,b,c|d\n1,2,x|y,\n", [{"a": "1", "b": "2", "c|d": "x|y"}]),
+        ("csv", b'a, b, c;d\n1, "x,y", z\n', [{"a": "1", "b": "x,y", "c;d": "z"}]),
+        ("csv", b"a,b,c;d\n", []),
+        ("tsv", b"city, state\nWaco, TX\n", [{"city, state": "Waco, TX"}]),
+        ("tsv", b"yes|no\nyes\n", [{"yes|no": "yes"}]),
+    ],
+)
+def test_punctuation_is_not_taken_for_the_separator(format, data, rows, size):
+    assert read(data, size, format) == (rows, None)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"net,EUR;mass,kg\n2,50;0,25\n",
+        b"last, first;city, state\nDoe, Jo;Waco, TX\n",
+        b"n|city, state\n1|Waco, TX\n",
+        b"n|to;cc\n1|a;b\n",
+        b"lat,lon;city, state\n1.5,2.5;Waco, TX\n",
+        b"n,a|b|c\n1,x|y|z\n",
+    ],
+)
+def test_two_plausible_separators_are_refused(data):
+    assert "ambiguous" in read(data)[1]
+
+
+def test_a_count_of_days_beyond_the_dates_of_spreadsheets_is_kept():
+    columns = {"until": {"date", "integer"}}
+    assert typed_row({"until": "2932896"}, columns) == b'{"until":2932896}'  # 9999-12-31
+    with pytest.raises(ValueError, match="spreadsheet"):
+        typed_row({"until": "2958465"}, columns)  # the same day in a spreadsheet
+
+
+def test_unnamed_index_gets_one_warning_unless_it_numbers_the_rows():
+    for data in (b",a\n0,x\n1,y\n", b'"",a\n"1",x\n"2",y\n'):
+        assert read(data) == ([{"a": "x"}, {"a": "y"}], None)
     warnings = []
-    assert read(b'"",a\n0,x\n1,y\n', warn=warnings.append) == ([{"a": "x"}, {"a": "y"}], None)
+    assert read(b'"",a\n70,x\n71,y\n', warn=warnings.append) == ([{"a": "x"}, {"a": "y"}], None)
     assert len(warnings) == 1
     assert "column 2 has a value, but no name" in read(b"a,,b\n1,2,3\n")[1]
 
