@@ -731,8 +731,24 @@ _KAFKA = [
 TOPIC_PROPERTIES: dict[str, TopicProperty] = {entry.name: entry for entry in _TABLE + _KAFKA}
 """Name → property, in the order DescribeConfigs reports them."""
 
+LISTED_ONLY_IF_SET = frozenset(
+    {
+        # Aliases, whose defaults say nothing about the value that applies.
+        *(entry.name for entry in _schema_validation("confluent")),
+        "flush.messages",
+        "local.retention.bytes",
+        "local.retention.ms",
+        "remote.storage.enable",
+        # Configs without effect, unless a cluster property can set them.
+        *(entry.name for entry in TOPIC_PROPERTIES.values() if entry.inert and not entry.cluster_default),
+        *(entry.name for entry in TOPIC_PROPERTIES.values() if entry.default == ""),
+    }
+)
+"""The configs that rpk's tables omit while a topic does not set them. DescribeConfigs reports them."""
+
 __all__ = [
     "BATCH_BYTES_DEFAULT",
+    "LISTED_ONLY_IF_SET",
     "RECORD_BYTES_MAX",
     "TOPIC_PROPERTIES",
     "WITHOUT_EFFECT",

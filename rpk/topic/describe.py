@@ -16,6 +16,7 @@ from rpk.config.shared_flags import Regex
 from rpk.out.errors import RpkError
 from rpk.out.output import ItemResult, items_failed
 from rpk.out.tables import Column, Pairs, Table
+from rpk.topic.listed_configs import listed_configs
 from rpk.topic.selection import matching_topics
 
 if TYPE_CHECKING:
@@ -64,7 +65,8 @@ def command(
 
     Prints the summary and configs by default, and all sections for several topics or for JSON and YAML. A topic
     that does not exist is shown with its error, and the exit status is 5 (1 if other topics were shown). A NOTE
-    column marks configs that the topic sets but that have no effect in the bundled broker.
+    column marks configs that the topic sets but that have no effect in the bundled broker. While unset, such
+    configs and aliases appear only in JSON and YAML.
     """
     del page, page_size, watermarks, detailed  # accepted for old scripts; all offsets are always shown
     run = current()
@@ -204,7 +206,7 @@ def config_row(config: Config) -> dict[str, object]:
 
 def config_table(configs: Sequence[Config], *, titled: bool) -> Table:
     """Return the config table, with a NOTE column if a config has no effect."""
-    rows = [config_row(config) for config in configs]
+    rows = [config_row(config) for config in listed_configs(configs)]
     columns = [Column("KEY", "key"), Column("VALUE", "value"), Column("SOURCE", "source")]
     if any("no_effect" in row for row in rows):
         columns.append(Column("NOTE", "note"))

@@ -16,6 +16,7 @@ from rpk.console.call import POLL_S, Call, Name, Names, Params, as_json_string
 from rpk.console.findings import FindingRow, finding_row
 from rpk.out.errors import RpkError, result_or_raise
 from rpk.topic.describe_storage import tiered
+from rpk.topic.listed_configs import listed_configs
 
 
 class TopicParams(Params, frozen=True):
@@ -226,6 +227,8 @@ def describe_configs(call: Call, kind: int, name: str) -> ConfigList:
     """List the configs of a topic or broker. Brokers return no value for a sensitive config."""
     with kafka.connect(call.run) as client:
         entries = result_or_raise(client.configs.describe(kind, [name], documentation=True)[name])
+    if kind == TOPIC:
+        entries = listed_configs(entries)
     return {"configs": [_config_row(each) for each in entries]}
 
 

@@ -123,6 +123,7 @@ def test_a_plan_changes_nothing_and_warns_of_lost_data(console, broker):
     assert console.plan("topic.configure", topic=topic, set=["retention.ms=-1"])["warnings"] == []
     configs = {each["name"]: each for each in console.query("topic.configs", topic=topic)["configs"]}
     assert configs["retention.ms"]["value"] == "9223372036854775807"
+    assert "local.retention.ms" not in configs
 
 
 def test_a_recreated_topic_is_not_deleted_by_an_earlier_plan(console, broker):

@@ -1,4 +1,4 @@
-"""`rpk topic describe` marks the configs that have no effect."""
+"""`rpk topic describe` marks or hides the configs that have no effect."""
 
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from rpk.client.kafka.configs import Config
@@ -17,3 +17,15 @@ def test_only_a_config_that_is_set_and_has_no_effect_is_marked():
     assert len(config_table(plain, titled=False).columns) == 3
     notes = [row["note"] for row in config_table([*plain, inert], titled=False).rows]
     assert notes == ["", "", "no effect: the broker recompresses at a fixed level"]
+
+
+def test_unset_aliases_and_configs_without_effect_are_hidden_only_for_the_bundled_broker():
+    def listed(*configs):
+        return [row["key"] for row in config_table(configs, titled=False).rows]
+
+    names = ["retention.bytes", "local.retention.bytes", "confluent.key.schema.validation", "preallocate"]
+    unset = [described(name, "DEFAULT_CONFIG") for name in names]
+    racks = described("placement.racks", "DEFAULT_CONFIG")._replace(value="")
+    assert listed(*unset, racks) == ["retention.bytes"]
+    assert listed(*map(described, names), racks) == names
+    assert listed(*unset) == names
