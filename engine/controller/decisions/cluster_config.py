@@ -42,7 +42,13 @@ def decide_cluster_config(state: ClusterState, command: SetClusterConfig) -> Dec
     after = {name: value for name, value in values.items() if name not in removes} | upserts
     is_first_start = command.is_first_start and not state.config.version
     refusal = (
-        config_lockout(values, after, state.users.by_name.keys(), is_first_start=is_first_start)
+        config_lockout(
+            values,
+            after,
+            state.users.by_name.keys(),
+            is_first_start=is_first_start,
+            is_requested=not command.is_first_start,
+        )
         or compaction_refusal(state, after)
         or storage_mode_refusal(after)
     )

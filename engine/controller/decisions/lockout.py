@@ -22,25 +22,34 @@ def config_lockout(
     users: Set[str],
     *,
     is_first_start: bool = False,
+    is_requested: bool = True,
 ) -> str | None:
     """Return why changing the cluster properties from `before` to `after` is unsafe, or None.
 
     A new cluster has no clients to lock out, so its users may be created later: see
-    `missing_superuser_warning`.
+    `missing_superuser_warning`. A running cluster may also enable SASL first, while the Admin API can create a user.
+
+    is_requested: False for a broker's bootstrap file, which must not close a running cluster that has no users.
     """
     for name, method in ((SASL_MECHANISMS, "OAUTHBEARER"), (HTTP_AUTHENTICATION, "OIDC")):
         if method in _names(after.get(name)) and not after.get(OIDC_DISCOVERY_URL):
             return f"{method} in {name} needs {OIDC_DISCOVERY_URL}, or nobody could log in with it: set that first"
     if is_first_start:
         return None
-    if not users:
+    awaits_first_user = (
+        is_requested
+        and not users
+        and after.get(ENABLE_SASL) is True
+        and after.get(ADMIN_API_REQUIRE_AUTH) is not True
+    )
+    if not users and not awaits_first_user:
         newly_enabled = [
             name
             for name in AUTHENTICATION_PROPERTIES
             if after.get(name) is True and before.get(name) is not True
         ]
         if newly_enabled:
-            return f"{newly_enabled[0]} needs a user who can log in: create one first, with rpk security user create NAME"
+            return f"{newly_enabled[-1]} needs a user who can log in: create one first, with rpk security user create NAME"
     relevant = (*AUTHENTICATION_PROPERTIES, KAFKA_ENABLE_AUTHORIZATION, SUPERUSERS)
     if all(before.get(name) == after.get(name) for name in relevant):
         return None
@@ -48,7 +57,7 @@ def config_lockout(
     has_no_superuser_yet = _acl_lockout(before, users) or (not users and before.get(ENABLE_SASL) is True)
     return (
         _admin_lockout(after, users)
-        or (None if has_no_superuser_yet else _acl_lockout(after, users))
+        or (None if has_no_superuser_yet or awaits_first_user else _acl_lockout(after, users))
         or _emptied_superusers_error(before, after)
     )
 

@@ -63,7 +63,7 @@ def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, t
 
 def test_changes_that_would_lock_out_all_users_are_rejected(invoke, broker):
     closing = ("cluster", "config", "set", "enable_sasl", "true")
-    refused = invoke(*closing)
+    refused = invoke("cluster", "config", "set", "admin_api_require_auth", "true")
     assert refused.status == 1
     assert "rpk security user create" in refused.stderr
     assert invoke("security", "user", "create", "alice").status == 0

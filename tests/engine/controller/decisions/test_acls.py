@@ -131,7 +131,6 @@ def test_registry_acls_are_version_gated_and_not_matched_by_kafka_filters():
     [{"enable_sasl": True}, {"kafka_enable_authorization": True}, {"enable_sasl": True, "superusers": ["x"]}],
 )
 def test_a_new_cluster_may_require_logins_before_it_has_users(state, first):
-    assert configure(state, **first) is not None
     assert execute(state, SetClusterConfig(upserts=first, is_first_start=True)).refusal is None
     assert configure(state, superusers=["a"]) is None
     assert "rpk security user create a" in missing_superuser_warning(state.config.values, set())
@@ -139,6 +138,13 @@ def test_a_new_cluster_may_require_logins_before_it_has_users(state, first):
     alter_users(state, UserChange(user="a", credential=scram_credential()))
     assert missing_superuser_warning(state.config.values, {"a"}) is None
     assert "no superuser exists" in configure(state, superusers=["b"])
+
+
+@pytest.mark.parametrize("order", [("enable_sasl", "superusers"), ("superusers", "enable_sasl")])
+def test_sasl_may_precede_the_first_user(state, order):
+    values = {"enable_sasl": True, "superusers": ["a"]}
+    assert [configure(state, **{name: values[name]}) for name in order] == [None, None]
+    assert "needs a user" in configure(state, admin_api_require_auth=True)
 
 
 def test_late_bootstrap_properties_do_not_lock_a_configured_cluster(state):

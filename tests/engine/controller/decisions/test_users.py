@@ -81,9 +81,9 @@ def test_deleting_the_last_credential_deletes_the_user(state):
     assert not state.users.by_name
 
 
-def test_enable_sasl_requires_at_least_one_user(state):
+def test_enable_sasl_needs_a_user_or_an_open_admin_api(state):
     closed = SetClusterConfig(upserts={"enable_sasl": True})
-    refused = execute(state, closed)
+    refused = execute(state, SetClusterConfig(upserts={"enable_sasl": True, "admin_api_require_auth": True}))
     assert "rpk security user create" in refused.refusal
     assert not refused.records
     alter_users(
