@@ -8,7 +8,8 @@ from typing import Annotated
 from typer import Option
 
 from rpk.client.kafka.acls import Acl
-from rpk.config.run import current
+from rpk.client.registry_acls import is_registry_acl
+from rpk.config.run import Run, current
 from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import ITEM_FIELDS, ItemResult, Output
 from rpk.out.tables import ADDED
@@ -63,7 +64,19 @@ def command(
         with Subsystems(run) as subsystems:
             errors = subsystems.change("create", acls)
     results = [ItemResult(label(acl), error, **row(acl)) for acl, error in zip(acls, errors, strict=True)]
+    _warn_if_not_denied(run, (acl for acl, error in zip(acls, errors, strict=True) if not (error or dry_run)))
     run.out.results("ACL", results, RESULT_COLUMNS, sign=ADDED if dry_run else "")
+
+
+def _warn_if_not_denied(run: Run, created: Iterable[Acl]) -> None:
+    """Warn on a terminal about deny ACLs that are not enforced. Scripts rightly create ACLs before enforcing them."""
+    if run.out.is_attended and any(acl.permission == "deny" and not is_registry_acl(acl) for acl in created):
+        from rpk.security.acl_questions import ignores_acls
+
+        if ignores_acls(run):
+            run.out.warning(
+                "the cluster does not enforce ACLs, so nothing is denied yet; see rpk security status"
+            )
 
 
 def _warn_of_asterisks(out: Output, acls: Iterable[Acl]) -> None:

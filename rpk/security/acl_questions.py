@@ -15,7 +15,7 @@ from rpk.client import admin
 from rpk.client.admin import AdminClient
 from rpk.client.kafka import acls
 from rpk.client.kafka.acls import EVERY_ACL, OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES
-from rpk.client.kafka.client import KafkaClient
+from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.configs import BROKER
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, RpkError, UsageError
@@ -105,6 +105,18 @@ def read_access(
     )
 
 
+def ignores_acls(run: Run) -> bool:
+    """Return whether the cluster is known not to enforce Kafka ACLs."""
+    try:
+        with connect(run, timeout_s=ADMIN_TIMEOUT_S) as client:
+            index = AclIndex()
+            access = _read_from_apache_kafka(client, index) or _read_from_admin_api(run, client, index)
+    except RpkError as error:
+        run.debug(f"authorization settings: {error.message}")
+        return False
+    return access.enforced is False
+
+
 def engine_acl(acl: acls.Acl) -> Acl:
     """Convert an ACL from the Kafka client to the engine's type."""
     return Acl(
@@ -147,7 +159,11 @@ def _read_from_apache_kafka(client: KafkaClient, index: AclIndex) -> Access | No
 
 
 def _read_from_admin_api(
-    run: Run, client: KafkaClient, index: AclIndex, access_request: AccessRequest, principal: str | None
+    run: Run,
+    client: KafkaClient,
+    index: AclIndex,
+    access_request: AccessRequest | None = None,
+    principal: str | None = None,
 ) -> Access:
     """Read the authorization settings from the Admin API of the bundled engine or Redpanda."""
     unread: tuple[str, ...] = ()
@@ -164,8 +180,11 @@ def _read_from_admin_api(
             index=index, unread=(f"superusers: the Admin API belongs to another cluster, {cluster}",)
         )
     try:
-        with admin.connect(run, timeout_s=ADMIN_TIMEOUT_S) as api:
-            roles = _members(api, index, access_request) if principal is None else _roles_of(api, principal)
+        if access_request is not None:
+            with admin.connect(run, timeout_s=ADMIN_TIMEOUT_S) as api:
+                roles = (
+                    _members(api, index, access_request) if principal is None else _roles_of(api, principal)
+                )
     except RpkError as error:
         unread = (f"roles: {error.message}",)
     superusers = frozenset(f"User:{str(name).removeprefix('User:')}" for name in config["superusers"] or ())

@@ -5,6 +5,7 @@ import shlex
 
 import pytest
 
+from rpk.out.output import Output
 from rpk.security.acl_selection import principal_text
 from tests.rpk.security.sasl_broker import broker
 from tests.support.external import apache_kafka
@@ -163,3 +164,19 @@ def test_legacy_acl_commands_and_flags_work(invoke, broker, monkeypatch):
     assert invoke("acl", "create", "--allow-principal", "app", "--operation", "Write", *old).status == 0
     assert "t1" in invoke("acl", "list", *old[:2], "--no-headers").stdout
     assert "FILTERS\n" in invoke("acl", "list", "--print-filters").stdout
+
+
+def test_a_deny_acl_that_is_not_enforced_says_so_on_a_terminal(invoke, broker, monkeypatch):
+    def create(permission):
+        result = invoke("acl", "create", f"--{permission}-principal", "x", "--operation", "all", "--cluster")
+        assert result.status == 0
+        return result.stderr
+
+    monkeypatch.setenv("RPK_USER", "admin")
+    monkeypatch.setattr(Output, "is_attended", True)
+    assert create("deny") == ""
+    assert invoke("cluster", "config", "set", "kafka_enable_authorization", "false").status == 0
+    assert "does not enforce ACLs" in create("deny")
+    assert create("allow") == ""
+    monkeypatch.setattr(Output, "is_attended", False)
+    assert create("deny") == ""
