@@ -273,7 +273,7 @@ class Destination:
                 hint=f"{self.command('alter-config')} --set retention.ms=-1, or the value of the source",
                 name="DESTINATION_CONFLICT",
             )
-        self.run.out.warning(limits.expiry_warning(record, self.command("alter-config")))
+        self.run.out.caution(limits.expiry_warning(record, self.command("alter-config")))
         self._expiring = None
 
     def _batch(self, partition: int, records: Sequence[RawRecord], codec: int) -> Batch:

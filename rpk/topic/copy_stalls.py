@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 REPORT_AFTER_S = 3.0
 """Elections and most transactions end sooner."""
 REPEAT_S = 30.0
+OVERDUE_S = 60.0
+"""The default transaction.timeout.ms. Shorter transactions are reported only on a terminal."""
 
 
 class _Failure(NamedTuple):
@@ -89,7 +91,8 @@ class Stalls:
         for name, keys in causes.items():
             cause = _text(self._failures[keys[0]].error)
             self._warn(name, f"the copy of {_names(keys)} makes no progress: {cause}")
-        if blocked := [key for key, each in self._open_since_s.items() if now_s - each >= REPORT_AFTER_S]:
+        limit_s = REPORT_AFTER_S if self._out.is_attended else OVERDUE_S
+        if blocked := [key for key, each in self._open_since_s.items() if now_s - each >= limit_s]:
             self._warn("transaction", open_transaction(blocked))
 
     def retrying(self, error: RpkError, failing_s: float) -> None:
@@ -98,8 +101,8 @@ class Stalls:
             self._warn(error.name, f"the copy makes no progress: {_text(error)}")
 
     def throttled(self, client: KafkaClient, cluster: str, quota: str, delay_ms: int) -> None:
-        """Warn if a quota of the source or the destination has delayed a request."""
-        if delay_ms:
+        """Warn on a terminal if a quota of the source or the destination has delayed a request."""
+        if delay_ms and self._out.is_attended:
             settings = client.settings
             # No other quota takes precedence over one for a user and a client ID.
             command = ["rpk", "cluster", "quotas", "alter", "--add", f"{quota}=1000000000"]

@@ -510,7 +510,7 @@ def _produce(
             diagnosis=diagnosis,
             settings=run.settings,
         )
-        retention = RetentionCheck(diagnosis.limits, run.out.warning)
+        retention = RetentionCheck(diagnosis.limits, run.out)
         session = ProduceSession(reader, producer, acks, defaults, check_topic, StallDetector(run), retention)
         acks_visible = formatter is not None and not goes_to_a_file(run.out.stdout)
         shows_progress = is_terminal(run.out.stderr) and not source.is_terminal and not acks_visible

@@ -49,7 +49,7 @@ class DryRun:
         self._find_topic = find_topic
         self._topics: dict[str, tuple[Topic, TopicLimits]] = {}
         self._batches: dict[tuple[str, int], _Batch] = {}
-        self._retention = RetentionCheck(lambda name: self._topic(name)[1], run.out.warning)
+        self._retention = RetentionCheck(lambda name: self._topic(name)[1], run.out)
         self._read = 0
         self._rejected = 0
         self._first_failure: RpkError | None = None

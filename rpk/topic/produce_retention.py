@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from rpk.out.output import Output
     from rpk.topic.produce_limits import TopicLimits
 
 _RECENT_MS = 60_000
@@ -18,9 +19,9 @@ _DEFAULT_RETENTION_MS = 7 * 86_400_000
 class RetentionCheck:
     """Warns once for each topic. `limits` returns a topic's limits, or None if they cannot be read."""
 
-    def __init__(self, limits: Callable[[str], TopicLimits | None], warn: Callable[[str], None]) -> None:
+    def __init__(self, limits: Callable[[str], TopicLimits | None], out: Output) -> None:
         self._limits = limits
-        self._warn = warn
+        self._out = out
         self._now_ms = int(time.time() * 1000)
         self._recent_ms = self._now_ms - _RECENT_MS
         self._suspect_before_ms: dict[str, int] = {}
@@ -31,14 +32,16 @@ class RetentionCheck:
             return
         limits = self._limits(topic)
         if limits is None or limits.unchecked:
+            warn = self._out.caution
             expired_ms = self._now_ms - _DEFAULT_RETENTION_MS
             warning = (
                 f"record {number} is older than the default retention of 7 days, and the configs of topic {topic} "
                 "cannot be read; check that its retention.ms keeps such records"
             )
         else:
+            warn = self._out.warning
             expired_ms, warning = limits.expired_before_ms(), limits.expiry_warning(f"record {number}")
         if timestamp_ms < expired_ms:
-            self._warn(warning)
+            warn(warning)
             expired_ms = 0
         self._suspect_before_ms[topic] = expired_ms

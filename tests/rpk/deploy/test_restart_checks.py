@@ -66,8 +66,11 @@ def test_a_host_that_stays_out_of_sync_is_named(probes_of_b):
     assert raised.value.cause == "only 99% of the replicas of b are in sync"
 
 
-def test_a_release_without_probes_is_restarted_with_a_warning(probes_of_b, capsys):
+def test_a_release_without_probes_is_restarted_with_a_warning_on_a_terminal(probes_of_b, capsys, monkeypatch):
     probes_of_b.append(NO_PROBES)
+    restart_checks.warn_about_risks(Run())
+    assert capsys.readouterr().err == ""
+    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     assert rolling.prepare(Run()) == 3
     assert capsys.readouterr().err == (
         "warning: cannot check which partitions the restart of b interrupts: its release has no restart probes\n"

@@ -465,19 +465,28 @@ def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_firs
     assert max(values(here, name)) == 0
 
 
-def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin):
+def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin, monkeypatch):
     source = mask(rpk, rpk.topic(records=2))
+    assert "warning" not in rpk(f"topic copy {source} {new_name()}").stderr
+    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     assert "are copied unmasked" in rpk(f"topic copy {source} {new_name()}").stderr
 
 
 @pytest.mark.parametrize(("quota", "side"), [("producer", "destination"), ("consumer", "source")])
-def test_a_quota_is_named(rpk, quota, side):
+def test_a_quota_is_named(rpk, quota, side, monkeypatch):
+    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     source = rpk.topic()
     rpk.produce(source, "x" * 150_000 + "\n")
     rpk(f"cluster quotas alter --name client-id={source} --add {quota}_byte_rate=10000")
     rpk(f"profile set-globals globals.kafka_protocol_request_client_id={source}")
     dry_run = "--dry-run" if side == "source" else ""
     assert f"a quota of the {side} throttles" in rpk(f"topic copy {source} {new_name()} {dry_run}").stderr
+
+
+def test_a_record_that_has_expired_in_both_topics_is_copied_quietly(rpk):
+    source, name = rpk.topic(), rpk.topic()
+    stamped(rpk, source, (5,))
+    assert "warning" not in rpk(f"topic copy {source} {name}").stderr
 
 
 def test_the_copy_of_an_unfinished_copy_warns(rpk):

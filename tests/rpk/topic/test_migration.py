@@ -341,7 +341,8 @@ def test_an_unreadable_batch_stops_only_its_topic(move, monkeypatch):
     assert move.records("new") == move.records("old")
 
 
-def test_a_quota_and_an_open_transaction_are_named(move):
+def test_a_quota_and_an_open_transaction_are_named(move, monkeypatch):
+    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     move.rpk("topic create TOPIC")
     move.produce(move.old, random.Random(0).randbytes(300_000))
     producer = Producer({"bootstrap.servers": move.old, "transactional.id": move.topic, "log_level": 0})
