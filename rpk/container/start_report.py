@@ -57,7 +57,7 @@ def report(
             "brokers": rows,
             "created": [each._asdict() for each in seed_changes],
         },
-        Table(view.columns(rows), rows),
+        Table(view.fitted_columns(run.out, rows), rows),
         Text(*lines),
     )
     if override:

@@ -28,7 +28,7 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
         error = selection.missing_cluster_error(run, name)
         run.out.notice(f"{error.message}; {error.hint}")
     rows = view.rows(cluster, run) if cluster is not None else []
-    run.out.table(view.columns(rows), rows)
+    run.out.table(view.fitted_columns(run.out, rows), rows)
     if cluster is not None and (running := console.running(cluster.directory)) is not None:
         run.out.notice(f"console: {running.url}")
     if cluster is not None and (others := [each for each in clusters.names(run.environment) if each != name]):

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from rpk.config.run import Run
 from rpk.container.addresses import HOST
 from rpk.container.brokers import PAUSED, RUNNING
 from rpk.container.cluster import Cluster
 from rpk.container.faults import describe_faults
 from rpk.container.runtimes import runtime
-from rpk.out.tables import Column
+from rpk.out.colour import is_terminal, terminal_width
+from rpk.out.output import Output
+from rpk.out.tables import Column, Table
 
 OUTPUT = {
     "node_id": "integer",
@@ -37,6 +41,21 @@ OPTIONAL_COLUMNS = (
     Column("FAULTS", "faults"),
 )
 WIDE_COLUMNS = (Column("PID", "pid", wide=True), Column("LOG", "log", wide=True))
+
+
+class _PortColumn(Column):
+    """Shows only the port of an address."""
+
+    __slots__ = ()
+
+    def text(self, row: Mapping[str, object]) -> str:
+        return super().text(row).rpartition(":")[2]
+
+
+PORT_COLUMNS = (
+    _PortColumn("PROXY-PORT", "proxy_address"),
+    _PortColumn("REGISTRY-PORT", "schema_registry_address"),
+)
 
 
 def rows(cluster: Cluster, run: Run | None = None) -> list[dict[str, object]]:
@@ -68,3 +87,14 @@ def columns(shown: list[dict[str, object]]) -> tuple[Column, ...]:
     """Return the columns for these rows, omitting optional columns that are empty."""
     present = (column for column in OPTIONAL_COLUMNS if any(row[column.key] for row in shown))
     return (*COLUMNS, *present, *WIDE_COLUMNS)
+
+
+def fitted_columns(out: Output, shown: list[dict[str, object]]) -> tuple[Column, ...]:
+    """Return `columns`, with `PORT_COLUMNS` on a terminal that is too narrow. All addresses have the same host."""
+    full = columns(shown)
+    if out.format != "text" or not is_terminal(out.stdout):
+        return full
+    if max(map(len, Table(full, shown).lines())) <= terminal_width(out.stdout, out.environment):
+        return full
+    ports: dict[str, Column] = {column.key: column for column in PORT_COLUMNS}
+    return tuple(ports.get(column.key, column) for column in full)
