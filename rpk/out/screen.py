@@ -72,15 +72,24 @@ class Screen:
             names = [one_line(column.header) for column in columns]
             texts = [[column.text(row) for column in columns] for row in rows]
             signs = [table.sign(row) for row in rows] if table.sign else []
-            lines = inner._rows(names, texts, signs, headers=headers)
+            lines = inner._rows(names, texts, signs, headers=headers, has_notes=columns[-1].note)
         for line in lines:
             yield " " * table.indent + line if line else line
 
     def _rows(
-        self, names: grid.Row, rows: Sequence[grid.Row], signs: Sequence[str], *, headers: bool
+        self,
+        names: grid.Row,
+        rows: Sequence[grid.Row],
+        signs: Sequence[str],
+        *,
+        headers: bool,
+        has_notes: bool = False,
     ) -> Iterator[str]:
         """Render a table, or one block per row if no table fits. `signs` is empty or has one sign per row."""
         margin = _SIGN_WIDTH if signs else 0
+        notes: list[str] = []
+        if has_notes and not grid.unwrapped(names, rows, self._width - margin):
+            names, rows, notes = names[:-1], [row[:-1] for row in rows], [row[-1] for row in rows]
         fitted = grid.fit(names if headers else [""] * len(names), rows, self._width - margin)
         blocks = Screen(self._width - margin, colour=self._colour and not signs)
         if headers and (fitted or not rows):
@@ -91,6 +100,9 @@ class Screen:
                 yield ""
             lines = fitted.row(row) if fitted else blocks._pairs(list(zip(names, row, strict=True)))
             yield from self._signed(signs[at], lines) if signs else lines
+            if notes and notes[at]:
+                note = grid.indented(notes[at], margin + PADDING, self._width)
+                yield from (self._styled(line, "dim") for line in note)
 
     def _pairs(self, pairs: Sequence[tuple[str, str]]) -> Iterator[str]:
         start = max([CELL_WIDTH_MIN, *(cells(key) + PADDING for key, _ in pairs)])

@@ -22,17 +22,26 @@ class Column:
 
     diff: REMOVED on the column of old values and ADDED on that of new ones make a terminal show the table as a diff.
     blank: an empty cell stays empty instead of showing a dash; only for a last column.
+    note: a terminal that is too narrow for the table shows the cell below its row; only for a last column.
     """
 
-    __slots__ = ("blank", "diff", "header", "key", "wide")
+    __slots__ = ("blank", "diff", "header", "key", "note", "wide")
 
     def __init__(
-        self, header: str, key: str, *, wide: bool = False, diff: str = "", blank: bool = False
+        self,
+        header: str,
+        key: str,
+        *,
+        wide: bool = False,
+        diff: str = "",
+        blank: bool = False,
+        note: bool = False,
     ) -> None:
         self.blank = blank
         self.diff = diff
         self.header = header
         self.key = key
+        self.note = note
         self.wide = wide
 
     def text(self, row: Mapping[str, object]) -> str:

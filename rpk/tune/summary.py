@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from rpk.config.run import Run
-from rpk.out.colour import is_terminal, terminal_width
+from rpk.out.colour import is_terminal
 from rpk.out.tables import Column, Table, Text, View, cell
 from rpk.tune.irq.masks import parse_mask
 from rpk.tune.persist import NAME as PERSIST
@@ -15,7 +15,6 @@ Row = Mapping[str, object]
 
 PIPED_ROWS_MAX = 20
 """A table of up to this many rows is printed in full in a pipe."""
-WHY_COLUMNS_MIN = 130
 _INSTANCE = re.compile(r"(/proc/irq/|/policy|/[rt]x-)\d+(?=/)")
 _DIRECTORY = re.compile(
     r"^/(?:sys/devices/system/(?:cpu/cpufreq|cpu|clocksource/\w+)|sys/class/net|sys/block|sys/kernel/mm|etc/systemd/system|etc/udev|proc/sys|proc)/"
@@ -51,8 +50,8 @@ def tables(
     short = [Column("TUNER", "tuner"), Column("SETTING", path), Column("CHANGE", "change")]
     if any("state" in row for row in rows):
         short.append(Column("STATE", "state"))
-    elif terminal_width(run.out.stdout, run.environment) >= WHY_COLUMNS_MIN:
-        short.append(Column("WHY", "why"))
+    elif any(row.get("why") for row in rows):
+        short.append(Column("WHY", "why", blank=True, note=True))
     for row in merged:
         old, new = (cell(row[key]) for key in change)
         row.update(
