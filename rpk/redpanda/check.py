@@ -12,6 +12,7 @@ from rpk.out.errors import Unhealthy
 from rpk.out.tables import Column, Table, Text
 from rpk.out.wording import counted
 from rpk.tune.session import Session, TuneFlags, open_session
+from rpk.tune.summary import on_terminal
 
 if TYPE_CHECKING:
     from rpk.out.tables import View
@@ -35,6 +36,8 @@ COLUMNS = (
     Column("PASSED", "passed"),
     Column("FIX", "fix", wide=True),
 )
+TERMINAL_COLUMNS = (*COLUMNS[:3], Column("RESULT", "result"))
+"""These show a severity only for a failed check."""
 
 
 def command(
@@ -55,7 +58,8 @@ def command(
     rows = sorted(check_rows(session), key=lambda row: row.condition.lower())
     failed = [row for row in rows if row.passed is False]
     bad = [row for row in failed if strict or row.severity == "fatal"]
-    views: list[View] = [Table(COLUMNS, [_text(row) for row in rows])]
+    columns = TERMINAL_COLUMNS if on_terminal(run) else COLUMNS
+    views: list[View] = [Table(columns, [_text(row) for row in rows])]
     if failed:
         lines = [f"{row.finding}: {row.fix}" for row in failed if row.fix]
         views.append(Text(*lines, title="HOW TO FIX"))
@@ -84,7 +88,7 @@ def check_rows(session: Session) -> list[Row]:
     io_config = os.path.join(os.path.dirname(os.path.abspath(session.config_path)), "io-config.yaml")
     data = probe_data_directory(session.host, facts, directory, io_config, session.parameters.ballast_path)
     return [
-        *check_config(session.config, session.config_path),
+        *check_config(session.config if session.has_config_file else None, session.config_path),
         *check_storage(facts, data, bundled_engine=session.parameters.bundled_engine),
         *check_memory(facts),
         *check_kernel(facts, bundled_engine=session.parameters.bundled_engine),
@@ -96,4 +100,5 @@ def _text(row: Row) -> dict[str, object]:
     """Return the row for text output, in which an undetermined PASSED is `unknown`. Scripts look for a
     trailing true or false.
     """
-    return {**row.as_data(), "passed": "unknown" if row.passed is None else row.passed}
+    result = {True: "ok", False: row.severity, None: "unknown"}[row.passed]
+    return {**row.as_data(), "result": result, "passed": "unknown" if row.passed is None else row.passed}

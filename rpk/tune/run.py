@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Annotated
@@ -58,6 +59,7 @@ OUTPUT = {
     "tuners": "list of {name, ok, error, state, enabled, supported, applied, reason, notes}",
     "changes": "list of {tuner, path, before, wanted, after, verified, state, reason, survives_reboot, undo_id}",
     "plan": "list of {tuner, path, now, wanted, why, survives_reboot, side_effects} (--dry-run)",
+    "assumed_mode": "production if there is no redpanda.yaml, otherwise null (--dry-run)",
     "reboot_needed": "boolean",
     "host_script": "string, if the host cannot be tuned from this process",
 }
@@ -69,6 +71,7 @@ COMPLETIONS = {
 COMMAND_TIMEOUT_S = 60.0
 """The default timeout of external commands; long enough for grub-mkconfig, which probes every disk."""
 ROUNDS_MAX = 2
+PRODUCTION_TUNERS = frozenset(name for name, tuner in TUNERS.items() if tuner.prod == "on")
 
 
 def command(
@@ -149,7 +152,7 @@ def command(
 
     Runs only the tuners that are enabled in the rpk section of redpanda.yaml (see rpk redpanda mode prod). The current
     values are saved to a journal in /var/lib/rpk/tune, then each new value is written and verified. rpk redpanda tune
-    revert restores the saved values.
+    revert restores the saved values. Without redpanda.yaml, --dry-run shows the plan of production mode.
 
     Each tuner's state is applied, already-ok, refused (by the kernel, or for lack of permission), unsupported, failed or
     reboot-needed. Exits 1 if an enabled tuner failed or is unsupported. If this user or container cannot tune the host,
@@ -169,11 +172,15 @@ def command(
     )  # fmt: skip
     names = parse_tuner_names(tuners)
     session = open_session(run, choices)
-    if not (dry_run or output_script or os.path.exists(session.config_path)):
+    if not (dry_run or output_script or session.has_config_file):
         raise ConfigError(
             f"no tuner is enabled: {session.config_path} does not exist",
             hint="create it with sudo rpk redpanda mode prod, or name another file with --config",
         )
+    preview = None
+    if dry_run and not session.has_config_file:
+        session = replace(session, parameters=replace(session.parameters, enabled=PRODUCTION_TUNERS))
+        preview = _production_advice(session, names, choices, persist=persist)
     boot_command = _boot_command(run, session, names, choices) if persist else None
     if persist and (mode or cpu_set != ALL) and broker_service_tunes(session.host):
         run.out.warning(
@@ -181,7 +188,7 @@ def command(
             "to keep them, clear its ExecStartPre with systemctl edit redpanda.service"
         )
     plan = plan_for(session, names, boot_command)
-    if not any(tuner.enabled for tuner in plan.tuners if tuner.name != "persist"):
+    if preview is None and not any(tuner.enabled for tuner in plan.tuners if tuner.name != "persist"):
         run.out.notice(
             f"none of these tuners is enabled in {session.config_path}; rpk redpanda mode prod enables the recommended ones"
         )
@@ -189,7 +196,7 @@ def command(
         for warning in tuner.warnings:
             run.out.warning(f"{tuner.name}: {warning}")
     if dry_run:
-        show_plan(run, plan, named=len(names) < len(TUNERS))
+        show_plan(run, plan, named=len(names) < len(TUNERS), preview=preview)
     elif output_script:
         write_scripts(run, plan, output_script)
     elif cannot_tune_here(session, plan):
@@ -224,12 +231,17 @@ def plan_for(session: Session, names: Sequence[str], boot_command: BootCommand |
     return plan
 
 
-def show_plan(run: Run, plan: Plan, *, named: bool) -> None:
-    """Print the plan of a dry run. If the tuners were `named` explicitly, also print notes for disabled ones."""
+def show_plan(run: Run, plan: Plan, *, named: bool, preview: Text | None = None) -> None:
+    """Print the plan of a dry run. If the tuners were `named` explicitly, also print notes for disabled ones.
+
+    `preview` follows a plan that assumes production mode, and says how to apply it.
+    """
     steps, tuners = view.plan_rows(plan), view.plan_tuners(plan)
     views: list[View] = [Text("Nothing to change.")]
     if steps:
         views = summary.tables(run, view.PLAN_COLUMNS, steps, change=("now", "wanted"))
+    elif preview is not None and not any(tuner.enabled for tuner in plan.tuners):
+        views = [Text("Production mode enables none of these tuners.")]
     results = [TunerResult(plan=tuner) for tuner in plan.tuners]
     failures = [f"{result.plan.name}: {result.reason}" for result in results if result.failed]
     views += [Text(*failures, title="NOT POSSIBLE")] if failures else []
@@ -237,7 +249,34 @@ def show_plan(run: Run, plan: Plan, *, named: bool) -> None:
     notes += [f"{tuner.name}: {note}" for tuner in plan.tuners if tuner.enabled for note in tuner.notes]
     views += [Text(*notes, title="NOTES")] if notes else []
     reboot = any(row["reboot_needed"] for row in tuners if row["enabled"])
-    run.out.document({"dry_run": True, "tuners": tuners, "plan": steps, "reboot_needed": reboot}, *views)
+    views += [preview] if preview is not None and steps else []
+    run.out.document(
+        {
+            "dry_run": True,
+            "tuners": tuners,
+            "plan": steps,
+            "assumed_mode": None if preview is None else "production",
+            "reboot_needed": reboot,
+        },
+        *views,
+    )
+
+
+def _production_advice(session: Session, names: Sequence[str], choices: TuneFlags, *, persist: bool) -> Text:
+    """Return the commands that create redpanda.yaml in production mode and repeat this run without --dry-run."""
+    mode = ["mode", "prod"]
+    tune = ["tune", ALL if len(names) == len(TUNERS) else ",".join(names)]
+    tune += [word for flag in _plan_flags(session, choices) for word in flag]
+    tune += ["--reboot-allowed"] if choices.reboot_allowed else []
+    tune += ["--persist"] if persist else []
+    if choices.root:
+        mode += ["--config", session.config_path]
+        tune += ["--root", choices.root]
+    sudo = "sudo " if session.host.is_machine and os.geteuid() != 0 else ""
+    return Text(
+        f"{session.config_path} does not exist, so this is the plan of production mode. To apply it:",
+        *(f"  {sudo}rpk redpanda {shlex.join(words)}" for words in (mode, tune)),
+    )
 
 
 def write_scripts(run: Run, plan: Plan, path: str) -> None:
@@ -401,8 +440,17 @@ def _boot_command(run: Run, session: Session, names: Sequence[str], choices: Tun
     config = os.path.abspath(session.config_path)
     if config.startswith(f"{session.host.root}/"):
         config = config.removeprefix(session.host.root)
+    config_flag = [] if config == defaults.CONFIG_FILE else [("--config", config)]
+    return BootCommand(
+        program=tuple(program(run.environment)),
+        tuners=tuple(names),
+        flags=(*config_flag, *_plan_flags(session, choices)),
+    )
+
+
+def _plan_flags(session: Session, choices: TuneFlags) -> list[tuple[str, str]]:
+    """Return the flags and values that select this run's devices and settings, without the defaults."""
     flags = (
-        ("--config", "" if config == defaults.CONFIG_FILE else config),
         ("--mode", choices.mode),
         ("--disks", ",".join(choices.disks)),
         ("--nic", ",".join(choices.nics)),
@@ -411,8 +459,4 @@ def _boot_command(run: Run, session: Session, names: Sequence[str], choices: Tun
         ("--write-back-cache", choices.write_back_cache),
         ("--node-tuner-state-path", "" if choices.state_file == defaults.STATE_FILE else choices.state_file),
     )
-    return BootCommand(
-        program=tuple(program(run.environment)),
-        tuners=tuple(names),
-        flags=tuple((flag, value) for flag, value in flags if value),
-    )
+    return [(flag, value) for flag, value in flags if value]

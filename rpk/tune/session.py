@@ -57,6 +57,7 @@ class Session:
     config_path: str
     config: Mapping[str, Any]
     """The whole redpanda.yaml; empty when there is none."""
+    has_config_file: bool
     parameters: Parameters
     request: ProbeRequest
 
@@ -81,6 +82,7 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
     config = read_mapping(path)
     if config is None and run.options.config:
         raise ConfigError(f"file {path} does not exist", hint=MISSING_HINT)
+    has_config_file = config is not None
     config = config or {}
     tuned = _section(config, "rpk", path)
     node = _section(config, "redpanda", path)
@@ -106,7 +108,14 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
         ballast_path=parameters.ballast_path,
         ballast_bytes=parameters.ballast_bytes,
     )  # fmt: skip
-    return Session(host=host, config_path=path, config=config, parameters=parameters, request=request)
+    return Session(
+        host=host,
+        config_path=path,
+        config=config,
+        has_config_file=has_config_file,
+        parameters=parameters,
+        request=request,
+    )
 
 
 def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, data: str) -> Parameters:

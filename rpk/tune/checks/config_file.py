@@ -9,15 +9,21 @@ from rpk.config.node_check import first_problem
 from rpk.tune.checks.row import FATAL, Row, boolean
 
 NAME = "config_file"
+CONDITION = "Config file valid"
 
 
-def check_config(config: Mapping[str, Any], path: str) -> list[Row]:
-    """Check the file. A failed row shows the problem that `rpk redpanda start` would report."""
+def check_config(config: Mapping[str, Any] | None, path: str) -> list[Row]:
+    """Check the file. A failed row shows the problem that `rpk redpanda start` would report.
+
+    A missing file (None) is neither valid nor a failure, because a host can be checked before it is configured.
+    """
+    if config is None:
+        return [boolean(NAME, CONDITION, None, "", severity=FATAL, current="file not found")]
     problem = first_problem(config, path)
     return [
         boolean(
             NAME,
-            "Config file valid",
+            CONDITION,
             problem is None,
             f"{problem}; correct it with rpk redpanda config set" if problem else "",
             severity=FATAL,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -13,14 +14,20 @@ from rpk.tune.parameters import Parameters
 from rpk.tune.plan import Setting
 from rpk.tune.tuners import disk_irq, net
 
+_DISK_CONTROL = re.compile(r"(?<!,) (?:virtio\d+-(?:config|control|event)|nvme\d+q0)$", re.ASCII)
+"""The label of a disk's IRQ that completes no requests. The names on a shared IRQ are separated by commas."""
+
 
 def check_interrupts(facts: HostFacts, parameters: Parameters) -> list[Row]:
-    """Check the disks and then each NIC. Kernel-managed interrupts pass, because they cannot be moved."""
+    """Check the queues of the disks and of each NIC. Kernel-managed interrupts pass, because they cannot be moved."""
     disk = disk_irq.plan(facts, parameters)
+    queues = [irq for irq in disk.ban_irqs if not _DISK_CONTROL.search(facts.interrupts[irq].label)]
+    paths = {facts.interrupts[irq].path for irq in queues}
+    affinities = [each for each in disk.settings if each.path in paths]
     rows = [
-        _bans(facts, "disk_irq_bans", "Disk IRQs banned from irqbalance", disk.ban_irqs, "disk_irq"),
+        _bans(facts, "disk_irq_bans", "Disk IRQs banned from irqbalance", queues, "disk_irq"),
         _settings(
-            "disk_irq_affinity", "Disk IRQs affinity set", disk.settings, "disk_irq",
+            "disk_irq_affinity", "Disk IRQs affinity set", affinities, "disk_irq",
             unknown=disk.unsupported is not None,
         ),
     ]  # fmt: skip

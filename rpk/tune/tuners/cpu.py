@@ -60,7 +60,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
                 why="avoids frequency ramp-up delays",
             )
         )  # fmt: skip
-    notes = () if settings or refused else ("CPU frequency scaling is not available; nothing to change",)
+    notes = () if settings or refused else ("CPU frequency scaling is not available",)
     return Proposal(settings=tuple(settings), refused=tuple(refused), notes=notes)
 
 
