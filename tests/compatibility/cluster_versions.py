@@ -11,5 +11,6 @@ FORMATS = {
     21: ("ee5124e5", ["tiered_compaction", "cloud_topics", "unmounted"]),
     22: ("70bdafd2", []),
     23: ("0792e890", ["on_write", "imports"]),
+    24: ("dfe44854", ["cidr_acls"]),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""

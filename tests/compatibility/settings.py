@@ -89,8 +89,8 @@ def _configs(facts, program, broker):
         ).stdout
         facts.add(f"{kind} configs that can be set", *re.findall(r"(?m)^([\w.]+)=", offered))
     program.json("topic", "create", "a", *broker_flags)
-    described = program.run("topic", "describe", "a", "-c", "--no-headers", *broker_flags).stdout
-    facts.add("topic configs that are described", *re.findall(r"(?m)^([a-z][\w.]+) ", described))
+    (described,) = program.json("topic", "describe", "a", "-c", *broker_flags)
+    facts.add("topic configs that are described", *(each["key"] for each in described["configs"]))
 
 
 def _api_versions(broker):

@@ -137,6 +137,12 @@ def acls(broker):
     results(admin.create_acls([kafka.AclBinding(*rule) for rule in rules]))
 
 
+def cidr_acls(broker):
+    rule = kafka.AclBinding("TOPIC", "plain", "LITERAL", "User:bob", "192.0.2.0/24", "READ", "ALLOW")
+    admin = broker.admin_client()
+    results(admin.create_acls([rule]))
+
+
 def roles(broker):
     broker.admin("POST", "/v1/security/roles", json={"role": "operators"})
     members = {"add": [{"name": "alice", "principal_type": "User"}]}
@@ -332,6 +338,7 @@ FEATURES = {
             logs,
             users,
             acls,
+            cidr_acls,
             roles,
             quotas,
             consumer_groups,
