@@ -7,13 +7,13 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from tests.compatibility import commands, host_files, python_api, session, settings, stored_writer
+from tests.compatibility import behavior, commands, host_files, python_api, session, settings, stored_writer
 from tests.compatibility.facts import Facts, as_text
 from tests.compatibility.program import RELEASES, Program
 from tools.data_directory import pack
 
 SESSIONS = 3
-"""Number of times the session script runs. Only facts seen in every run are recorded; others depend on timing."""
+"""Number of runs of the session and of the behavior scripts. Facts that some run lacks depend on timing."""
 
 
 def observed(observe, checkout: Path) -> Facts:
@@ -29,8 +29,12 @@ def session_facts(program: Program) -> Facts:
 
 
 def record_surface(part: str, checkout: Path, directory: Path) -> None:
-    runs = [observed(SURFACE[part], checkout) for _ in range(SESSIONS if part == "session" else 1)]
-    facts = set.union(*(run.recorded_facts for run in runs)).intersection(*(run.all_facts for run in runs))
+    count = SESSIONS if part in ("session", "behavior") else 1
+    runs = [observed(SURFACE[part], checkout) for _ in range(count)]
+    seen = set.union(*(run.recorded_facts for run in runs))
+    facts = seen.intersection(*(run.all_facts for run in runs))
+    if part == "behavior" and facts != seen:
+        raise SystemExit(f"These results differ between runs:\n{as_text(seen - facts)}")
     if facts:
         (directory / f"{part}.txt").write_text(as_text(facts), encoding="utf-8")
     print(f"{part}: {len(facts)} facts")
@@ -52,6 +56,7 @@ SURFACE = {
     "python": python_api.observe,
     "settings": settings.observe,
     "session": session_facts,
+    "behavior": behavior.observe,
 }
 STORED = {"cluster": record_cluster, "host": host_files.record}
 

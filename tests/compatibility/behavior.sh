@@ -1,0 +1,197 @@
+# Short scripts as users write them, each below a `## NAME` line. Add scripts; never edit or remove one.
+#
+# Each runs in bash with pipefail, in its own home directory, after the functions below. They share one broker, with
+# the read-only topics of `TOPICS` in behavior.py. A script's own topic and group are called $NAME, and the group's
+# committed offsets are recorded. $HOST_TREE stands in for an untuned host, and nothing listens at $CLOSED_ADDRESS.
+#
+# No result may depend on timing: wait for an event, and print no timestamps, ports or paths.
+
+await() { until "$@"; do sleep 0.05; done; }
+has_input() { read -rt 0; }
+new_topic() { rpk topic create "$NAME" "$@" >/dev/null; }
+new_host() { cp -a "$HOST_TREE" host; }
+
+## group-caller-waits-before-reading
+mkfifo pipe
+rpk topic consume jobs -g "$NAME" -n 3 -f value >pipe &
+exec <pipe
+wait $! && cat
+
+## group-timeout-with-a-slow-reader
+# On a busy machine, the timeout can expire before the first record.
+mkfifo pipe
+for seconds in 4 16 64; do
+  rpk topic consume single -g "$NAME" -o :end --timeout "${seconds}s" -f value >pipe 2>errors &
+  { wait $!; status=$?; cat >handled; } <pipe
+  [ $status = 3 ] || break
+  rpk group seek "$NAME" --to start --topics single --allow-new-topics &>/dev/null
+done
+cat handled
+cat errors >&2
+exit $status
+
+## group-sigterm-with-a-slow-reader
+mkfifo pipe
+rpk topic consume single -g "$NAME" -f value >pipe &
+exec <pipe
+await has_input
+kill -TERM $!
+wait $!
+echo "status $?"
+cat
+
+## group-sigint-after-reading
+set -m # otherwise a background job ignores SIGINT
+mkfifo pipe
+rpk topic consume single -g "$NAME" -f value >pipe &
+set +m
+exec <pipe
+head -n 1
+kill -INT $!
+wait $!
+
+## group-reader-exits-without-reading
+rpk topic consume single -g "$NAME" -n 1 -f value | await has_input
+
+## group-slow-loop
+rpk topic consume jobs -g "$NAME" -o :end -f value | while read -r job; do sleep 0.1; echo "did $job"; done
+
+## group-continues-in-batches
+for _ in 1 2; do rpk topic consume jobs -g "$NAME" -n 4 -f value | xargs; done
+
+## group-drained-into-a-file
+rpk topic consume jobs -g "$NAME" -o :end -f value >first
+rpk topic consume jobs -g "$NAME" -o :end -f value >second
+grep -c '' first second
+
+## group-output-to-a-full-disk
+rpk topic consume jobs -g "$NAME" -n 3 -f value >/dev/full
+
+## group-exec-stops-at-a-failure
+rpk topic consume jobs -g "$NAME" -o :end -f value --exec 'read job; [ $job != 4 ] && echo "did $job"'
+
+## group-lag-with-awk
+rpk topic consume jobs -g "$NAME" -n 2 >/dev/null
+rpk group describe "$NAME" | awk '$1 == "TOTAL-LAG" { print $2 } $1 == "jobs" { print $2, $3 }'
+
+## group-seek-and-replay
+rpk topic consume jobs -g "$NAME" -n 5 >/dev/null
+rpk group seek "$NAME" --to start
+rpk topic consume jobs -g "$NAME" -n 1 -f value
+
+## group-decodes-values-with-numeric-keys
+rpk topic consume invoices -g "$NAME" --use-schema-registry -o :end -f '%k{hex} %v\n'
+
+## group-with-an-unreachable-registry
+rpk topic consume invoices -g "$NAME" --use-schema-registry=value -n 1 -f value -X registry.hosts="$CLOSED_ADDRESS"
+
+## decode-values-only
+rpk topic consume invoices --use-schema-registry=value -o :end -f value
+
+## display-with-numeric-keys
+rpk topic consume invoices --display -o :end -f value
+
+## layout-of-the-help-example
+rpk topic consume orders -o :end -f '%k %v\n'
+
+## layout-for-people-with-stderr
+rpk topic consume orders -o :end -f '%p:%o key=%k value=%v\n' 2>&1
+
+## layout-with-awk
+rpk topic consume orders -o :end -f '%v %o\n' | awk '{ print $NF }'
+
+## consume-json
+rpk topic consume orders -n 2 | grep -v timestamp
+
+## consume-into-head
+rpk topic consume large -f '%o %v\n' | head -n 2 | cut -c 1-8
+
+## consume-last-record
+rpk topic consume jobs -o -1 -n 1 -f value
+
+## consume-offset-range
+rpk topic consume jobs -o 2:5 -f value | awk '{ sum += $1 } END { print sum }'
+
+## consume-time-range
+rpk topic consume jobs -o @-1h:end -f value 2>&1 | wc -l
+
+## consume-grep
+rpk topic consume orders -o :end --grep v:tea -f value
+
+## consume-missing-topic
+rpk topic consume missing -n 1
+
+## produce-lines
+new_topic
+printf 'one\ntwo words\nno newline' | rpk topic produce "$NAME" | sed 's/timestamp [0-9]*/timestamp/'
+rpk topic consume "$NAME" -o :end -f value
+
+## produce-keys-and-headers
+new_topic
+printf 'a 1\nb 2\n' | rpk topic produce "$NAME" -f '%k %v\n' -H source:shell -z zstd -o ''
+rpk topic consume "$NAME" -o :end -f '%k=%v %h{%k:%v}\n'
+
+## produce-from-consume
+new_topic
+layout='%K{big32}%k%V{big32}%v'
+rpk topic consume invoices -o :end -f "$layout" | rpk topic produce "$NAME" -f "$layout" -o '%k{hex} %v{hex}\n'
+
+## produce-csv
+new_topic
+printf 'id,name\n1,"Lee, Ann"\n' | rpk topic produce "$NAME" -f csv -o '%v\n'
+
+## produce-csv-with-a-bar-in-a-cell
+new_topic
+printf 'command\nls\nls | wc\n' | rpk topic produce "$NAME" -f csv -o '%v\n' >stored && cat stored
+
+## query-as-csv
+rpk topic query 'select count(*) as records from jobs' --format csv
+
+## topic-create-twice
+rpk topic create "$NAME" -p 2
+rpk topic create "$NAME" --if-not-exists >/dev/null && rpk topic create "$NAME" >/dev/null
+
+## topic-list-and-delete-with-xargs
+new_topic -p 3
+rpk topic list | awk -v name="$NAME" '$1 == name && $2 == 3 { print $1 }' | xargs rpk topic delete
+
+## topic-config-with-awk
+new_topic -c retention.bytes=1000000 -c retention.ms=3600000
+rpk topic describe "$NAME" -c | awk '/retention.bytes|retention.ms/ { print $2 }'
+
+## topic-configs-create-another-topic
+rpk topic describe jobs -c | awk 'NR > 1 { print "-c", $1 "=" $2 }' | xargs rpk topic create "$NAME" >/dev/null
+
+## topic-watermark-with-awk
+rpk topic describe jobs -p | awk 'NR > 1 { print $1, $NF }'
+
+## cluster-property-in-a-variable
+value=$(rpk cluster config get auto_create_topics_enabled 2>&1) && echo "[$value]"
+
+## container-start-status-purge
+unset "${!RPK_@}"
+trap 'rpk container purge --yes &>/dev/null' EXIT
+rpk container start --any-port --topic greetings:1 &>/dev/null || exit
+rpk container status | awk '{ print $1, $2, NF, $NF ~ /:/ }'
+echo hello | rpk topic produce greetings -o '%o %v\n'
+
+## container-run-passes-on-the-status
+unset "${!RPK_@}"
+rpk container run -- sh -c 'rpk topic create inside && exit 7'
+
+## tune-plan-apply-revert
+new_host
+echo 'rpk: {tune_swappiness: true}' >node.yaml
+rpk redpanda tune all --root host --config node.yaml --dry-run 2>/dev/null | awk '{ print $1, $2, $3, $4 }'
+rpk redpanda tune all --root host --config node.yaml | awk '$1 == "swappiness" { print $2 }'
+cat host/proc/sys/vm/swappiness
+rpk redpanda tune revert --root host >/dev/null && cat host/proc/sys/vm/swappiness
+
+## tune-without-a-config-file
+new_host
+rpk redpanda tune all --root host
+echo "status $?"
+cat host/proc/sys/vm/swappiness
+
+## check-with-awk
+rpk redpanda check --root "$HOST_TREE" | awk '/^(Swappiness|Clock Source)  / { print $1, $(NF - 1), $NF }'

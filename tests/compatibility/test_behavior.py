@@ -1,0 +1,27 @@
+"""Scripts that worked with an earlier release have the same results."""
+
+import pytest
+
+from tests.compatibility.behavior import SCRIPTS, run_scripts
+from tests.compatibility.facts import released_facts
+from tests.compatibility.program import Program
+
+pytestmark = pytest.mark.timeout(600)
+
+
+@pytest.fixture(scope="module")
+def outcomes(tmp_path_factory):
+    with Program(tmp_path_factory.mktemp("behavior")) as program:
+        return run_scripts(program)
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_script_has_its_released_results(outcomes, name):
+    released = {statement for script, statement in released_facts("behavior") if script == name}
+    assert released, "no release has recorded this script"
+    actual, stderr = outcomes[name].statements(), outcomes[name].result.stderr
+    assert released <= set(actual), "\n".join([SCRIPTS[name], *actual, stderr])
+
+
+def test_no_recorded_script_was_removed():
+    assert {script for script, _ in released_facts("behavior")} <= set(SCRIPTS)
