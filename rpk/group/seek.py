@@ -10,7 +10,7 @@ from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP
-from rpk.client.kafka.leaders import missing_partitions
+from rpk.client.kafka.leaders import find_leaders, missing_partitions
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.config.lists import comma_separated
 from rpk.config.moments import POSITION_SYNONYMS, parse_time
@@ -92,7 +92,7 @@ def command(
 
     A group with members is rejected, because its consumers would overwrite the new offsets. A time selects the
     first record written at or after it, or the end of the partition if there is no such record. An offset
-    outside its partition is replaced by the start or the end, with a warning.
+    outside its partition is replaced by the start or the end, with a warning, unless the partition has never had records.
     """
     run = current()
     if sum(each is not None for each in (to, to_group, to_file, to_offset)) != 1:
@@ -119,7 +119,7 @@ def command(
             )
             targets = {key: offset for key, offset in offsets.items() if not names or key[0] in names}
             refuse_new_topics(group, committed, targets, allow_new=allow_new_topics)
-            for key, (nearest, error) in out_of_range(client, targets).items():
+            for key, (nearest, error) in out_of_range(client, targets, allow_unwritten=True).items():
                 run.out.warning(f"{error.message}; using {nearest}, because {error.cause}")
                 targets[key] = nearest
             client.renew(run.timeout_s())  # the check may have waited for a dead broker
@@ -143,15 +143,17 @@ def _partition_offset(text: str) -> tuple[TopicPartition, int]:
 
 
 def out_of_range(
-    client: KafkaClient, targets: dict[TopicPartition, int]
+    client: KafkaClient, targets: dict[TopicPartition, int], *, allow_unwritten: bool = False
 ) -> dict[TopicPartition, tuple[int, RpkError]]:
     """Return the nearest valid offset, and the reason, for each target that is outside its partition.
 
     A partition that is missing or unavailable is not checked: a commit needs only the group's coordinator.
+    allow_unwritten: nor is one that has never had records, because a restore may load them after the offsets.
     """
     outside: dict[TopicPartition, tuple[int, RpkError]] = {}
-    for key, bounds in sorted(client.offsets.bounds(list(targets)).items()) if targets else ():
-        if isinstance(bounds, RpkError):
+    led = [key for keys in find_leaders(client, targets).grouped.values() for key in keys] if targets else []
+    for key, bounds in sorted(client.offsets.bounds(led).items()) if led else ():
+        if isinstance(bounds, RpkError) or (allow_unwritten and bounds == (0, 0)):
             continue
         (start, end), offset = bounds, targets[key]
         if not start <= offset <= end:

@@ -3,6 +3,9 @@
 import json
 import subprocess
 
+from rpk.client.kafka.leaders import Leaders
+from rpk.out.errors import TransientError
+
 
 def group(rpk, *arguments):
     command = [rpk.forked_program, "group", *arguments]
@@ -35,3 +38,22 @@ def test_the_csv_of_describe_restores_the_offsets(rpk, new_topic, tmp_path):
     for flags in ((), ("-c",)):
         saved.write_text(group(rpk, "describe", topic, "--format", "csv", *flags).stdout)
         assert seek(rpk, f"{topic}-restored", "--to-file", saved) == ([7], "")
+
+
+def test_offsets_can_be_restored_before_the_records(rpk, new_topic):
+    topic = new_topic()
+    assert seek(rpk, topic, "--to-offset", f"{topic}/0=7") == ([7], "")
+
+
+def test_a_seek_does_not_wait_for_a_partition_leader(rpk, new_topic, invoke, monkeypatch):
+    topic, lookups = new_topic(), []
+
+    def leaderless(_client, keys, _metadata=None):
+        lookups.append(keys)
+        return Leaders({}, dict.fromkeys(keys, TransientError("no leader")), frozenset(), frozenset())
+
+    for module in ("rpk.client.kafka.leaders", "rpk.group.seek"):
+        monkeypatch.setattr(f"{module}.find_leaders", leaderless)
+    monkeypatch.setenv("RPK_BROKERS", rpk.environment["RPK_BROKERS"])
+    result = invoke("group", "seek", topic, "--allow-new-topics", "--to-offset", f"{topic}/0=0")
+    assert (result.status, result.stderr, len(lookups)) == (0, "", 1)
