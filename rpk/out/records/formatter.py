@@ -77,7 +77,10 @@ def _base64_unpadded(field: bytes) -> bytes:
 class _Compiler:
     """Turns tokens into a bytes template and the argument expressions that fill it."""
 
-    def __init__(self, *, terminal: bool, losses: Losses | None, header: bool = False) -> None:
+    def __init__(
+        self, *, terminal: bool, losses: Losses | None, separator: bytes, header: bool = False
+    ) -> None:
+        self.separator = separator
         self.terminal, self.losses, self.header = terminal, losses, header
         self.names: dict[str, object] = {
             "topic_bytes": _TopicBytes(),
@@ -113,29 +116,27 @@ class _Compiler:
     def _checked(
         self, losses: Losses, expression: str, verb: Verb, before: tuple[Token, ...], after: tuple[Token, ...]
     ) -> str:
-        """Wrap a text field in checks that a reader finds its start and its end."""
+        """Wrap a text field in checks that a reader still finds the end of the record."""
         field, size = self._field_name(verb.letter), verb.letter.upper()
-        previous = before[-1] if before else None
-        if isinstance(previous, Verb) and previous.letter in (*NUMBER, *TIME) and _is_decimal(previous):
-            loss = f"a {field} does not show where the digits of the %{previous.letter} before it end"
-            check = self.name(losses.check(loss, lambda data: data[:1].isdigit() or not (data or after)))
-            expression = f"{check}({expression})"
-        if any(isinstance(each, Verb) and each.letter == size for each in before):
-            if verb.modifier is None or not verb.modifier.name:
-                return expression
-            loss = f"%{size} is the size of the {field} before encoding, but produce reads it as the encoded size"
-            return f"{self.name(losses.check(loss, bool))}({expression})"
-        if not after or not isinstance(after[0], bytes):
+        sizes = [each for each in before if isinstance(each, Verb) and each.letter == size]
+        is_encoded = verb.modifier is not None and bool(verb.modifier.name)
+        if sizes and not self.separator:
+            if before[-1] is sizes[-1] and _is_decimal(sizes[-1]):
+                loss = f"a {field} does not show where the digits of the %{size} before it end"
+                check = self.name(losses.check(loss, lambda data: data[:1].isdigit() or not (data or after)))
+                expression = f"{check}({expression})"
+            if is_encoded:
+                loss = f"%{size} is the size of the {field} before encoding, but produce reads it as the encoded size"
+                return f"{self.name(losses.check(loss, bool))}({expression})"
+        following = after[0] if after and isinstance(after[0], bytes) else b""
+        # Without a separator, the end of the record depends on finding its sizes.
+        precedes_size = any(isinstance(each, Verb) and each.letter in LENGTH for each in after[:-1])
+        delimiter = self.separator or (following if precedes_size else b"")
+        if not delimiter or (sizes and not is_encoded):
             return expression
-        delimiters = [after[0]]
-        if after[-1] in (b"\n", b"\r\n") and after[0] != b"\n" and not self.header:
-            delimiters.append(b"\n")  # produce reads such a layout by line
-        checked = "field"
-        for delimiter in delimiters:
-            checked = f"{self.name(losses.delimiter_check(field, delimiter))}({checked})"
+        check = self.name(losses.delimiter_check(field, delimiter, following))
         # Searching for one byte as an integer is several times cheaper than a call or a substring search.
-        is_suspect = " or ".join(f"{delimiter[0]} in field" for delimiter in delimiters)
-        return f"({checked} if (field := {expression}) and ({is_suspect}) else field)"
+        return f"({check}(field) if {delimiter[0]} in (field := {expression}) else field)"
 
     def _verb(self, verb: Verb) -> tuple[bytes, str]:
         letter, modifier = verb.letter, verb.modifier
@@ -162,16 +163,13 @@ class _Compiler:
         raise LayoutError(f"%{letter} is not valid inside %h{{}}; use %k %v %K %V or %i")
 
     def _headers(self, verb: Verb) -> Callable[[Headers | None], bytes]:
-        inner = _Compiler(terminal=self.terminal, losses=self.losses, header=True)
+        inner = _Compiler(terminal=self.terminal, losses=self.losses, separator=self.separator, header=True)
         template, arguments = inner.template(verb.inner)
         source = f"lambda headers: b''.join([{_fill(inner, template, arguments)} for h in headers or ()])"
         return cast("Callable[[Headers | None], bytes]", _evaluate(source, inner.names))
 
     def _text(self, letter: str, expression: str, modifier: Modifier | None) -> str:
-        if self.losses is None:
-            expression = f"({expression} or b'')"
-        else:
-            expression = f"((field := {expression}) or {self.name(self.losses.blanks(self._field_name(letter)))}[field])"
+        expression = f"({expression} or b'')"
         name = modifier.name if modifier else ""
         if name == "hex":
             return f"{self.name(_hex)}({expression})"
@@ -216,6 +214,15 @@ class _Compiler:
         return f"{self.name(written)}({WATERMARK[letter]})"
 
 
+def _separator(tokens: tuple[Token, ...]) -> bytes:
+    """Return the text between two records; empty if the layout does not end with text."""
+    if not tokens or not isinstance(last := tokens[-1], bytes):
+        return b""
+    # In a layout of several lines, a line break ends no record, but the text that opens the next one does.
+    repeats = any(isinstance(each, bytes) and last in each for each in tokens[:-1])
+    return last + tokens[0] if repeats and isinstance(tokens[0], bytes) else last
+
+
 def _is_decimal(verb: Verb) -> bool:
     return verb.modifier is None or verb.modifier.name in DECIMAL_NAMES
 
@@ -238,14 +245,17 @@ class Formatter:
 
     `verbs` holds the verb letters in use. `needs_batches` is set if any needs batch-level data (producer,
     attributes, watermarks), in which case records must be `BatchView`s. A formatter keeps the counter of
-    `%i`, so use one per run. `warn` is told of fields that `produce` would not read back. Raises LayoutError.
+    `%i`, so use one per run. `warn` is told of fields that hide a record's boundary. Raises LayoutError.
     """
 
     def __init__(
         self, layout: str, *, terminal: bool = False, warn: Callable[[str], None] | None = None
     ) -> None:
-        compiler = _Compiler(terminal=terminal, losses=None if warn is None else Losses(warn))
-        template, arguments = compiler.template(scan(layout))
+        tokens = scan(layout)
+        compiler = _Compiler(
+            terminal=terminal, losses=None if warn is None else Losses(warn), separator=_separator(tokens)
+        )
+        template, arguments = compiler.template(tokens)
         self.verbs = frozenset(compiler.verbs)
         self.needs_batches = not BATCH_VERBS.isdisjoint(self.verbs)
         self.render: Render = _batch_function(compiler, template, arguments)

@@ -1,4 +1,4 @@
-"""Reports fields that an output layout prints so that `produce` would not read them back."""
+"""Reports fields that an output layout prints so that the boundary of their record is lost."""
 
 from __future__ import annotations
 
@@ -19,18 +19,14 @@ class Losses:
             self._reported.add(loss)
             self._warn(f"{loss}; {_ADVICE}")
 
-    def blanks(self, field: str) -> dict[bytes | None, bytes]:
-        """Return a mapping of an empty or null field to no bytes. A lookup is cheaper than a call per record."""
-        return _Blanks(lambda: self.report(f"a null {field} is printed as an empty one"))
-
-    def delimiter_check(self, field: str, delimiter: bytes) -> Callable[[bytes], bytes]:
-        """Return a pass-through for a field that `delimiter` ends."""
+    def delimiter_check(self, field: str, delimiter: bytes, following: bytes) -> Callable[[bytes], bytes]:
+        """Return a pass-through for a field that must not contain `delimiter`, and that precedes `following`."""
         shown = delimiter.decode("utf-8", "backslashreplace")
         loss = (
             f"a {field} contains the delimiter {shown!r}, so the output cannot be split into the same records"
         )
         # The field may also end with the start of a delimiter that repeats itself, such as "||".
-        overlap = delimiter[:-1]
+        overlap = following[: len(delimiter) - 1]
         return self.check(loss, lambda data: delimiter in data + overlap)
 
     def check(self, loss: str, is_lost: Callable[[bytes], object]) -> Callable[[bytes], bytes]:
@@ -43,14 +39,3 @@ class Losses:
             return data
 
         return checked
-
-
-class _Blanks(dict[bytes | None, bytes]):
-    def __init__(self, on_null: Callable[[], None]) -> None:
-        super().__init__({b"": b""})
-        self._on_null = on_null
-
-    def __missing__(self, key: bytes | None) -> bytes:
-        self._on_null()
-        self[key] = b""
-        return b""

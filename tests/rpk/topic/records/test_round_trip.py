@@ -1,4 +1,4 @@
-"""Consume, then produce, through every record format: the records are equal, or rpk warned or failed."""
+"""Consume, then produce, through every record format: no record is split or joined, or rpk warned or failed."""
 
 import base64
 import csv
@@ -43,8 +43,7 @@ def random_record(rng, *, nulls=True):
     }
 
 
-def round_trip(format, records, rng):
-    """Return the fields that the format carries, before and after, and what rpk reported."""
+def rendered(format, records):
     said = []
     render, _ = writer_for(
         format, pretty=True, meta_only=False, terminal=False, value_errors=False, warn=said.append
@@ -54,8 +53,14 @@ def round_trip(format, records, rng):
         SimpleNamespace(**{name: lambda value=value: value for name, value in (record | position).items()})
         for record in records
     ]
+    return render(views), said
+
+
+def round_trip(format, records, rng):
+    """Return the fields that the format carries, before and after, and what rpk reported."""
+    data, said = rendered(format, records)
     reader = reader_for(format, strict=False)
-    after = read(reader, render(views), rng)
+    after = read(reader, data, rng)
     names = sorted(reader.fields & {"key", "value", "headers"})
     before, after = (
         [[{"headers": [], **each}[name] for name in names] for each in side] for side in (records, after)
@@ -71,12 +76,33 @@ def read(reader, data, rng):
 
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
 @pytest.mark.parametrize("format", EXACT + LAYOUTS)
-def test_nothing_is_lost_silently(format, seed):
+def test_no_boundary_is_lost_silently(format, seed):
     rng = random.Random(seed)
     # Small batches, because one warning excuses a whole batch.
     for _ in range(200):
         before, after, said = round_trip(format, [random_record(rng) for _ in range(rng.randint(1, 2))], rng)
-        assert before == after or said
+        assert len(before) == len(after) or said
+
+
+@pytest.mark.parametrize(
+    ("layout", "key", "value", "warnings"),
+    [
+        (r"%k %v\n", None, None, 0),
+        (r"%k %v %o\n", b"a b", b"c d", 0),
+        (r"%o%v\n", None, b"7", 0),
+        (r"%V %v{hex}\n", None, b"\n", 0),
+        (r"%V %v\n", None, b"a\nb", 0),
+        (r"%v\n---\n", None, b"a\nb", 0),
+        (r"Key: %k\nValue: %v\n", b"k", b"a\nb", 0),
+        (r"%k %v\n", b"a\nb", b"c", 1),
+        (r"%v %o\n", None, b"a\nb", 1),
+        ("%v||", None, b"a|", 1),
+        ("%k %V{byte}%v", b"a b", b"c", 1),
+        ("%V%v", None, b"7", 1),
+    ],
+)
+def test_a_layout_warns_only_of_a_lost_boundary(layout, key, value, warnings):
+    assert len(rendered(layout, [{"key": key, "value": value}] * 2)[1]) == warnings
 
 
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
@@ -135,7 +161,7 @@ def test_through_a_broker(rpk, new_topic, seed):
         data, said = rpk("consume", source, "-o", ":end", "-f", format)
         rpk.produce(target, data, "-f", format)
         if format == SIZED:
-            assert said.count("is printed as an empty one") == 3
+            assert said == ""
             assert rpk("consume", target, "-o", ":end", "-f", format) == (data, "")
         else:
             assert (stored(target), said) == (before, "")
