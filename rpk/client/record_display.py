@@ -60,12 +60,16 @@ def plain_field(data: bytes, error: str | None = None) -> Field:
 class Display:
     """Converts keys and values to their display form."""
 
-    def __init__(self, schemas: SchemaRecords, *, limit_lookups: bool) -> None:
+    def __init__(self, schemas: SchemaRecords, *, limit_lookups: bool, exact: bool = False) -> None:
         """limit_lookups: stop requesting new schemas after repeated failures, because binary data can resemble a
         schema ID by chance. Keys and values have separate limits, and numeric keys always have one.
+
+        exact: `detected` returns the JSON of `SchemaRecords.decode`, and leaves other data unchanged.
         """
         self._schemas = schemas
         self._limit_lookups = limit_lookups
+        self._exact = exact
+        self._has_numeric_keys = False
         self._loaded: set[int | UUID] = set()
         self._failed: dict[int | UUID, str] = {}
         self._failures: Counter[str] = Counter()
@@ -104,18 +108,40 @@ class Display:
     def detected(self, data: bytes, headers: Headers | None, side: str) -> Field:
         """Decode a field if it has a schema ID. `side` is "key" or "value"."""
         tagged = split_tag(data, headers, side)
-        if tagged is None or tagged[0] == 0:
-            return plain_field(data)
+        if tagged is None:
+            return self._plain(data)
         schema, payload = tagged
         may_be_number = side == "key" and len(data) in _NUMBER_SIZES and tag_header(headers, side) is None
         if may_be_number and isinstance(schema, int):
-            is_usable = self._load(schema, _NUMERIC_KEY) is None and self._schemas.may_encode_keys(schema)
-            field = self._decoded(data, schema, payload) if is_usable else None
-            return field if field and field.error is None else plain_field(data)
+            return self._key_or_number(data, schema, payload)
+        if schema == 0:
+            return self._plain(data)
         error = self._load(schema, side)
-        return self._decoded(data, schema, payload) if error is None else plain_field(data, error)
+        return self._decoded(data, schema, payload) if error is None else self._plain(data, error)
+
+    def _plain(self, data: bytes, error: str | None = None) -> Field:
+        return Field(data, data, error=error) if self._exact else plain_field(data, error)
+
+    def _key_or_number(self, data: bytes, schema: int, payload: bytes) -> Field:
+        """Decode a key that has the size of a number, if it matches the schema that it seems to name."""
+        if schema != 0:
+            if (error := self._load(schema, _NUMERIC_KEY)) is not None:
+                if self._exact and self._schemas.outage is not None:
+                    return self._plain(data, error)
+            # Keys can be produced with a value's schema, so the exact form doubts one only among numbers.
+            elif (self._exact and not self._has_numeric_keys) or self._schemas.may_encode_keys(schema):
+                field = self._decoded(data, schema, payload)
+                if field.error is None:
+                    return field
+        self._has_numeric_keys = True
+        return self._plain(data)
 
     def _decoded(self, data: bytes, schema: int | UUID, payload: bytes) -> Field:
+        if self._exact:
+            try:
+                return Field(data, self._schemas.codec(schema).decode(payload), schema, decoder=AUTO)
+            except ValueError as error:
+                return self._plain(data, str(error))
         try:
             return Field(data, unescaped(self._schemas.codec(schema).display(payload)), schema, decoder=AUTO)
         except ValueError as error:
@@ -135,6 +161,8 @@ class Display:
             self._schemas.codec(schema)
         except RpkError as error:
             reason = f"schema {schema}: {error.message}"
+            if self._exact and error is self._schemas.outage:
+                return reason  # an outage says nothing about the data
             if self._limit_lookups:
                 self._failed[schema] = reason
             if self._limit_lookups or source == _NUMERIC_KEY:

@@ -21,10 +21,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from rpk.client.kafka.model import TopicPartition
-    from rpk.client.records.batches import BatchHeader
+    from rpk.client.records.batch_consumer import Fetched
     from rpk.config.run import Run
     from rpk.out.tables import View
     from rpk.topic.offsets import OffsetRange
+    from rpk.topic.time_range import TimeRange
 
 EXAMPLES = (
     ("rpk topic analyze orders", "show throughput over the last minute"),
@@ -69,6 +70,9 @@ def command(
         bool, Option("--print-partition-batch-size", help="Print each partition, smallest batches first.")
     ] = False,
     batches: Annotated[int, Option("--batches", hidden=True)] = 10,
+    full_scan: Annotated[
+        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
+    ] = False,
 ) -> None:
     """Show the write throughput and batch sizes of topics.
 
@@ -93,7 +97,10 @@ def command(
             else client.named_topics(without_repeats(topics))
         )
     counted = count(
-        run, [(topic.name, each.index) for topic in selected for each in topic.partitions], offset_range
+        run,
+        [(topic.name, each.index) for topic in selected for each in topic.partitions],
+        offset_range,
+        full_scan=full_scan,
     )
     by_topic: dict[str, list[BatchTotals]] = defaultdict(list)
     for (name, _), each in counted.items():
@@ -128,14 +135,14 @@ def command(
 
 
 def count(
-    run: Run, partitions: Sequence[TopicPartition], offset_range: OffsetRange
+    run: Run, partitions: Sequence[TopicPartition], offset_range: OffsetRange, *, full_scan: bool = False
 ) -> dict[TopicPartition, BatchTotals]:
     """Count each partition's batches and bytes in the range. Raises TransientError if the deadline passes first."""
     from rpk.client.records.batch_consumer import BatchConsumer
     from rpk.client.records.consumer import ConsumerOptions
     from rpk.client.records.ranges import read_batches
     from rpk.client.records.raw_records import HEADER_BYTES
-    from rpk.topic.bounds import BoundsResolver, timestamps
+    from rpk.topic.bounds import BoundsResolver
 
     totals: dict[TopicPartition, BatchTotals] = dict.fromkeys(partitions, (0, 0))
     if not partitions:
@@ -144,22 +151,31 @@ def count(
 
     options = ConsumerOptions(fetch_max_bytes=32 << 20)
     with closing(BatchConsumer(run, options, control_records=True)) as source:
-        bounds = BoundsResolver(partitions, source.offsets_at).resolve_all(offset_range, run.out.warning)
-        times_ms = timestamps(offset_range)
-        for fetched in read_batches(source, {key: each.offsets for key, each in bounds.items()}):
+        bounds, times = BoundsResolver(partitions, source.offsets_at).resolve_all(
+            offset_range, full_scan=full_scan
+        )
+        ranges = {key: each.offsets for key, each in bounds.items()}
+        for fetched in read_batches(source, ranges):
             deadline.check("reading the batches; try a shorter --time-range")
             for batch in fetched:
-                if times_ms is not None and not _overlaps(batch.header, times_ms):
+                if times is not None and not _selects(times, batch):
                     continue
                 batches, size = totals[batch.key]
                 totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
+            if times is not None:
+                times.drop_passed(ranges)
     return totals
 
 
-def _overlaps(header: BatchHeader, times_ms: range) -> bool:
-    """Return whether the time from a batch's first record to its newest overlaps the range."""
+def _selects(times: TimeRange, batch: Fetched) -> bool:
+    """Observe a batch, and return whether the time from its first record to its newest overlaps the range."""
+    if batch.key in times.passed:
+        return False
+    header, times_ms = batch.header, times.times_ms
     # With LogAppendTime, the broker sets only the maximum, which applies to every record.
     first_ms = header.max_timestamp if header.timestamp_type else header.first_timestamp
+    if not header.is_control_batch:  # a marker has the broker's time, not the producer's
+        times.observe(batch.key, first_ms, header.last_offset - header.base_offset + 1, len(batch.body))
     return max(first_ms, times_ms.start) <= min(header.max_timestamp, times_ms.stop - 1)
 
 

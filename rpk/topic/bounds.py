@@ -7,10 +7,9 @@ from typing import NamedTuple
 
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.topic.offsets import OFFSET_MAX, OffsetRange, Position
+from rpk.topic.time_range import TimeRange
 
 OffsetsAt = Callable[[Iterable[TopicPartition], int], dict[TopicPartition, int]]
-LATE_OFFSETS_MAX = 100_000
-"""How many offsets after a time range are searched for records whose timestamps are out of order."""
 
 
 def timestamps(offsets: OffsetRange) -> range | None:
@@ -63,24 +62,18 @@ class BoundsResolver:
         return bounds
 
     def resolve_all(
-        self, offsets: OffsetRange, warn: Callable[[str], None]
-    ) -> dict[TopicPartition, PartitionBounds]:
-        """Like `resolve`, but include every record of `timestamps(offsets)`, or `warn` that some may be missing.
-
-        A broker only finds the first offset at a time, and any later record may have an earlier timestamp.
+        self, offsets: OffsetRange, *, full_scan: bool = False
+    ) -> tuple[dict[TopicPartition, PartitionBounds], TimeRange | None]:
+        """Like `resolve`, but a range that ends at a time extends to the end of the log. Its `TimeRange` selects the
+        records and ends the read.
         """
         bounds = self.resolve(offsets)
-        if timestamps(offsets) is None:
-            return bounds
+        if (times_ms := timestamps(offsets)) is None:
+            return bounds, None
         latest = self.at(LATEST)
-        later = sum(latest[key] - max(each.start, each.end or 0) for key, each in bounds.items())
-        if later <= LATE_OFFSETS_MAX:
-            return {key: each._replace(end=latest[key]) for key, each in bounds.items()}
-        warn(
-            f"the {later:,} offsets after the time range are not read, so records whose timestamps are out of order "
-            "may be missing; to get all, read up to :end and filter by timestamp"
-        )
-        return bounds
+        later = {key: latest[key] - max(each.start, each.end or 0) for key, each in bounds.items()}
+        extended = {key: each._replace(end=latest[key]) for key, each in bounds.items()}
+        return extended, TimeRange(times_ms, later, full_scan=full_scan)
 
     def _offset(self, key: TopicPartition, position: Position) -> int:
         if position.kind == "offset":

@@ -6,6 +6,7 @@ import signal
 import time
 from contextlib import closing, contextmanager
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
@@ -21,7 +22,7 @@ from rpk.topic.offsets import END, START, OffsetRange, Position, parse_offset_ra
 from rpk.topic.selection import matching_topics, select_partitions
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from rpk.client.kafka.model import Topic, TopicPartition
     from rpk.client.records.batch_consumer import BatchConsumer
@@ -36,6 +37,7 @@ BALANCERS = ("cooperative-sticky", "range", "roundrobin", "sticky")
 INT32_MAX = 0x7FFF_FFFF
 GROUP_BYTES_MAX = 0x7FFF
 SESSION_TIMEOUT_MAX_S = 3600
+SEARCH_WAIT_MS = 10
 BARE = {"--use-schema-registry": "key,value"}
 COMPLETIONS = {
     "offset": lambda: ("start", "end", ":end", "@-1h", "@-1h:end"),
@@ -61,7 +63,7 @@ FLAG_GROUPS = (
         "--use-schema-registry --display --pretty-print --meta-only --print-control-records --raw --translate --exec",
     ),
     ("Group flags", "--session-timeout --balancer"),
-    ("Fetch flags", "--rack --fetch-max-bytes --fetch-max-partition-bytes --fetch-max-wait"),
+    ("Fetch flags", "--full-scan --rack --fetch-max-bytes --fetch-max-partition-bytes --fetch-max-wait"),
 )
 OUTPUT = {
     "topic": "string",
@@ -309,6 +311,9 @@ def command(
             help="Decode records for reading, as the console does: with decimals, dates, defaults and unescaped text.",
         ),
     ] = False,
+    full_scan: Annotated[
+        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
+    ] = False,
 ) -> None:
     r"""Read records and print them.
 
@@ -321,8 +326,8 @@ def command(
     if the topic is deleted. A stale read replica gives 1 if its source topic is gone, otherwise 3.
     Outages and rebalances do not count as idle time.
 
-    A group commits records once they are decoded, written to stdout and, on Linux, read from the pipe; `-o :end`
-    drains the group. A reader can still fail after reading. To commit only processed records, use --exec: the
+    A group commits records once they are decoded and written to stdout, except, on Linux, those left in a pipe that
+    its reader has closed; `-o :end` drains the group. To commit only processed records, use --exec: the
     command gets the formatted record on stdin, and RECORD_TOPIC, RECORD_PARTITION and RECORD_OFFSET in its
     environment. Its first failure stops the read.
 
@@ -401,7 +406,13 @@ def command(
     stops = offsets.end is not None or num or num_per_partition or idle_s
     outage_s = total_s or (consume_watch.OUTAGE_S if stops else consume_watch.FOLLOWING_OUTAGE_S)
     selection = Selection(
-        watch=consume_watch.PartitionWatch(run, outage_s=outage_s, read_committed=read_committed),
+        watch=consume_watch.PartitionWatch(
+            run,
+            outage_s=outage_s,
+            read_committed=read_committed,
+            is_bounded=bool(offsets.end is not None or idle_s or total_s),
+        ),
+        full_scan=full_scan,
         warn=run.out.warning,
         records=num,
         per_partition=num_per_partition,
@@ -423,8 +434,10 @@ def command(
         source = BatchConsumer(run, options, control_records=print_control_records, outage_s=None)
         _consume_range(run, source, chosen, offsets, printing)
     else:
-        consumer = RecordConsumer(run, prefetching, outage_s=None, overrides={"auto.offset.reset": "error"})
-        _consume_range(run, consumer, chosen, offsets, printing)
+        connect = partial(RecordConsumer, run, outage_s=None, overrides={"auto.offset.reset": "error"})
+        # librdkafka cannot cancel a fetch that waits at the end of the log, so going back from there would wait too.
+        searching = replace(prefetching, fetch_max_wait_ms=SEARCH_WAIT_MS)
+        _consume_range(run, connect(prefetching), chosen, offsets, printing, partial(connect, searching))
 
 
 def _check_output_flags(run: Run, format: str, exec_: str | None, *, commit: bool) -> None:
@@ -443,10 +456,10 @@ def _check_output_flags(run: Run, format: str, exec_: str | None, *, commit: boo
 
 def _decoder(run: Run, sides: Sequence[str], *, display: bool) -> Decoder:
     from rpk.client.record_schemas import SchemaRecords
-    from rpk.topic.schemas import Decoder, DisplayDecoder, decoded_sides
+    from rpk.topic.schemas import Decoder, decoded_sides
 
     decoded = decoded_sides(sides)
-    return (DisplayDecoder if display else Decoder)(SchemaRecords(run), decoded, run.out.warning)
+    return Decoder(SchemaRecords(run), decoded, run.out.warning, display=display)
 
 
 def _fetch_max_wait_ms(run: Run, text: str) -> int:
@@ -477,19 +490,25 @@ def _reading(
 ) -> Iterator[tuple[Interrupt, Selection]]:
     """Handle signals during a read, and close its connections afterwards. Fail if it read a stale read replica."""
     from rpk.topic.interrupt import Interrupt
-    from rpk.topic.read_replicas import staleness
+    from rpk.topic.read_replicas import STALE, staleness
 
     if selection.watch is not None:
         selection.watch.read_replicas = source.read_replicas
     with Interrupt() as interrupt, closing(source):
+        ends_early = False
         try:
             yield interrupt, replace(selection, cancelled=lambda: bool(interrupt.signal_number))
+        except (RpkError, BrokenPipeError) as error:
+            ends_early = not (isinstance(error, RpkError) and error.name == STALE)
+            raise
         finally:
-            if selection.watch is not None:
-                selection.watch.close()
             if interrupt.signal_number == signal.SIGINT and is_terminal(run.out.stderr):
                 # Ends the line on which the terminal echoed ^C.
                 print(file=run.out.stderr, flush=True)
+            if selection.watch is not None:
+                selection.watch.close()
+                if ends_early or interrupt.signal_number:
+                    selection.watch.warn_if_stale()
         interrupt.end()
     if (stale := staleness(run, source.read_replicas)) is not None:
         raise stale
@@ -501,11 +520,12 @@ def _consume_range(
     chosen: Sequence[TopicPartition],
     offsets: OffsetRange,
     printing: RecordPrinter,
+    open_searcher: Callable[[], RecordConsumer] | None = None,
 ) -> None:
     from rpk.topic.consume_session import read_range
 
     with _reading(run, source, printing.selection) as (interrupt, selection):
-        session = read_range(source, chosen, offsets, selection)
+        session = read_range(source, chosen, offsets, selection, open_searcher)
         run.debug(lambda: f"bounds {session.bounds}")
         if not session.bounds:
             run.out.notice("no records in this range")

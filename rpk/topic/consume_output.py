@@ -52,7 +52,7 @@ class RecordPrinter(NamedTuple):
         """Print the session's records; while they go to a file, show their count on a terminal."""
         output = output or self.output(run, interrupt)
         if self.selection.watch is not None:
-            self.selection.watch.warn_if_stale()  # now, because a signal or a closed pipe may end the read
+            self.selection.watch.probe_replicas()  # now, because a signal or a closed pipe may end the read
         if self.command or not (is_terminal(run.out.stderr) and goes_to_a_file(run.out.stdout)):
             idle_hint = idle_hint and is_terminal(run.out.stdout)
             self._print(run, session, output, interrupt, lambda _: None, idle_hint=idle_hint)

@@ -6,13 +6,14 @@ A batch counts as delivered only once the caller requests the next one.
 from __future__ import annotations
 
 import time
+from contextlib import closing, nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.header_names import text_header_names
 from rpk.out.errors import TransientError
-from rpk.topic.bounds import BoundsResolver, timestamps
+from rpk.topic.bounds import BoundsResolver
 from rpk.topic.offsets import OFFSET_MAX
 from rpk.topic.tails import records_before_end, start_at_last_records
 
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from rpk.topic.filters import Predicate
     from rpk.topic.offsets import OffsetRange
     from rpk.topic.schemas import Decoder
+    from rpk.topic.time_range import TimeRange
 
 FETCH_WAIT_S = 0.1
 Record = Any
@@ -59,6 +61,8 @@ class Selection:
     per_partition: int = 0
     idle_s: float = 0.0
     total_s: float = 0.0
+    full_scan: bool = False
+    """Whether the records of a time range are searched for up to the end of the log."""
     predicate: Predicate | None = None
     decoder: Decoder | None = None
     """Decodes records before the predicate sees them."""
@@ -86,13 +90,16 @@ def read_range(
     partitions: Sequence[TopicPartition],
     offsets: OffsetRange,
     selection: Selection,
+    open_searcher: Callable[[], RecordConsumer] | None = None,
 ) -> ConsumeSession:
     """Position `source` at the start of the range, and return the session that yields its records.
 
     The range `-N:end` is the newest N records of each partition. Raises RpkError if the offsets cannot be listed.
+
+    open_searcher: returns a consumer that finds those records in place of `source`.
     """
     resolver = BoundsResolver(partitions, source.offsets_at)
-    bounds = resolver.resolve_all(offsets, selection.warn)
+    bounds, times = resolver.resolve_all(offsets, full_scan=selection.full_scan)
     # Offset 0 commonly stands for the oldest record.
     if offsets.start.kind == "offset" and offsets.start.number > 0:
         for key, item in bounds.items():
@@ -107,13 +114,14 @@ def read_range(
                 selection.watch.check(partitions, time.monotonic() - started_s)
             return selection.cancelled() or time.monotonic() >= end_s
 
-        bounds = start_at_last_records(
-            source, bounds, resolver.at(EARLIEST), resolver.at(LATEST), count, is_over
-        )
+        with nullcontext(source) if open_searcher is None else closing(open_searcher()) as searcher:
+            bounds = start_at_last_records(
+                searcher, bounds, resolver.at(EARLIEST), resolver.at(LATEST), count, is_over
+            )
     bounds = {key: item for key, item in bounds.items() if not item.empty}
     if bounds:
         source.assign({key: item.start for key, item in bounds.items()})
-    return ConsumeSession(source, selection, bounds, timestamps(offsets))
+    return ConsumeSession(source, selection, bounds, times)
 
 
 class ConsumeSession:
@@ -124,14 +132,10 @@ class ConsumeSession:
         source: RecordConsumer | BatchConsumer,
         selection: Selection,
         bounds: dict[TopicPartition, PartitionBounds],
-        times_ms: range | None = None,
+        times: TimeRange | None = None,
     ) -> None:
-        self._times_ms = times_ms
+        self._times = times
         self._source: Source = source
-        if selection.decoder is not None:
-            from rpk.topic.schemas import DecodingSource
-
-            self._source = DecodingSource(source, selection.decoder)
         self.bounds = bounds
         self._unfinished = dict(bounds)
         self._gaps: list[tuple[TopicPartition, range]] = getattr(source, "gaps", [])
@@ -161,6 +165,10 @@ class ConsumeSession:
             records = self._source.fetch(self._wait_s(end_s))
             self._report_gaps()
             if records:
+                if self._needs_bounds_check:
+                    records = self._cut(records)
+                if selection.decoder is not None:
+                    records = [selection.decoder.decoded(record) for record in records]
                 yield from self._deliver(records)
                 # Time spent on a slow reader is not idle time.
                 last_record_s = self._idle_since_s = time.monotonic()
@@ -253,15 +261,14 @@ class ConsumeSession:
 
     def _deliver(self, records: list[Record]) -> Iterator[Sequence[RecordView]]:
         selection, started_s = self._selection, time.monotonic()
-        if self._needs_bounds_check:
-            records = self._cut(records)
         if selection.decoder is not None and (at := selection.decoder.first_blocking(records)) is not None:
             if at == 0:
                 raise selection.decoder.blocked(records[0])
             # The preceding records may reach a limit, after which this one is not wanted.
             yield from self._deliver(records[:at])
             if not self._has_all_records():
-                yield from self._deliver(records[at:])
+                rest = records[at:]
+                yield from self._deliver(self._cut(rest) if self._needs_bounds_check else rest)
             return
         self.progress.scanned += len(records)
         shown: Sequence[RecordView] = records
@@ -290,7 +297,7 @@ class ConsumeSession:
     def _cut(self, records: list[Record]) -> list[Record]:
         """Return the records within the bounds of their partitions."""
         kept = []
-        bounds_of = self._unfinished
+        bounds_of, times = self._unfinished, self._times
         for record in records:
             key = (record.topic(), record.partition())
             bounds = bounds_of.get(key)
@@ -301,10 +308,11 @@ class ConsumeSession:
                 self._passed.add(key)
                 if offset >= end:
                     continue
-            if offset >= bounds.floor:
+            if offset >= bounds.floor and (times is None or times.selects(key, record)):
                 kept.append(record)
-        times_ms = self._times_ms
-        return kept if times_ms is None else [record for record in kept if record.timestamp()[1] in times_ms]
+        if times is not None:
+            self._passed |= times.passed
+        return kept
 
     def _limit_partitions(
         self, records: Sequence[RecordView]

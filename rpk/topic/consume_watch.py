@@ -29,12 +29,15 @@ _REQUEST_S = 5.0
 class PartitionWatch:
     """Lists end offsets over its own connections. `problem` is the error of the last probe, if it failed."""
 
-    def __init__(self, run: Run, *, outage_s: float, read_committed: bool) -> None:
+    def __init__(self, run: Run, *, outage_s: float, read_committed: bool, is_bounded: bool = False) -> None:
+        """is_bounded: the read ends even if no more records arrive."""
         self.outage_s = outage_s
         self.problem: RpkError | None = None
         self.read_replicas: set[str] = set()
         """The read replicas among the topics."""
-        self._is_stale = False
+        self._stale: RpkError | None = None
+        self._warned_stale = False
+        self._is_bounded = is_bounded
         self._run = run
         self._read_committed = read_committed
         self._client: KafkaClient | None = None
@@ -52,9 +55,11 @@ class PartitionWatch:
             return
         self.end_offsets(partitions)
         if self.problem is None:
-            stale = self.warn_if_stale()
+            stale = self.probe_replicas()
             if stale is not None and not stale.retryable and silent_s >= QUIET_INTERVAL_S:
                 raise stale
+            if stale is not None and stale.retryable and not self._is_bounded:
+                self.warn_if_stale()
             return
         failing_s = time.monotonic() - self._failing_since_s
         if min(failing_s, silent_s) >= self.outage_s:
@@ -63,15 +68,20 @@ class PartitionWatch:
             self._warned = True
             self._run.out.warning(f"{_reason(self.problem)}; retrying for up to {self.outage_s:g}s")
 
-    def warn_if_stale(self) -> RpkError | None:
-        """Return the error of a stale read replica, and warn when one has become stale."""
+    def probe_replicas(self) -> RpkError | None:
+        """Return the error of a stale read replica, if there is one."""
         error = staleness(self._run, self.read_replicas)
         if error is not None and error.name != STALE:
             return None  # an outage, which the probes report
-        if error is not None and not self._is_stale:
-            self._run.out.warning(_reason(error))
-        self._is_stale = error is not None
+        self._stale = error
+        self._warned_stale = self._warned_stale and error is not None
         return error
+
+    def warn_if_stale(self) -> None:
+        """Warn once of what `probe_replicas` found. This is for a read that does not end with that error."""
+        if self._stale is not None and not self._warned_stale:
+            self._warned_stale = True
+            self._run.out.warning(_reason(self._stale))
 
     def end_offsets(self, partitions: Collection[TopicPartition]) -> dict[TopicPartition, int] | None:
         """Return the end offsets, or None if a partition is unavailable. Raises NotFound for a deleted topic."""

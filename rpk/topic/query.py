@@ -58,6 +58,9 @@ def command(
     use_schema_registry: Annotated[
         bool, Option("--use-schema-registry", help="Decode values to JSON with the Schema Registry.")
     ] = False,
+    full_scan: Annotated[
+        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
+    ] = False,
 ) -> None:
     """Query topics with SQL, using DuckDB on this machine.
 
@@ -93,7 +96,7 @@ def command(
 
         def load(topic: Topic) -> None:
             loaded.append(topic)
-            _load(run, database, topic, offset_range, decode)
+            _load(run, database, topic, offset_range, decode, full_scan=full_scan)
 
         tables = TopicTables(run, database, find=lambda name: _topic(run, name), load=load)
         try:
@@ -157,6 +160,8 @@ def _load(
     topic: Topic,
     offset_range: OffsetRange,
     decode: Decode | None,
+    *,
+    full_scan: bool,
 ) -> None:
     """Create a table with the topic's records."""
     from engine.lakehouse.rows import table
@@ -167,7 +172,9 @@ def _load(
     database.execute(f"create table {name} as from {quoted(CHUNK)}")
     partitions = [(topic.name, each.index) for each in topic.partitions]
     with Progress(run.out, f"records of {topic.name} read") as progress:
-        for partition, rows in _records(run, partitions, offset_range, decode, progress.update):
+        for partition, rows in _records(
+            run, partitions, offset_range, decode, progress.update, full_scan=full_scan
+        ):
             database.register(CHUNK, table(partition, rows))
             database.execute(f"insert into {name} from {quoted(CHUNK)}")
     database.unregister(CHUNK)
@@ -179,20 +186,23 @@ def _records(
     offset_range: OffsetRange,
     decode: Decode | None,
     on_progress: Callable[[int], None],
+    *,
+    full_scan: bool,
 ) -> Iterator[tuple[int, list[Any]]]:
     """Yield (partition, rows) chunks. `on_progress` is called with the number of records read so far."""
     from engine.lakehouse.rows import Row
     from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
     from rpk.client.records.header_names import text_header_names
     from rpk.client.records.ranges import read_ranges
-    from rpk.topic.bounds import BoundsResolver, timestamps
+    from rpk.topic.bounds import BoundsResolver
 
     options = ConsumerOptions(
         read_committed=True, fetch_max_bytes=FETCH_BYTES, fetch_max_partition_bytes=FETCH_BYTES // 4
     )
     with closing(RecordConsumer(run, options)) as source, text_header_names():
-        bounds = BoundsResolver(partitions, source.offsets_at).resolve_all(offset_range, run.out.warning)
-        times_ms = timestamps(offset_range)
+        bounds, times = BoundsResolver(partitions, source.offsets_at).resolve_all(
+            offset_range, full_scan=full_scan
+        )
         ranges = {key: each.offsets for key, each in bounds.items()}
         rows: dict[TopicPartition, list[Row]] = {key: [] for key in ranges}
         sizes = dict.fromkeys(ranges, 0)
@@ -202,7 +212,7 @@ def _records(
             on_progress(count)
             for record in records:
                 key, (kind, timestamp_ms) = (record.topic(), record.partition()), record.timestamp()
-                if times_ms is not None and timestamp_ms not in times_ms:
+                if times is not None and not times.selects(key, record):
                     continue
                 value = record.value() if decode is None else decode(record)
                 row = Row(
@@ -215,6 +225,8 @@ def _records(
                 )
                 rows[key].append(row)
                 sizes[key] += len(row.key or b"") + len(row.value or b"")
+            if times is not None:
+                times.drop_passed(ranges)
             for key, chunk in rows.items():
                 if chunk and (key not in ranges or len(chunk) >= ROWS or sizes[key] >= ROWS_BYTES):
                     yield key[1], chunk

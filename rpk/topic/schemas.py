@@ -1,4 +1,4 @@
-"""Schema Registry support for `produce` and `consume`: an encoding reader and a decoding record source."""
+"""Schema Registry support for `produce` and `consume`: an encoding reader and a record decoder."""
 
 from __future__ import annotations
 
@@ -166,7 +166,7 @@ def _content(text: bytes) -> bytes:
 
 class DecodedRecord(RecordProxy):
     """A record decoded to JSON. `value_error` is the reason why decoding failed, or None. `needs_schema` means
-    that the part that failed has a schema ID.
+    that the part that failed has a schema ID, and is not merely a key that resembles one.
     """
 
     __slots__ = ("_headers", "_value", "needs_schema", "value_error")
@@ -204,8 +204,16 @@ class Decoder:
     """Decodes keys, values or both. `failed` counts the reported records that failed to decode."""
 
     def __init__(
-        self, records: SchemaRecords, sides: frozenset[str], warn: Callable[[str], None] = lambda _: None
+        self,
+        records: SchemaRecords,
+        sides: frozenset[str],
+        warn: Callable[[str], None] = lambda _: None,
+        *,
+        display: bool = False,
     ) -> None:
+        """display: decode to the display form, in which data without a schema ID is not an error."""
+        self._fields = Display(records, limit_lookups=False, exact=not display)
+        self._is_display = display
         self._records = records
         self._sides = sides
         self._warn = warn
@@ -270,53 +278,35 @@ class Decoder:
                 f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}"
             )
         parts = (("key", record.key(), key_error), ("value", record.value(), value_error))
-        needs_schema = any(error and split_tag(data or b"", headers, side) for side, data, error in parts)
+        needs_schema = any(
+            error and self._names_schema(data or b"", headers, side) for side, data, error in parts
+        )
         reason = value_error or f"the key: {key_error}"
         return DecodedRecord(record, key, value, reason, fault or headers, needs_schema)
+
+    def _may_be_binary(self, headers: Headers | None, side: str) -> bool:
+        """Many topics have a schema only for values, so when decoding both, a key may hold any bytes."""
+        return side == "key" and len(self._sides) > 1 and tag_header(headers, side) is None
+
+    def _names_schema(self, data: bytes, headers: Headers | None, side: str) -> bool:
+        tagged = split_tag(data, headers, side)
+        return tagged is not None and tagged[0] != 0 and not self._may_be_binary(headers, side)
 
     def _part(
         self, data: bytes | None, headers: Headers | None, side: str
     ) -> tuple[bytes | None, str | None]:
         if data is None or side not in self._sides:
             return data, None
-        # Many topics have a schema only for values, so when decoding both, a plain key is not an error.
-        is_plain = not data or (side == "key" and data[0] != 0 and len(self._sides) > 1)
-        if is_plain and tag_header(headers, side) is None:
+        may_be_binary = self._may_be_binary(headers, side)
+        if self._is_display or (may_be_binary and data.startswith(b"\0")):
+            field = self._fields.detected(data, headers, side)
+            return field.shown, field.error
+        if may_be_binary or (not data and tag_header(headers, side) is None):
             return data, None
         try:
             return self._records.decode(data, headers, side), None
         except (ValueError, RpkError) as fault:
             return data, str(fault)
-
-
-class DisplayDecoder(Decoder):
-    """A `Decoder` to the display form. Data without a schema ID is not an error."""
-
-    def __init__(self, records: SchemaRecords, sides: frozenset[str], warn: Callable[[str], None]) -> None:
-        super().__init__(records, sides, warn)
-        self._display = Display(records, limit_lookups=False)
-
-    def _part(
-        self, data: bytes | None, headers: Headers | None, side: str
-    ) -> tuple[bytes | None, str | None]:
-        if data is None or side not in self._sides:
-            return data, None
-        field = self._display.detected(data, headers, side)
-        return field.shown, field.error
-
-
-class DecodingSource:
-    """A wrapper for a consumer that decodes the fetched records and delegates everything else."""
-
-    def __init__(self, source: Any, decoder: Decoder) -> None:  # noqa: ANN401 - any consumer
-        self._source = source
-        self._decoder = decoder
-
-    def fetch(self, timeout_s: float) -> list[RecordView]:
-        return [self._decoder.decoded(record) for record in self._source.fetch(timeout_s)]
-
-    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - whatever the source has
-        return getattr(self._source, name)
 
 
 def decoded_sides(flag_values: Sequence[str]) -> frozenset[str]:

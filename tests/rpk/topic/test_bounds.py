@@ -1,5 +1,7 @@
 """Tests of resolving --offset ranges against a partition's offsets."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from rpk.client.kafka.model import EARLIEST, LATEST
@@ -56,9 +58,28 @@ def test_each_timestamp_is_looked_up_once():
     assert sorted(lookups) == [LATEST - 1, LATEST, 1_000_000_000_050]
 
 
-@pytest.mark.parametrize(("limit", "end", "warnings"), [(40, 100, 0), (39, 60, 1)])
-def test_a_time_range_is_searched_to_the_end_or_gets_a_warning(monkeypatch, limit, end, warnings):
-    monkeypatch.setattr("rpk.topic.bounds.LATE_OFFSETS_MAX", limit)
-    offsets, warned = parse_offset_range("@1000000000050:1000000000060", 0), []
-    bounds = BoundsResolver([("t", 0)], offsets_at).resolve_all(offsets, warned.append)
-    assert (bounds["t", 0].offsets, len(warned)) == (range(50, end), warnings)
+@pytest.mark.parametrize(
+    ("times", "size", "selected", "read"),
+    [
+        pytest.param([50, *range(60, 99)], 0, [50], 7, id="limited by records"),
+        pytest.param([50, *range(60, 99)], 3 << 20, [50], 4, id="limited by bytes"),
+        pytest.param([50, 61, 59, 63, 62, *range(64, 99)], 0, [50, 59], 9, id="jitter"),
+        pytest.param([50, 90, 20, *range(60, 90), 55], 0, [50, 55], 34, id="restored"),
+        pytest.param(
+            [50, 20, *range(60, 80), 55, *range(80, 99)], 0, [50, 55], 34, id="late within the range"
+        ),
+    ],
+)
+def test_the_look_ahead_extends_only_as_far_as_the_disorder_seen(monkeypatch, times, size, selected, read):
+    monkeypatch.setattr("rpk.topic.time_range.LOOK_AHEAD_RECORDS", 5)
+    offsets = parse_offset_range("@1000000000050:1000000000060", 0)
+    _, time_range = BoundsResolver([TOPIC], offsets_at).resolve_all(offsets)
+    seen = []
+    for each in times:
+        record = SimpleNamespace(
+            key=bytes, value=lambda: bytes(size), timestamp=lambda at=each: (1, 10**12 + at)
+        )
+        seen.append((each, time_range.selects(TOPIC, record)))
+        if time_range.passed:
+            break
+    assert ([each for each, is_selected in seen if is_selected], len(seen)) == (selected, read)

@@ -38,7 +38,7 @@ def test_a_recreated_source_raises_a_condition(tmp_path, invoke, home, purges):
             )
         )
         done = invoke("topic", "consume", "orders", "-o", ":end", "-X", f"brokers={replica.bootstrap}")
-        assert (done.status, "the read replica orders is stale" in done.stderr) == (1, True), done.stderr
+        assert (done.status, done.stderr.count("the read replica orders is stale")) == (1, 1), done.stderr
 
 
 def test_client_and_engine_agree_on_the_epoch():
@@ -96,6 +96,6 @@ def test_readers_of_a_stale_replica_get_its_records_and_fail(tmp_path, invoke, h
             ["copy orders saved"],
         ):
             done = topic(replica, line, *more)
-            assert (done.status, "the read replica orders is stale" in done.stderr) == (1, True), done.stderr
+            assert (done.status, done.stderr.count("the read replica orders is stale")) == (1, 1), done.stderr
             assert "old" in done.stdout or line.startswith("copy")
         assert topic(replica, "consume saved -o :end -f %v").stdout == "old"

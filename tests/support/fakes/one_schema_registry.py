@@ -8,6 +8,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 class _Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         body = json.dumps({"schemaType": "JSON", "schema": json.dumps(self.server.schema)}).encode()
+        if "/ids/" in self.path and self.path.partition("?")[0].endswith("/versions"):
+            body = b"[]"
         status = 200 if self.server.is_available else 503
         if self.path.partition("?")[0].endswith(f"/ids/{self.server.unknown_id}"):
             status, body = (

@@ -25,6 +25,22 @@ def test_ranges(rpk, numbers, offset, expected):
     assert stderr == ("" if expected else "no records in this range\n")
 
 
+def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_topic):
+    topic, times = new_topic(), "1000000000000:1000000001000"
+    data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(20), 0))
+    rpk.produce(topic, data, "-f", r"%d %v\n", "-z", "none", "-o", "")
+    for count, *flags in ((1,), (2, "--full-scan")):
+        assert rpk("consume", topic, "-o", f"@{times}", "-f", "%p", *flags) == (b"0" * count, "")
+        rows, _ = rpk("query", f"select count(*) from {topic}", "-o", f"@{times}", "--no-headers", *flags)
+        report, _ = rpk("analyze", topic, "-t", times, "--format", "json", *flags)
+        assert int(rows) == json.loads(report)["summary"]["batches_per_second"] == count
+
+
+def test_the_last_record_does_not_wait_for_a_fetch_at_the_end(rpk, numbers):
+    arguments = ("-o", "-1", "-n", "1", "-f", "%v", "--fetch-max-wait", "2m", "--timeout", "20s")
+    assert rpk("consume", numbers, *arguments) == (b"9", "")
+
+
 def test_a_time_range_has_exactly_its_records_when_timestamps_are_out_of_order(rpk, new_topic):
     topic, times = new_topic(), "@1000000000003:1000000000006"
     data = "".join(f"{1_000_000_000_000 + number} {number}\n" for number in (0, 8, 3, 1, 9, 5, 6, 4))
