@@ -28,8 +28,6 @@ JOIN_MAX_S = 330.0
 """Longer than the default rebalance timeout of Kafka's clients, for which one member can hold up the group."""
 OTHERS_MAX_S = 60.0
 """How long a drain waits for other members whose offsets do not advance."""
-READER_IDLE_MAX_S = 60.0
-"""How long the last commit waits for a pipe whose reader takes nothing."""
 BATCH_S = 0.5
 """The time that delivering one batch should take: a member takes part in rebalances only between batches."""
 
@@ -87,19 +85,23 @@ class GroupSession(ConsumeSession):
             self._commit_if_due()
 
     def finish(self) -> None:
-        """Wait for the reader of a pipe, and commit what it has read. Raises RpkError unless the offsets are stored."""
+        """Wait for the reader of a pipe, and commit. Raises RpkError unless the offsets are stored.
+
+        A signal leaves a grace period, because it may be ending the reader too.
+        """
         end_s = max(self.end_s, time.monotonic() + GRACE_S)
         polled_s = time.monotonic()
-        for idle_s in self._offsets.wait_for_reader():
+        for _ in self._offsets.wait_for_reader():
             now_s = time.monotonic()
             if self._selection.cancelled():
                 end_s = min(end_s, now_s + GRACE_S)
-            if now_s >= end_s or idle_s >= READER_IDLE_MAX_S:
+            if now_s >= end_s:
                 break
             if now_s - polled_s >= COMMIT_INTERVAL_S:
                 polled_s = now_s
                 self._commit(wait=False)
                 self._stay_in_group()
+        self._offsets.release()
         self._commit(wait=True)
 
     def report_unread(self) -> None:
@@ -149,11 +151,12 @@ class GroupSession(ConsumeSession):
         self._close(finished)
 
     def _on_revoke(self, keys: list[TopicPartition]) -> None:
-        # The next owner repeats what is still in the pipe, but a longer wait would hold up the whole group.
+        # A longer wait would hold up the whole group.
         end_s = time.monotonic() + GRACE_S
         for _ in self._offsets.wait_for_reader():
             if time.monotonic() >= end_s:
                 break
+        self._offsets.release()
         try:
             self._commit(wait=True)
         except RpkError as error:

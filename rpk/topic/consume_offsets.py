@@ -1,4 +1,4 @@
-"""Holds back a group's offsets until the reader of stdout has taken their records out of the pipe."""
+"""Holds back a group's offsets while the reader of stdout may still close the pipe without reading their records."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import TopicPartition
     from rpk.topic.record_streams import OutputStream
 
+READER_IDLE_MAX_S = 10.0
+"""How long offsets are held back for a reader that takes nothing. It may be waiting for this process to exit."""
 _CHECK_MIN_S = 0.001
 _CHECK_MAX_S = 0.1
 
@@ -25,6 +27,9 @@ class DeliveredOffsets:
         self._read: dict[TopicPartition, int] = {}
         self._unread: deque[tuple[int, dict[TopicPartition, int]]] = deque()
         """Offsets, each with the byte position at which their records end. The pipe's capacity bounds them."""
+        self._position = self._end = 0
+        """The last known byte positions of the reader and the writer."""
+        self._idle_since_s = time.monotonic()
 
     def start(self, key: TopicPartition, offset: int) -> None:
         """Set the offset at which a partition begins, which depends on no output."""
@@ -34,6 +39,9 @@ class DeliveredOffsets:
         """Note that all records before these offsets have been written or filtered out."""
         self.written |= offsets
         position = self._output.piped_bytes
+        if self._position == self._end:
+            self._idle_since_s = time.monotonic()  # the reader had nothing to take
+        self._end = position
         if self._unread and self._unread[-1][0] == position:
             self._unread[-1][1].update(offsets)
         else:
@@ -47,24 +55,32 @@ class DeliveredOffsets:
 
     def read(self) -> dict[TopicPartition, int]:
         """Return the offsets that may be committed."""
-        position = self._output.read_bytes()
+        position, now_s = self._output.read_bytes(), time.monotonic()
+        if position != self._position:
+            self._position, self._idle_since_s = position, now_s
         while self._unread and self._unread[0][0] <= position:
             self._read |= self._unread.popleft()[1]
+        if now_s - self._idle_since_s >= READER_IDLE_MAX_S:
+            self.release()
         return self._read
+
+    def release(self) -> None:
+        """Count everything written as read, unless the pipe is closed: a reader that is only slow will still get it."""
+        if self._unread and self._output.has_reader():
+            self._read |= self.written
+            self._unread.clear()
 
     @property
     def has_unread(self) -> bool:
-        """Whether records of assigned partitions are still in the pipe."""
+        """Whether offsets of assigned partitions are held back."""
         return self.read() != self.written
 
-    def wait_for_reader(self) -> Iterator[float]:
-        """Wait until the reader has taken all records or exited, and yield regularly how long it has not read.
+    def wait_for_reader(self) -> Iterator[None]:
+        """Wait until no offsets are held back or the reader has exited, and yield regularly.
 
         The kernel has no event for an empty pipe, so this checks at growing intervals.
         """
-        wait_s, position, advanced_s = _CHECK_MIN_S, 0, time.monotonic()
+        wait_s = _CHECK_MIN_S
         while self.has_unread and self._output.has_reader(wait_s):
             wait_s = min(2 * wait_s, _CHECK_MAX_S)
-            if (current := self._output.read_bytes()) > position:
-                position, advanced_s = current, time.monotonic()
-            yield time.monotonic() - advanced_s
+            yield

@@ -114,17 +114,58 @@ def read_until(stream, text):
 
 
 @pytest.mark.parametrize(("width", "unbuffered"), [(200, "1"), (30_000, "")])
-def test_sigterm_on_a_full_pipe_commits_only_what_was_read(cli, broker, monkeypatch, width, unbuffered):
+def test_sigterm_on_a_full_pipe_commits_exactly_the_complete_records(
+    cli, broker, monkeypatch, width, unbuffered
+):
     monkeypatch.setitem(cli.environment, "PYTHONUNBUFFERED", unbuffered)
     topic = filled_topic(broker, 300_000 // width, width=width)
     with consuming(cli, topic, "-g", topic, "-f", "value") as process:
-        assert complete_lines(process.stdout.readline()) == [0]
         wait_until_full(process.stdout)
         process.terminate()
         assert process.wait(WAIT_SECONDS_MAX) == 143
         output = process.stdout.read()
     assert len(output) <= 16 * os.sysconf("SC_PAGE_SIZE")
-    assert committed(broker, topic) == [1]
+    assert committed(broker, topic) == [len(complete_lines(output))]
+
+
+@pytest.mark.parametrize("flags", [(), ("--timeout", "6s")])
+def test_a_caller_that_reads_after_the_exit_advances_the_group(cli, broker, flags):
+    topic = filled_topic(broker, 5)
+    with consuming(cli, topic, "-g", topic, "-n", "3", "-f", "value", *flags) as process:
+        assert process.wait(WAIT_SECONDS_MAX) == 0
+        assert (complete_lines(process.stdout.read()), process.stderr.read()) == ([0, 1, 2], b"")
+    assert committed(broker, topic) == [3]
+
+
+@pytest.mark.parametrize("flag", ["--use-schema-registry", "--display"])
+def test_binary_keys_do_not_stop_a_group(cli, broker, flag):
+    topic = filled_topic(broker, 0)
+    keys = [(7).to_bytes(size) for size in (4, 8, 12, 16)] + [(schema << 24).to_bytes(8) for schema in (1, 2)]
+    ambiguous = b"\0\0\0\0\2abcdefg"
+    layout = ("-f", r"%k{hex} %v\n")
+
+    def lines(keys, value):
+        return b"".join(b"%b %b\n" % (key.hex().encode(), value) for key in keys)
+
+    cli.produce(topic, lines([*keys, ambiguous], b"\0\0\0\0\1{}"), *layout)
+    with OneSchemaRegistry() as registry:
+        registry.unknown_id = 2
+        arguments = ("consume", topic, "-g", topic, flag, *layout, "-X", f"registry.hosts={registry.address}")
+        assert cli(*arguments, "-n", str(len(keys))) == (lines(keys, b"{}"), "")
+        assert cli(*arguments, "-n", "1", status=1)[0] == lines([ambiguous], b"{}")
+    assert committed(broker, topic) == [len(keys) + 1]
+
+
+def test_a_key_with_the_size_of_a_number_still_needs_the_registry(cli, broker):
+    topic = filled_topic(broker, 0)
+    cli.produce(topic, b"\0\0\0\0\x01123\n", "-f", r"%k\n")
+    with OneSchemaRegistry() as registry:
+        arguments = ("consume", topic, "-g", topic, "-n", "1", "-f", "%k", "--use-schema-registry")
+        arguments += ("-X", f"registry.hosts={registry.address}")
+        registry.unknown_id, registry.error_code = 1, 404
+        assert cli(*arguments, status=5)[0] == b""
+        registry.unknown_id = None
+        assert cli(*arguments) == (b"123", "")
 
 
 @pytest.mark.parametrize("reads_the_rest", [False, True])
