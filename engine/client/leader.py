@@ -16,6 +16,7 @@ from engine.partition.errors import PartitionError
 from engine.partition.leadership import is_confirmed_leader
 from engine.partition.manager import PartitionManager, archived_upto
 from engine.partition.partition import ACKS_ALL, READ_COMMITTED, Partition
+from engine.partition.record_reads import load_records
 from engine.partition.timer_wheel import TimerWheel
 from engine.rpc.errors import CallRefused, PeerTooOld, PeerUnknown, RpcError
 from engine.rpc.messages import (
@@ -261,7 +262,7 @@ class PartitionLeaders:
                     data = await self._partitions.worker.run(object(), lambda _buffer: archived.committed())
                     next_offset = archived.batches.next_offset
                     return ReadResult(ErrorCode.NONE, next_offset, partition.high_watermark, data)
-            log_read = partition.read(request.offset, bytes_max, READ_COMMITTED)
+            log_read = await load_records(self, partition, request.offset, bytes_max, READ_COMMITTED)
             if log_read is not None:
                 aborted = AbortedTransactions(
                     partition.aborted_transactions(request.offset, log_read.next_offset)

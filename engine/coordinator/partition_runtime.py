@@ -9,7 +9,6 @@ import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
-from itertools import islice
 from typing import Concatenate, Generic, ParamSpec, TypeAlias, TypeVar
 
 from msgspec import Struct
@@ -115,10 +114,13 @@ class PartitionRuntime(Generic[ShardT]):
         The phase also stays LOADING if the shard skipped a key's last value, because an earlier value may
         then apply. Those keys are returned, and the caller must load a new shard with their full history.
         """
-        latest, entries = LatestRecords(needs_history), self.log.replay()
-        while latest.add(islice(entries, SCAN_SLICE_RECORDS)) == SCAN_SLICE_RECORDS:
-            if not await self._is_still_loading():
-                return set()
+        latest, scanned = LatestRecords(needs_history), 0
+        async for entries in self.log.replay():
+            scanned += latest.add(entries)
+            if scanned >= SCAN_SLICE_RECORDS:
+                scanned = 0
+                if not await self._is_still_loading():
+                    return set()
         skipped: set[bytes | None] = set()
         replay = self.shard.replay
         for count, (key, value) in enumerate(latest, 1):

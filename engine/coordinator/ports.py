@@ -1,6 +1,6 @@
 """The interfaces that the runtime uses: the log of one partition, and its internal topic."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Protocol
 
 
@@ -22,8 +22,8 @@ class RecordLog(Protocol):
         """
         ...
 
-    def replay(self) -> Iterator[tuple[int, bytes | None, bytes | None, int]]:
-        """Yield every retained record in order, as (offset, key, value, timestamp in ms)."""
+    def replay(self) -> AsyncIterator[list[tuple[int, bytes | None, bytes | None, int]]]:
+        """Yield every retained record in order and batch by batch, as (offset, key, value, timestamp in ms)."""
         ...
 
 

@@ -267,7 +267,7 @@ class FrameConnection:
             self._output = net_output.DirectOutput(self._shared.loop, sock.fileno(), self._unblocked)
         else:
             transport.set_write_buffer_limits(high=1 << 18)
-            self._output = net_output.TransportOutput(transport)
+            self._output = net_output.TransportOutput(transport, self._unblocked)
         if self._shared.held:
             self.hold()
 

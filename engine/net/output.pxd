@@ -9,6 +9,10 @@ cdef class Output:
     cdef public long long queued_bytes
     cdef public long long progress_bytes
     cdef public bint blocked
+    cdef object _resumed
+    cdef object _loading
+
+    cdef bint _is_loading(self) except -1
 
     cpdef write(self, parts)
 
@@ -26,7 +30,6 @@ cdef class HeldOutput(Output):
 cdef class DirectOutput(Output):
     cdef object _loop
     cdef int _fd
-    cdef object _resumed
     cdef int _duplicate_fd
     cdef object _next_flush
 

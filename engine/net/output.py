@@ -3,33 +3,36 @@
 `DirectOutput` writes to the socket itself (``writev``, ``sendfile``) and never through the transport, whose
 buffer therefore stays empty and cannot interleave; when the socket is full it waits for it on a duplicate
 descriptor, since the event loop refuses to watch a descriptor its transport owns. `TransportOutput` goes
-through the transport (TLS).
+through the transport (TLS). Neither waits for the disk: sending pauses while an evicted file slice is loaded.
 """
 
 import asyncio
 import contextlib
 import os
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from typing import Protocol
-
-from engine.base import platform
 
 
 class FilePart(Protocol):
-    """`length` bytes of an open file from `position`; holding it keeps the file open."""
-
-    @property
-    def position(self) -> int:
-        """The file position at which the slice starts."""
-        ...
+    """`length` bytes of an open file; holding it keeps the file open. Each `offset` is relative to the slice."""
 
     @property
     def length(self) -> int:
         """The size of the slice in bytes; always positive."""
         ...
 
-    def fileno(self) -> int: ...
+    def read_cached(self, offset: int, count: int) -> bytes | None:
+        """Return up to `count` bytes, or None if they must be loaded first."""
+        ...
+
+    def send_cached(self, socket: int, offset: int, count: int) -> int | None:
+        """Send up to `count` bytes and return their number, or None if they must be loaded first."""
+        ...
+
+    def load(self, client: Hashable, offset: int, count: int) -> "asyncio.Future[None]":
+        """Read `count` bytes into the page cache, in the turn of `client`."""
+        ...
 
 
 Part = bytes | bytearray | memoryview | FilePart
@@ -50,9 +53,12 @@ _MEMORY = (bytes, bytearray, memoryview)
 class Output:
     """Base class of output queues. Subclasses implement `flush`."""
 
-    __slots__ = ("_file_sent", "_queue", "blocked", "progress_bytes", "queued_bytes")
+    __slots__ = ("_file_sent", "_loading", "_queue", "_resumed", "blocked", "progress_bytes", "queued_bytes")
 
-    def __init__(self) -> None:
+    def __init__(self, resumed: Callable[[], None] | None = None) -> None:
+        """`resumed` is called when `flush` can continue."""
+        self._resumed = resumed
+        self._loading: asyncio.Future[None] | None = None
         self._queue: deque[Part] = deque()
         self._file_sent = 0
         self.queued_bytes = 0
@@ -89,6 +95,32 @@ class Output:
         self._queue.clear()
         self.queued_bytes = 0
         self.blocked = False
+        self._resumed = None
+        if self._loading is not None:
+            self._loading.cancel()
+            self._loading = None
+
+    def _load(self, part: FilePart) -> None:
+        """Pause until the next bytes of `part`, the first in the queue, are in the page cache."""
+        self._loading = part.load(
+            self, self._file_sent, min(part.length - self._file_sent, ITERATION_BYTES_MAX)
+        )
+        self._loading.add_done_callback(self._resume)
+
+    def _resume(self, _load: object = None) -> None:
+        if self._resumed is not None:
+            self._resumed()
+
+    def _is_loading(self) -> bool:
+        """Return whether a load is in progress. Raises `OSError` if it failed."""
+        if self._loading is None:
+            return False
+        if not self._loading.done():
+            return True
+        error, self._loading = self._loading.exception(), None
+        if error is not None:
+            raise OSError(f"cannot read the records of a response: {error}") from error
+        return False
 
 
 class HeldOutput(Output):
@@ -123,13 +155,12 @@ class HeldOutput(Output):
 class DirectOutput(Output):
     """Output that writes directly to the socket `fd`. `resumed` is called when it is no longer blocked."""
 
-    __slots__ = ("_duplicate_fd", "_fd", "_loop", "_next_flush", "_resumed")
+    __slots__ = ("_duplicate_fd", "_fd", "_loop", "_next_flush")
 
     def __init__(self, loop: asyncio.AbstractEventLoop, fd: int, resumed: Callable[[], None]) -> None:
-        super().__init__()
+        super().__init__(resumed)
         self._loop = loop
         self._fd = fd
-        self._resumed = resumed
         self._duplicate_fd = -1
         self._next_flush: asyncio.Handle | None = None
 
@@ -139,7 +170,7 @@ class DirectOutput(Output):
             return
         bytes_limit = self.progress_bytes + ITERATION_BYTES_MAX
         try:
-            while self._queue:
+            while self._queue and not self._is_loading():
                 if self.progress_bytes >= bytes_limit:
                     self.blocked = True
                     self._next_flush = self._loop.call_soon(self._unblocked)
@@ -162,7 +193,10 @@ class DirectOutput(Output):
         part = self._queue[0]
         assert not isinstance(part, _MEMORY)
         count = min(part.length - self._file_sent, ITERATION_BYTES_MAX)
-        sent = platform.send_file(self._fd, part.fileno(), part.position + self._file_sent, count)
+        sent = part.send_cached(self._fd, self._file_sent, count)
+        if sent is None:
+            self._load(part)
+            return True
         if not sent:
             raise OSError(f"the segment file is {part.length - self._file_sent} bytes shorter than expected")
         self.progress_bytes += sent
@@ -195,7 +229,11 @@ class DirectOutput(Output):
             if isinstance(part, _MEMORY):
                 memory: bytes | bytearray | memoryview = part
             elif part.length <= INLINE_BYTES_MAX:
-                memory = _read(part, 0, part.length)
+                data = _read(part, 0, part.length)
+                if data is None:
+                    self._load(part)
+                    break
+                memory = data
                 self.queued_bytes += len(memory)
             else:
                 break
@@ -235,7 +273,7 @@ class DirectOutput(Output):
     def _unblocked(self) -> None:
         self._next_flush = None
         self.blocked = False
-        self._resumed()
+        self._resume()
 
     def close(self) -> None:
         """Drop the queue, stop watching the socket, close the duplicate."""
@@ -255,13 +293,13 @@ class TransportOutput(Output):
 
     __slots__ = ("_transport",)
 
-    def __init__(self, transport: asyncio.WriteTransport) -> None:
-        super().__init__()
+    def __init__(self, transport: asyncio.WriteTransport, resumed: Callable[[], None] | None = None) -> None:
+        super().__init__(resumed)
         self._transport = transport
 
     def flush(self) -> None:
         """Write until the transport says it is full (its protocol then sets and clears `blocked`)."""
-        while self._queue and not self.blocked:
+        while self._queue and not self.blocked and not self._is_loading():
             data = self._take()
             if self._queue and len(data) < JOIN_BYTES_MAX:
                 data = self._join_following(data)
@@ -275,7 +313,7 @@ class TransportOutput(Output):
         queue = self._queue
         joined = [first]
         size = len(first)
-        while queue:
+        while queue and self._loading is None:
             part = queue[0]
             size += len(part) if isinstance(part, _MEMORY) else part.length
             if size > JOIN_BYTES_MAX:
@@ -284,7 +322,7 @@ class TransportOutput(Output):
         return b"".join(joined)
 
     def _take(self) -> bytes | bytearray | memoryview:
-        """Remove the first part from the queue, or the next chunk of it if it is a file slice."""
+        """Remove the first part from the queue, or the next chunk of it if it is a file slice. An uncached one is empty."""
         queue = self._queue
         part = queue[0]
         if isinstance(part, _MEMORY):
@@ -292,6 +330,9 @@ class TransportOutput(Output):
             self.queued_bytes -= len(part)
             return part
         data = _read(part, self._file_sent, min(part.length - self._file_sent, TRANSPORT_CHUNK_BYTES))
+        if data is None:
+            self._load(part)
+            return b""
         self._file_sent += len(data)
         if self._file_sent == part.length:
             queue.popleft()
@@ -299,8 +340,8 @@ class TransportOutput(Output):
         return data
 
 
-def _read(part: FilePart, offset: int, count: int) -> bytes:
-    data = os.pread(part.fileno(), count, part.position + offset)
-    if len(data) < count:
+def _read(part: FilePart, offset: int, count: int) -> bytes | None:
+    data = part.read_cached(offset, count)
+    if data is not None and len(data) < count:
         raise OSError(f"the segment file is {count - len(data)} bytes shorter than expected")
     return data

@@ -23,6 +23,11 @@ class MemoryPlan:
     """The key map of one compaction pass."""
 
     @property
+    def index_bytes(self) -> int:
+        """The budget of the segment indexes."""
+        return min(32 * MEBIBYTE, self.limit_bytes // 32)
+
+    @property
     def producer_states(self) -> int:
         """The number of idempotent producer states that fit in their share of the limit."""
         return self.limit_bytes // 4 // PRODUCER_STATE_BYTES

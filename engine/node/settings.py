@@ -220,6 +220,7 @@ def storage_config(config: ClusterConfig, memory: MemoryPlan) -> StorageConfig:
     return StorageConfig(
         min_free_bytes=config.integer("storage_min_free_bytes"),
         pending_bytes_max=memory.pending_bytes,
+        index_bytes_max=memory.index_bytes,
         compaction_map_bytes_max=memory.compaction_bytes,
         open_files_max=open_segments_max(open_file_limit),
         descriptors_max=open_file_limit // 2,

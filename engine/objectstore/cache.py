@@ -24,6 +24,7 @@ from engine.objectstore.errors import StoreError
 from engine.storage.disk import Buffer, Disk
 from engine.storage.open_files import OpenFile
 from engine.storage.read_plan import FileSlice
+from engine.storage.readers import Readers
 
 THREADS_MAX = 4
 DOWNLOADS_MAX = 4
@@ -117,6 +118,7 @@ class ObjectCache:
         self._limits = limits
         self._wall_s = wall_s
         self._threads = ThreadPoolExecutor(THREADS_MAX, "tiered-cache")
+        self._readers = Readers()
         self._slots = asyncio.Semaphore(DOWNLOADS_MAX)
         self._opening: asyncio.Task[None] | None = None
         self._stored: dict[str, _CacheFile] = {}
@@ -156,7 +158,11 @@ class ObjectCache:
         if stored is not None:
             if stored.length == length:
                 with contextlib.suppress(OSError):
-                    piece = Piece(path, length, await self.run(lambda: OpenFile(self._disk, path)))
+                    piece = Piece(
+                        path,
+                        length,
+                        await self.run(lambda: OpenFile(self._disk, path, readers=self._readers)),
+                    )
                     self.hits += 1
                     return self._keep_open(piece)
             await self._remove([path])
@@ -237,7 +243,7 @@ class ObjectCache:
                 self._disk.make_directory(os.path.dirname(path))
                 self._disk.unlink(part)
                 with contextlib.suppress(FileNotFoundError):
-                    return OpenFile(self._disk, part, create=True)
+                    return OpenFile(self._disk, part, create=True, readers=self._readers)
             raise FileNotFoundError(part)
 
         try:

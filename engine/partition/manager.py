@@ -17,12 +17,13 @@ from engine.partition.append_checks import Batch, CheckedBatch
 from engine.partition.batch_worker import BatchWorker
 from engine.partition.cloud_partition import CloudPartition
 from engine.partition.errors import PartitionError
+from engine.partition.fetch_loads import FetchLoads
 from engine.partition.min_insync import MinInsyncWaiters
 from engine.partition.partition import READ_COMMITTED, READ_UNCOMMITTED, Partition
 from engine.partition.produce_pause import ProducePause
 from engine.partition.producer_upkeep import ProducerUpkeep
 from engine.partition.read_replica_log import ReadReplicaLog
-from engine.partition.recovery import restore_producers
+from engine.partition.recovery import load_producers
 from engine.partition.timestamps import ListedOffset
 from engine.raft.errors import RaftRefusal
 from engine.raft.trims import replicate_trim
@@ -83,6 +84,7 @@ class PartitionManager:
         self._changes = 0
         self.producers = ProducerUpkeep(storage, clock, self.replica)
         self.worker = BatchWorker()
+        self.loads = FetchLoads()
         """The thread that decompresses and compresses batches."""
         self.pause = ProducePause()
         self.has_trim_marks: Callable[[], bool] = lambda: True
@@ -268,7 +270,7 @@ class PartitionManager:
             config,
             leader_epoch=LeaderEpoch(leader_epoch),
             clock=self._clock,
-            producers=restore_producers(log, self._clock),
+            producers=await load_producers(log, self._clock),
             replicated=voters is not None,
         )
         partition.on_leadership = self._leadership_changed
@@ -660,8 +662,9 @@ class PartitionManager:
         self.worker.stop()
         if self._replace_task is not None:
             self._replace_task.cancel()
+        self.loads.close()
         for partition in tuple(self):
-            partition.close()
+            partition.close_for_shutdown()
         self._topics.clear()
         self._replicas.clear()
         self._names.clear()

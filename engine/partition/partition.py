@@ -60,6 +60,8 @@ OUTCOME_UNKNOWN_S = 2.0
 ACKS_ALL = -1
 READ_UNCOMMITTED = 0
 READ_COMMITTED = 1
+SNAPSHOT_LOG_BYTES_MIN = 8 * 1024
+"""A smaller log gets no snapshot at shutdown: replaying it is as fast as reading one."""
 
 
 class Appended:
@@ -536,13 +538,13 @@ class Partition:
         The first batch is returned regardless of its size (KIP-74). Corrupt records are never served: reading
         them gives the retriable KAFKA_STORAGE_ERROR while another replica may have an intact copy, and
         otherwise CORRUPT_MESSAGE for exactly the lost offsets. Raises `PartitionError` with one of these
-        codes or OFFSET_OUT_OF_RANGE.
+        codes or OFFSET_OUT_OF_RANGE, and `NotCached` instead of waiting for the disk; see `record_reads`.
         """
         log = self.log
         upto = self.readable_upto(isolation)
         if log.start_offset <= offset < upto:
             try:
-                read = log.read(offset, max_bytes, upto)
+                read = log.read_cached(offset, max_bytes, upto)
                 # Batches since the last checkpoint were checked when written.
                 if offset < log.recovery_offset or offset < log.empty_batches_end:
                     read.check_headers()
@@ -582,14 +584,7 @@ class Partition:
         """
         if timestamp >= 0 or timestamp == MAX_TIMESTAMP:
             await recover_timestamps(self.log)
-        search = find_offset(self, timestamp, isolation)
-        try:
-            batch_search = next(search)
-            while True:
-                batch_search = search.send(batch_search() if run is None else await run(batch_search))
-        except StopIteration as end:
-            result: ListedOffset = end.value
-            return result
+        return await find_offset(self, timestamp, isolation, run)
 
     def epoch_end_offset(self, epoch: int) -> tuple[int, int]:
         """Return the largest leader epoch ≤ `epoch` and its end offset, or (-1, -1) if there is none
@@ -704,6 +699,17 @@ class Partition:
         self._update_snapshot_source()
         self.waiters.fail(code)
 
+    def close_for_shutdown(self) -> None:
+        """Like `close`, but leave the producer state for the storage to save, so that the next start replays nothing."""
+        log = self.log
+        is_current = not (self.failed or self._replay.is_stale or log.damage)
+        self.close()
+        if is_current and log.size_bytes >= SNAPSHOT_LOG_BYTES_MIN:
+            log.take_snapshot = self.producers.to_bytes
+            log.on_failure = lambda _log, _error: (
+                self._update_snapshot_source()
+            )  # the last flush may lose appends
+
     def check_invariants(self) -> None:
         """Raise `InvariantError` unless the state is consistent, as it must be between two callbacks of the loop."""
         if self.failed:
@@ -810,8 +816,8 @@ class Partition:
     def group_truncated(self, end_offset: int) -> None:
         """Fail the requests that wait for truncated batches, and mark the producer state as stale.
 
-        The producers' windows no longer hold the earlier batches. They are rebuilt from the log before this
-        replica leads, or when it seals a segment.
+        The producers' windows no longer hold the earlier batches. `group_refresh` rebuilds them. If it cannot, they
+        are rebuilt before this replica leads or takes a snapshot.
         """
         self.waiters.committed.fail_beyond(end_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self._invalidate_producer_state(end_offset)
@@ -823,6 +829,14 @@ class Partition:
         later leader overwrites them, or they time out.
         """
         self._invalidate_producer_state(end_offset)
+
+    async def group_refresh(self) -> None:
+        """Rebuild stale producer state after a truncation, without blocking the event loop."""
+        if self._replay.is_stale and not self.log.damage:
+            with suppress(StorageError, OSError):  # the state stays stale, and its next use reports the error
+                producers = await producer_replay.reload(self.log, self.producers, self._clock)
+                if producers is not None and not self.log.damage:
+                    self._set_producer_state(producers)
 
     def _invalidate_producer_state(self, end_offset: int) -> None:
         self.waiters.durable.fail_beyond(end_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock, stamp_ms
-from engine.partition.recovery import record_batch, restore_producers
+from engine.partition.recovery import load_producers, record_batch, restore_producers
 from engine.storage.snapshots import Snapshot
 
 if TYPE_CHECKING:
@@ -42,16 +42,31 @@ class ProducerReplay:
         Raises `StorageError` or `OSError`.
         """
         log.reload_snapshot()
-        first = log.bases[0]
-        if (log.snapshot.offset if log.snapshot else 0) < first and not has_unknown_transactions(current):
-            # A truncation removed the snapshots, so the producers of deleted segments are only in memory.
-            state = current.before(first)
-            log.snapshot = Snapshot(first, state) if state else log.snapshot
+        _keep_deleted_producers(log, current)
         producers = restore_producers(log, clock)
         for header, batch in self.unsynced:
             if header.next_offset > log.durable_offset:
                 record_batch(producers, header, batch, stamp_ms(clock))
         return producers
+
+
+async def reload(log: "Log", current: "ProducerStates", clock: Clock) -> "ProducerStates | None":
+    """Like `ProducerReplay.rebuild`, but awaits the disk. Return None if the log's start or end moved meanwhile."""
+    if log.durable_offset < log.end_offset:
+        await log.context.flusher.run(lambda: None)
+    before = log.generation, log.bases[0], log.durable_offset
+    log.snapshot = await log.context.snapshots.newest(log.directory, log.end_offset)
+    _keep_deleted_producers(log, current)
+    producers = await load_producers(log, clock)
+    return producers if (log.generation, log.bases[0], log.end_offset) == before else None
+
+
+def _keep_deleted_producers(log: "Log", current: "ProducerStates") -> None:
+    first = log.bases[0]
+    if (log.snapshot.offset if log.snapshot else 0) < first and not has_unknown_transactions(current):
+        # A truncation removed the snapshots, so the producers of deleted segments are only in memory.
+        state = current.before(first)
+        log.snapshot = Snapshot(first, state) if state else log.snapshot
 
 
 def has_unknown_transactions(producers: "ProducerStates") -> bool:

@@ -60,11 +60,13 @@ class ReadReplicaLog(Log):
     def reload_snapshot(self) -> None:
         """Do nothing: there is no producer state."""
 
-    def batches(self, _offset: int, _upto: int) -> Iterator[tuple[BatchHeader, memoryview]]:
+    def batches(
+        self, _offset: int, _upto: int, *, wait: bool = True
+    ) -> Iterator[tuple[BatchHeader, memoryview]]:
         """Yield nothing: there are no local batches."""
         return iter(())
 
-    def read(self, offset: int, _max_bytes: int, _upto: int) -> NoReturn:
+    def read_cached(self, offset: int, _max_bytes: int, _upto: int) -> NoReturn:
         """Raise `OffsetOutOfRange`, which sends the reader to the bucket."""
         raise OffsetOutOfRange(offset, self.end_offset, self.end_offset)
 

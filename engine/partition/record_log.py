@@ -5,12 +5,14 @@ Calls of `append` in one event loop iteration are combined into one batch; `star
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterator, Sequence
-from itertools import chain
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from functools import partial
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
 from engine.partition.partition import Partition
+from engine.storage.replay import replay
+from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import DecodeError, RecordError
 from engine.wire.key_values import Entry, build_entries, read_entries
@@ -59,8 +61,9 @@ class _Subscriber:
             return
         start = max(self._next_offset, partition.log_start_offset)
         self._next_offset = high_watermark
-        for offset, key, value, timestamp in chain.from_iterable(_batches(partition, start, high_watermark)):
-            self._apply(offset, key, value, timestamp)
+        for header, batch in partition.log.batches(start, high_watermark):
+            for entry in _entries(partition, header, batch, start):
+                self._apply(*entry)
 
     def reset(self, start_offset: int) -> None:
         """Reset the state machine, because the log was emptied and continues at `start_offset`."""
@@ -68,26 +71,25 @@ class _Subscriber:
         self._reset()
 
 
-def _batches(partition: Partition, start: int, upto: int) -> Iterator[list[Entry]]:
-    """Yield the records in [start, upto) batch by batch, skipping transaction markers.
+def _entries(partition: Partition, header: BatchHeader, batch: memoryview, start: int) -> list[Entry]:
+    """Return a batch's records from offset `start` on. A transaction marker has none.
 
     A batch with a valid checksum but undecodable records was written that way; it is logged and skipped.
     """
-    for header, batch in partition.log.batches(start, upto):
-        if header.is_control:
-            continue
-        try:
-            entries = read_entries(header, batch)
-        except DecodeError as error:
-            _logger.error(
-                "%s: skipping offsets %d-%d, their records cannot be decoded: %s",
-                partition.topic_partition,
-                header.base_offset,
-                header.last_offset,
-                error,
-            )
-            continue
-        yield entries if header.base_offset >= start else [entry for entry in entries if entry[0] >= start]
+    if header.is_control:
+        return []
+    try:
+        entries = read_entries(header, batch)
+    except DecodeError as error:
+        _logger.error(
+            "%s: skipping offsets %d-%d, their records cannot be decoded: %s",
+            partition.topic_partition,
+            header.base_offset,
+            header.last_offset,
+            error,
+        )
+        return []
+    return entries if header.base_offset >= start else [entry for entry in entries if entry[0] >= start]
 
 
 class _Append:
@@ -143,16 +145,19 @@ class RecordLog:
 
         self._partition.when_committed_while_leading(end, committed)
 
-    def replay(self) -> Iterator[Entry]:
-        """Yield (offset, key, value, timestamp in ms) for every committed record, in order.
+    async def replay(self) -> AsyncIterator[list[Entry]]:
+        """Yield the (offset, key, value, timestamp in ms) of every committed record, batch by batch.
 
         Known damage that no replica can repair is skipped, so only the damaged records are lost. Raises
         `engine.storage.errors.StorageError`, `DecodeError` or `OSError` if the log cannot be read; newly
         found damage is recorded shortly afterwards.
         """
-        return chain.from_iterable(self._intact_batches())
+        log = self._partition.log
+        for start, upto in self._intact_ranges():
+            async for header, batch in replay(log, start, partial(log.batches, upto=upto, wait=False)):
+                yield _entries(self._partition, header, batch, start)
 
-    def _intact_batches(self) -> Iterator[list[Entry]]:
+    def _intact_ranges(self) -> Iterator[tuple[int, int]]:
         partition = self._partition
         start, upto = partition.log_start_offset, partition.high_watermark
         if partition.unrecoverable:
@@ -166,10 +171,10 @@ class RecordLog:
                     damage.end,
                 )
                 if damage.start > start:
-                    yield from _batches(partition, start, damage.start)
+                    yield start, damage.start
                 start = damage.end
         if start < upto:
-            yield from _batches(partition, start, upto)
+            yield start, upto
 
     def follow(self, apply: ApplyRecord, reset: Callable[[], None]) -> None:
         """Call `apply` once for each existing and future committed record, in order.

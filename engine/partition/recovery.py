@@ -1,11 +1,13 @@
 """Recovery of producer state from the newest snapshot and the batches after it."""
 
 import logging
+from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock, stamp_ms
 from engine.partition.producer_state import ProducerStates, SnapshotError
 from engine.storage.errors import CorruptFile
+from engine.storage.replay import replay
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -30,48 +32,75 @@ def record_batch(states: ProducerStates, header: "BatchHeader", batch: "Buffer",
 
 
 def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
-    """Rebuild a partition's producer state from its log. An invalid snapshot only causes a longer scan.
-
-    Damage is skipped, up to the end of the segment if its extent is unknown. The partition is still served,
-    without the producers and transactions that appear only there. Raises `StorageError` or `OSError` if the
-    log cannot be read.
-    """
-    states = ProducerStates()
-    # The first segment may have deleted records below the start offset, whose producers no snapshot has yet.
-    offset = min(log.bases[0], log.local_start_offset)
-    snapshot = log.snapshot
-    if snapshot is not None and snapshot.offset <= log.end_offset:
+    """Like `load_producers`, but blocks on the disk."""
+    scan = _ProducerScan(log, clock)
+    while scan.offset < log.end_offset:
         try:
-            states = ProducerStates.from_bytes(snapshot.blob)
-            if snapshot.offset < offset:
-                states.forget_transactions()
-            offset = max(offset, snapshot.offset)
+            for header, batch in log.stored_batches(scan.offset):
+                scan.add(header, batch)
+            break
+        except CorruptFile as error:
+            scan.skip_damage(error)
+    return scan.states
+
+
+async def load_producers(log: "Log", clock: Clock) -> ProducerStates:
+    """Rebuild a partition's producer state from its log, to which nothing is appended meanwhile.
+
+    An invalid snapshot only causes a longer scan. Damage is skipped, up to the end of the segment if its extent is
+    unknown. The partition is still served, without the producers and transactions that appear only there. Raises
+    `StorageError` or `OSError` if the log cannot be read.
+    """
+    scan = _ProducerScan(log, clock)
+    while scan.offset < log.end_offset:
+        try:
+            async with log.context.files.readers.scans:
+                async for header, batch in replay(log, scan.offset, partial(log.stored_batches, wait=False)):
+                    scan.add(header, batch)
+            break
+        except CorruptFile as error:
+            scan.skip_damage(error)
+    return scan.states
+
+
+class _ProducerScan:
+    """The producer state of a log below `offset`, starting from its snapshot."""
+
+    def __init__(self, log: "Log", clock: Clock) -> None:
+        self._log = log
+        self._now_ms = stamp_ms(clock)
+        self.states = ProducerStates()
+        # The first segment may have deleted records below the start offset, whose producers no snapshot has yet.
+        self.offset = min(log.bases[0], log.local_start_offset)
+        snapshot = log.snapshot
+        if snapshot is None or snapshot.offset > log.end_offset:
+            return
+        try:
+            self.states = ProducerStates.from_bytes(snapshot.blob)
         except SnapshotError as error:
             _logger.warning(
                 "%s: the producer snapshot cannot be read, scanning the whole log instead: %s",
                 log.partition,
                 error,
             )
-    if offset >= log.end_offset:
-        return states
-    now_ms = stamp_ms(clock)
-    while offset < log.end_offset:
-        start = offset
-        try:
-            for header, batch in log.stored_batches(start):
-                if header.producer_id >= 0 and header.base_offset >= start:
-                    record_batch(states, header, batch, now_ms)
-                offset = header.next_offset
-        except CorruptFile as error:
-            _logger.error("%s: producers in a damaged part of the log are unknown: %s", log.partition, error)
-            if offset < log.local_start_offset:
-                states.forget_transactions()
-                offset = log.local_start_offset
-            else:
-                offset = _next_readable_offset(log, offset)
+            return
+        if snapshot.offset < self.offset:
+            self.states.forget_transactions()
+        self.offset = max(self.offset, snapshot.offset)
+
+    def add(self, header: "BatchHeader", batch: "Buffer") -> None:
+        if header.producer_id >= 0 and header.base_offset >= self.offset:
+            record_batch(self.states, header, batch, self._now_ms)
+        self.offset = header.next_offset
+
+    def skip_damage(self, error: CorruptFile) -> None:
+        log = self._log
+        _logger.error("%s: producers in a damaged part of the log are unknown: %s", log.partition, error)
+        if self.offset < log.local_start_offset:
+            self.states.forget_transactions()
+            self.offset = log.local_start_offset
         else:
-            break
-    return states
+            self.offset = _next_readable_offset(log, self.offset)
 
 
 def _next_readable_offset(log: "Log", offset: int) -> int:

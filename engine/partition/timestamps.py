@@ -4,7 +4,6 @@
 -4 earliest local (KIP-405)  -5 latest tiered       -6 earliest not yet tiered (KIP-1023)
 """
 
-from collections.abc import Generator
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.partition.errors import PartitionError
@@ -14,7 +13,7 @@ from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
-    from engine.storage.lookup import BatchSearch, Found
+    from engine.storage.lookup import Run
 
 LATEST = -1
 EARLIEST = -2
@@ -51,13 +50,10 @@ def boundary_offset(partition: "Partition", timestamp: int, isolation: int) -> L
     return ListedOffset(offset, -1, _epoch_at(partition, offset))
 
 
-def find_offset(
-    partition: "Partition", timestamp: int, isolation: int
-) -> "Generator[BatchSearch, Found, ListedOffset]":
+async def find_offset(partition: "Partition", timestamp: int, isolation: int, run: "Run") -> ListedOffset:
     """Find the first committed record at or after `timestamp` ms, or resolve a special negative timestamp.
 
-    The generator yields slow searches and is sent their results (see `engine.storage.lookup`). Raises
-    `PartitionError`: UNSUPPORTED_VERSION for an unknown negative value, or KAFKA_STORAGE_ERROR.
+    Raises `PartitionError`: UNSUPPORTED_VERSION for an unknown negative value, or KAFKA_STORAGE_ERROR.
     """
     if timestamp in {LATEST, EARLIEST, EARLIEST_LOCAL}:
         return boundary_offset(partition, timestamp, isolation)
@@ -68,9 +64,9 @@ def find_offset(
     upto = partition.readable_upto(isolation)
     try:
         if timestamp == MAX_TIMESTAMP:
-            match = yield from find_max_timestamp(partition.log, upto)
+            match = await find_max_timestamp(partition.log, upto, run)
         else:
-            match = yield from find_timestamp(partition.log, timestamp, upto)
+            match = await find_timestamp(partition.log, timestamp, upto, run)
     except (StorageError, OSError) as error:
         raise PartitionError(ErrorCode.KAFKA_STORAGE_ERROR, str(error)) from error
     return NO_MATCH if match is None else ListedOffset(match.offset, match.timestamp, match.leader_epoch)

@@ -7,6 +7,7 @@ are verified, and offsets and terms, which they do not cover, are compared with 
 import asyncio
 import logging
 from collections import deque
+from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.base.os_conditions import report_cause
@@ -21,6 +22,7 @@ from engine.wire.empty_batches import empty_batches
 
 if TYPE_CHECKING:
     from engine.raft.interfaces import ReadingGroup
+    from engine.storage.log import Log
     from engine.storage.storage import Storage
 
 logger = logging.getLogger("engine.raft")
@@ -28,7 +30,7 @@ logger = logging.getLogger("engine.raft")
 
 class Recovery:
     """The throttled log reader for a shard's lagging followers. Loop thread only; reads run on the storage's
-    reader thread.
+    reader threads.
     """
 
     def __init__(
@@ -120,8 +122,13 @@ class Recovery:
         generation = log.generation
         limit = min(request.upto, log.durable_offset)
         try:
-            read = read_from(log, request.offset, request.bytes_max, limit)
+            locate = partial(read_from, log, request.offset, request.bytes_max, limit)
+            read = await log.context.files.readers.when_cached(self, locate)
             data = await self._storage.read_in_background(read.checked) if read.bytes else b""
+            # A corrupt header can make a read skip the rest of the log.
+            has_more = read.next_offset < limit or await self._has_batch(
+                log, _end_of(data, request.offset), limit
+            )
         except CorruptFile as error:
             group.read_done(request.peer, request.offset, None, [])
             group.damaged(request.offset, str(error))
@@ -137,10 +144,27 @@ class Recovery:
         if log.generation != generation or has_left:  # the requested data was removed during the read
             group.read_done(request.peer, request.offset, None, [])
             return
-        self._verify_and_deliver(group, request, read, limit, data)
+        self._verify_and_deliver(group, request, read, limit, data, has_more=has_more)
+
+    async def _has_batch(self, log: "Log", offset: int, limit: int) -> bool:
+        """Return whether the log may have a batch in [offset, limit)."""
+        try:
+            read = await log.context.files.readers.when_cached(
+                self, partial(read_from, log, offset, 1, limit)
+            )
+        except (StorageError, OSError):
+            return True
+        return read.bytes > 0
 
     def _verify_and_deliver(
-        self, group: "ReadingGroup", request: ReadRequest, read: LogRead, limit: int, data: bytes
+        self,
+        group: "ReadingGroup",
+        request: ReadRequest,
+        read: LogRead,
+        limit: int,
+        data: bytes,
+        *,
+        has_more: bool,
     ) -> None:
         mismatch = group.find_mismatch(memoryview(data), request.offset, read.next_offset)
         batches = split(memoryview(data), 0, checked=True)
@@ -169,7 +193,7 @@ class Recovery:
             batches = starting_at(batches, request.offset)
             parts = [batch for _, batch in batches]
         end = batches[-1][0].next_offset if batches else request.offset
-        if read.next_offset >= limit > end and not _has_batch(group, end, limit):
+        if end < limit and not has_more:
             # Compaction removed the records after these, but the follower's log must have the same end offset.
             term = batches[-1][0].leader_epoch if batches else group.term_at(request.offset)
             parts.extend(empty_batches(end, limit, term))
@@ -204,9 +228,7 @@ def _starts_within_a_batch(data: bytes, offset: int) -> bool:
     return header.base_offset < offset < header.next_offset
 
 
-def _has_batch(group: "ReadingGroup", offset: int, limit: int) -> bool:
-    """Return whether the log may have a batch in [offset, limit). A corrupt header can make a read skip the rest of the log."""
-    try:
-        return read_from(group.log, offset, 1, limit).bytes > 0
-    except (OffsetOutOfRange, StorageError, OSError):
-        return True
+def _end_of(data: bytes, offset: int) -> int:
+    """Return the offset after the batches in `data`, or `offset` if there are none."""
+    batches = split(memoryview(data), 0, checked=True)
+    return batches[-1][0].next_offset if batches else offset

@@ -38,6 +38,7 @@ from engine.raft.messages import (
 from engine.raft.ready import Ready, Role
 from engine.raft.recent import RecentBatches
 from engine.storage.errors import CorruptFile, OffsetOutOfRange, StorageError
+from engine.storage.readers import NotCached
 from engine.wire.batch_header import BatchHeader
 
 if TYPE_CHECKING:
@@ -492,7 +493,7 @@ class Group:
     def _find_batches(self, peer: NodeId, run: Run) -> list[Buffer] | None:
         """Return the batches of a run: staged for this follower, from memory, or from the log.
 
-        Return None if the log does not have exactly that run. `Recovery` then reads it, and tells compaction from corruption.
+        Return None if the page cache lacks exactly that run. `Recovery` then reads it, and tells compaction from corruption.
         """
         staged = self.staged.get(peer) if self.staged else None
         if staged is not None and staged[0] == run:
@@ -506,8 +507,9 @@ class Group:
             return batches if size == run.bytes else None
         try:
             read = read_from(self.log, run.base_offset, run.bytes, run.next_offset)
+            read.copy_cached()
             data = memoryview(read.checked() if read.bytes == run.bytes else b"")
-        except (CorruptFile, OffsetOutOfRange, OSError):
+        except (NotCached, CorruptFile, OffsetOutOfRange, OSError):
             return None
         if batch_lists.split_run(data, run) is None or self.find_mismatch(
             data, run.base_offset, run.next_offset
@@ -674,6 +676,9 @@ class Group:
     def log_data_lost(self, end_offset: int) -> None:
         self._reported_durable = min(self._reported_durable, end_offset)
         self.owner.group_data_lost(end_offset)
+
+    async def truncation_written(self) -> None:
+        await self.owner.group_refresh()
 
     def log_reset(self, start_offset: int, state: bytes) -> None:
         self._reported_durable = start_offset

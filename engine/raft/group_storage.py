@@ -61,6 +61,9 @@ class StorageEvents(Protocol):
     def log_data_lost(self, end_offset: int) -> None:
         """As `log_truncated`, for unsynced records that the disk lost: other replicas may have them."""
 
+    async def truncation_written(self) -> None:
+        """The log was truncated. Nothing is appended until this returns."""
+
     def log_reset(self, start_offset: int, state: bytes) -> None:
         """The log was reset to start at `start_offset`; `state` is its snapshot, or empty."""
 
@@ -378,6 +381,7 @@ class GroupStorage:
         await self.log.truncate(end.offset)
         self._stored.marks = [mark for mark in self._stored.marks if mark.ordinal < end.marks]
         await self._replace_records()
+        await self._events.truncation_written()
         self.generation = truncation.generation
         self.marks_durable = end.marks
 

@@ -22,7 +22,8 @@ logger = logging.getLogger("engine.raft")
 
 def first_batch_offset(log: "Log") -> int:
     """Return the base offset of the batch that contains the log start offset, or that offset if no batch does."""
-    return first_batch_range(log).start
+    start = log.local_start_offset
+    return start if log.segment_at(start) else first_batch_range(log).start  # retention needs no read
 
 
 def first_batch_range(log: "Log") -> range:
@@ -39,8 +40,8 @@ def first_batch_range(log: "Log") -> range:
 
 
 def read_from(log: "Log", offset: int, bytes_max: int, upto: int) -> LogRead:
-    """As `Log.read`, but also returns the first batch if it starts before the log start offset."""
-    return log.read(max(offset, log.local_start_offset), bytes_max, upto)
+    """As `Log.read_cached`, but also returns the first batch if it starts before the log start offset."""
+    return log.read_cached(max(offset, log.local_start_offset), bytes_max, upto)
 
 
 def initial_state(log: "Log", configuration: Configuration) -> StoredGroup:

@@ -34,6 +34,10 @@ class GroupOwner(Protocol):
         """The disk lost unsynced records from `end_offset` on; other replicas may have them, and commit them."""
         ...
 
+    async def group_refresh(self) -> None:
+        """Reread the truncated log, if the owner's state needs that. Appends and leadership wait meanwhile."""
+        ...
+
     def group_reset(self, start_offset: int, state: bytes) -> None:
         """The log was reset to start at `start_offset`: this replica was too far behind.
 

@@ -205,7 +205,7 @@ class Repair:
             return Batches(ReadStatus.NEVER_RECEIVED, offset, b"") if follows else unavailable
         bytes_max = await self._recovery.wait_for_quota(RESPONSE_BYTES)
         try:
-            read = log.read(offset, bytes_max, end)
+            read = await log.load(self, offset, bytes_max, end)
             data = await self._storage.read_in_background(read.checked) if read.bytes else b""
         except CorruptFile:
             log.check_soon(offset)

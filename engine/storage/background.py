@@ -1,7 +1,6 @@
 """The storage's background threads and tasks. Closing the storage waits for them.
 
-One thread syncs files; on an overloaded disk its queue can take minutes. A second thread only reads, for
-followers.
+One thread syncs files; on an overloaded disk its queue can take minutes, so reads use `readers` instead.
 """
 
 import asyncio
@@ -19,21 +18,16 @@ logger = logging.getLogger(__name__)
 
 
 class Background:
-    """The sync thread, the reader thread and the background tasks of one storage. Loop thread only."""
+    """The sync thread and the background tasks of one storage. Loop thread only."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._executor = ThreadPoolExecutor(1, "storage-background")
-        self._reader = ThreadPoolExecutor(1, "storage-reader")
         self._tasks: set[asyncio.Task[None]] = set()
 
     def run(self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work` on the sync thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._executor, work)
-
-    def read(self, work: Callable[[], T]) -> Awaitable[T]:
-        """Run `work`, which only reads files, on the reading thread: it waits for other reads, but for no sync."""
-        return self._loop.run_in_executor(self._reader, work)
 
     def spawn(self, work: Callable[[], Awaitable[None]]) -> None:
         """Start `work()` as a background task, logging disk errors."""
@@ -55,6 +49,5 @@ class Background:
             await asyncio.wait(list(self._tasks), timeout=timeout_s)
 
     def stop(self, *, wait: bool) -> None:
-        """Stop the threads once their queues are empty, blocking until then if `wait` is set."""
-        self._reader.shutdown(wait=wait)
+        """Stop the thread once its queue is empty, blocking until then if `wait` is set."""
         self._executor.shutdown(wait=wait)

@@ -9,16 +9,20 @@ write-ahead files. Runs never overlap: a call during a run waits for a later one
 import asyncio
 from collections.abc import Callable, Mapping
 from concurrent.futures import Executor
+from contextlib import suppress
 from typing import NamedTuple
 
 from engine.base.pace import paced
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, SegmentState, write_checkpoint
 from engine.storage.context import StorageContext
+from engine.storage.damage import Unreadable
 from engine.storage.errors import StorageError
+from engine.storage.index_cache import IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log
 from engine.storage.segment import Segment
+from engine.storage.segment_index import SegmentIndex
 from engine.storage.segment_sync import (
     FailedSync,
     FailLog,
@@ -32,6 +36,10 @@ from engine.storage.wal import Wal
 
 ROWS_PER_ITERATION = 200
 """Checkpoint rows encoded per event loop iteration."""
+EARLY_SAVES_MAX = 16
+"""Logs per run whose index and snapshot are saved before they reach `unsaved_bytes_max`. Each costs four syncs."""
+SNAPSHOT_SHARE = 16
+"""A log grows by at least this multiple of its snapshot's size before a checkpoint takes another."""
 
 
 class _Target(NamedTuple):
@@ -43,7 +51,8 @@ class _Target(NamedTuple):
     position: int
     offset: int
     dirty: list[Unsynced]
-    indexes: list[tuple[Segment, str, bytes]]
+    indexes: list[tuple[Segment, SegmentIndex, int]]
+    """Each with the size that it covers."""
 
 
 def log_state(log: Log) -> LogState:
@@ -58,7 +67,7 @@ def log_state(log: Log) -> LogState:
                 max_timestamp=segment.max_timestamp,
                 max_timestamp_offset=segment.max_timestamp_offset,
                 created_ms=segment.created_ms,
-                damage=segment.damage,
+                damage=tuple(part for part in segment.damage if not isinstance(part, Unreadable)),
             )
     return LogState(
         log_id=log.log_id,
@@ -146,11 +155,12 @@ class Checkpointer:
     async def _run(self) -> None:
         lsn = self._context.flushed_lsn
         targets = [target for log in self._logs.values() if (target := self._target(log)) is not None]
+        await self._save_tails(targets)
         failed = await self._context.background.run(lambda: self._sync(targets)) if targets else []
         broken = fail_logs(self._fail, failed)
         for target in targets:
             if target.log not in broken and not target.log.deleted:
-                _advance_recovery_point(target)
+                _advance_recovery_point(target, self._context.indexes)
         async for log in paced(list(self._logs.values()), ROWS_PER_ITERATION):
             if not log.deleted:
                 self._row(log)  # fills the cache
@@ -194,7 +204,7 @@ class Checkpointer:
                 dirty.append(Unsynced(segment, segment.path, size))
             sealed = segment is not log.active and segment is not durable
             if sealed and segment.index is not None and not segment.index_saved:
-                indexes.append((segment, segment.index_path, segment.index.encode(segment.size)))
+                indexes.append((segment, segment.index.copy(), segment.size))
             if sealed and segment.synced_bytes >= size and segment.index_saved:
                 break
         if not dirty and not indexes and log.recovery_offset == log.durable_offset:
@@ -203,6 +213,19 @@ class Checkpointer:
             log, log.generation, durable.base_offset, log.durable_position, log.durable_offset, dirty, indexes
         )
 
+    async def _save_tails(self, targets: list[_Target]) -> None:
+        """Have the index and a snapshot saved for the logs that a recovery would replay the most of."""
+        config = self._context.config
+        grown = [target for target in targets if _unsaved_bytes(target) >= config.unsaved_bytes_min]
+        grown.sort(key=_unsaved_bytes, reverse=True)
+        async for rank, target in paced(enumerate(grown), EARLY_SAVES_MAX):
+            log, unsaved = target.log, _unsaved_bytes(target)
+            due = config.unsaved_bytes_min if rank < EARLY_SAVES_MAX else config.unsaved_bytes_max
+            if unsaved >= max(due, SNAPSHOT_SHARE * log.snapshot_bytes) and not self._context.closed:
+                assert log.active.index is not None
+                target.indexes.append((log.active, log.active.index.coarse(target.position), target.position))
+                log.save_snapshot()
+
     def _sync(self, targets: list[_Target]) -> list[FailedSync]:
         run = sync_each if self.parallel is None else self.parallel.map
         return [failed for failed in run(self._sync_one, targets) if failed is not None]
@@ -210,10 +233,11 @@ class Checkpointer:
     def _sync_one(self, target: _Target) -> FailedSync | None:
         try:
             sync_files(self._context.disk, self._context.files, target.dirty, paced=True)
-            for _, path, data in target.indexes:
-                replace_file(self._context.disk, path, data)
         except OSError as error:
             return target.log, error
+        for segment, index, size in target.indexes:
+            with suppress(OSError):  # a missing index is rebuilt, so a full disk must not fail the log
+                replace_file(self._context.disk, segment.index_path, index.encode(size))
         return None
 
     def _row(self, log: Log) -> tuple[str, int]:
@@ -243,13 +267,25 @@ class Checkpointer:
         self.facts.pop(log.log_id, None)
 
 
-def _advance_recovery_point(target: _Target) -> None:
+def _unsaved_bytes(target: _Target) -> int:
+    """Return how far the active segment has grown since its index was saved, or 0 if it must not be saved now."""
+    log = target.log
+    is_unchanged = (log.generation, log.active.base_offset) == (target.generation, target.base)
+    # Without new records, the owner's state may still be that from before a truncation.
+    if not is_unchanged or target.offset <= log.recovery_offset or log.suspended or log.deleted or log.damage:
+        return 0
+    return target.position - log.active.indexed_bytes
+
+
+def _advance_recovery_point(target: _Target, indexes: IndexCache) -> None:
     log = target.log
     if target.generation != log.generation:
         return
     mark_synced(target.dirty)
-    for segment, _, _ in target.indexes:
-        segment.index_saved = True
+    for segment, _, size in target.indexes:
+        segment.indexed_bytes = size
+        if segment.base_offset < target.base:
+            indexes.saved(segment)
     log.recovery_base = target.base
     log.recovery_position = target.position
     log.recovery_offset = target.offset

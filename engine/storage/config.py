@@ -36,6 +36,13 @@ class StorageConfig:
     """The maximum size of one flush."""
     pending_bytes_max: int = 64 * MIB
     index_interval_bytes: int = 4 * KIB
+    index_bytes_max: int = 32 * MIB
+    """Memory for the indexes of all segments; see `index_cache`."""
+    unsaved_bytes_min: int = MIB
+    unsaved_bytes_max: int = 16 * MIB
+    """A checkpoint saves the index and producer state of each log that has grown by the maximum since they were
+    saved, and of a few that have grown by the minimum. A recovery or a truncation replays the rest.
+    """
     open_files_max: int = 512
     descriptors_max: int = 0
     """The limit on segment descriptors, including those that unsent responses hold; see `OpenFiles`."""

@@ -5,10 +5,11 @@ may be the last copy.
 """
 
 from collections.abc import Iterable, Iterator
+from hashlib import shake_128
 from typing import NamedTuple
 
-from engine.storage.open_files import OpenFile
-from engine.storage.scan import WINDOW_BYTES, plausible, scan_headers
+from engine.storage.errors import UnreadableFile
+from engine.storage.scan import WINDOW_BYTES, Readable, plausible, scan_headers
 from engine.wire.batch_header import (
     HEADER_BYTES,
     LOG_OVERHEAD_BYTES,
@@ -20,6 +21,11 @@ from engine.wire.batch_header import (
 
 _MAGIC_AT = 16
 _MAGIC = bytes([MAGIC])
+_BLOCK_BYTES = 4096
+_FILLER = bytes(byte | 0x80 for byte in shake_128().digest(_BLOCK_BYTES))
+"""The substitute for an unreadable block. Zeros could be its true content, which would pass the checksum."""
+_FAILURES_PER_READ_MAX = 16
+"""A failed read can take seconds, so the blocks after this many count as unreadable without an attempt."""
 
 
 class Damage(NamedTuple):
@@ -29,6 +35,47 @@ class Damage(NamedTuple):
     end: int
     position: int
     stop: int
+
+
+class Unreadable(Damage):
+    """Damage from a read error. The error may pass, so it is tested again, and never saved in a checkpoint."""
+
+    __slots__ = ()
+
+
+class MaskedFile:
+    """A file whose unreadable blocks read as corrupt bytes, so that a scan finds the batches that they affect."""
+
+    def __init__(self, file: Readable) -> None:
+        self._file = file
+        self._bad: set[int] = set()
+
+    def read(self, length: int, position: int) -> bytes:
+        blocks = _blocks(position, position + length)
+        if not self._bad or self._bad.isdisjoint(blocks):
+            try:
+                return self._file.read(length, position)
+            except UnreadableFile:
+                pass
+        parts, failures = [], 0
+        for block in blocks:
+            if block not in self._bad and failures < _FAILURES_PER_READ_MAX:
+                try:
+                    parts.append(self._file.read(_BLOCK_BYTES, block))
+                    continue
+                except UnreadableFile:
+                    failures += 1
+            self._bad.add(block)
+            parts.append(_FILLER)
+        return b"".join(parts)[position - blocks.start :][:length]
+
+    def classify(self, damage: Damage) -> Damage:
+        """Return `damage` as `Unreadable` if it includes an unreadable block."""
+        return damage if self._bad.isdisjoint(_blocks(damage.position, damage.stop)) else Unreadable(*damage)
+
+
+def _blocks(start: int, end: int) -> range:
+    return range(start - start % _BLOCK_BYTES, end, _BLOCK_BYTES)
 
 
 def describe(path: str, damage: Damage) -> str:
@@ -50,7 +97,7 @@ def merged(known: Iterable[Damage], detected: Iterable[Damage]) -> tuple[Damage,
 
 
 def scan_for_damage(
-    file: OpenFile, size: int, *, base_offset: int, next_offset: int
+    file: Readable, size: int, *, base_offset: int, next_offset: int
 ) -> Iterator[tuple[int, BatchHeader] | Damage]:
     """Yield the intact batches and the damage in a segment's first `size` bytes, which should hold
     [base_offset, next_offset).
@@ -73,7 +120,7 @@ def scan_for_damage(
             position, offset = intact[0], intact[1].base_offset
 
 
-def _has_corrupt_offset(file: OpenFile, position: int, size: int, header: BatchHeader, offset: int) -> bool:
+def _has_corrupt_offset(file: Readable, position: int, size: int, header: BatchHeader, offset: int) -> bool:
     """Return whether an apparent gap after `offset` is really a corrupt base offset, which no CRC covers.
 
     After a true gap left by compaction, the next batch starts at or after this batch's stated end.
@@ -87,7 +134,7 @@ def _has_corrupt_offset(file: OpenFile, position: int, size: int, header: BatchH
 
 
 def next_intact(
-    file: OpenFile, position: int, size: int, offset_min: int, offset_end: int
+    file: Readable, position: int, size: int, offset_min: int, offset_end: int
 ) -> tuple[int, BatchHeader] | None:
     """Return (position, header) of the first intact batch after the damaged one at `position`, or None.
 
@@ -116,7 +163,7 @@ def next_intact(
 
 
 def _header_at(
-    file: OpenFile, position: int, size: int, offset_min: int, offset_end: int
+    file: Readable, position: int, size: int, offset_min: int, offset_end: int
 ) -> BatchHeader | None:
     data = file.read(HEADER_BYTES, position) if size - position >= HEADER_BYTES else b""
     if len(data) < HEADER_BYTES:
@@ -133,6 +180,6 @@ def _fits(header: BatchHeader, position: int, size: int, offset_min: int, offset
     )
 
 
-def _is_intact(file: OpenFile, position: int, header: BatchHeader) -> bool:
+def _is_intact(file: Readable, position: int, header: BatchHeader) -> bool:
     data = file.read(header.total_bytes, position)
     return len(data) == header.total_bytes and crc_matches(data, 0, header)

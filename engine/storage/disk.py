@@ -4,6 +4,8 @@ The simulator implements `Disk` in memory to inject torn writes, loss of unsynce
 Paths are strings. Host handles are file descriptors, so that a fetch can pass them to sendfile.
 """
 
+import _thread
+import asyncio
 import errno
 import fcntl
 import mmap
@@ -13,9 +15,11 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import cache
+from queue import SimpleQueue
 from typing import NamedTuple, Protocol
 
 from engine.base import platform
+from engine.storage import page_cache
 
 Buffer = bytes | bytearray | memoryview
 
@@ -65,6 +69,18 @@ class Disk(Protocol):
 
     def read(self, handle: int, length: int, position: int) -> bytes:
         """Up to `length` bytes from `position`; fewer only at the end of the file."""
+        ...
+
+    def open_cached(self, path: str) -> int | None:
+        """Open an existing file, or return None if that might wait for the disk."""
+        ...
+
+    def read_cached(self, handle: int, length: int, position: int) -> bytes | None:
+        """Exactly `length` bytes from `position`, or None if that might wait for the disk."""
+        ...
+
+    def is_cached(self, handle: int, length: int, position: int) -> bool:
+        """Whether the range is known to be in memory."""
         ...
 
     def write(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
@@ -136,6 +152,10 @@ class HostDisk:
     def __init__(self) -> None:
         self._synced: dict[int, int] = {}
         """The same files opened with O_DSYNC, by handle; only where `_DSYNC` is missing."""
+        self._cache = page_cache.PageCache()
+        self.open_cached = page_cache.open_cached
+        self.read_cached = self._cache.read
+        self.is_cached = self._cache.contains
 
     def open(self, path: str, *, create: bool = False) -> int:
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
@@ -144,9 +164,14 @@ class HostDisk:
     def close(self, handle: int) -> None:
         if (synced := self._synced.pop(handle, None)) is not None:
             os.close(synced)
-        with suppress(OSError):  # closing frees whatever is left
-            _free_in_steps(handle)
-        os.close(handle)
+        self._cache.forget(handle)
+        # A response may hold the last reference to a deleted segment. Without a running loop, this thread may wait.
+        with suppress(OSError, RuntimeError):
+            asyncio.get_running_loop()
+            if os.fstat(handle).st_nlink == 0:
+                _deleted_files(os.getpid()).put(handle)
+                return
+        _free_and_close(handle)
 
     def size(self, handle: int) -> int:
         return os.fstat(handle).st_size
@@ -299,6 +324,29 @@ class HostDisk:
         if was_open:
             os.chmod(path, 0o600)
         return was_open
+
+
+@cache
+def _deleted_files(_process_id: int) -> SimpleQueue[int]:
+    """Return the queue of a thread that closes deleted files. The open-file limit bounds it.
+
+    Finalizers use it, and may interrupt code that holds the locks of an executor or of `threading`.
+    """
+    handles: SimpleQueue[int] = SimpleQueue()
+
+    def close_each() -> None:
+        while True:
+            with suppress(OSError):
+                _free_and_close(handles.get())
+
+    _thread.start_new_thread(close_each, ())
+    return handles
+
+
+def _free_and_close(handle: int) -> None:
+    with suppress(OSError):  # closing frees whatever is left
+        _free_in_steps(handle)
+    os.close(handle)
 
 
 def _free_in_steps(handle: int) -> None:

@@ -54,5 +54,9 @@ class DamagedRecords(CorruptFile):
     """A requested offset is in a range that is known to be damaged."""
 
 
+class UnreadableFile(OSError, CorruptFile):
+    """The disk failed to read a part of a file. That part counts as damaged, as after a checksum mismatch."""
+
+
 class UnsupportedVersion(StorageError):
     """A file of a newer format than this release reads."""

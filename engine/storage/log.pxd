@@ -51,6 +51,7 @@ cdef class Log:
     cdef public list segments
     cdef public long long segments_version
     cdef public object snapshot
+    cdef public long long snapshot_bytes
     cdef public long long start_offset
     cdef public object suspended
     cdef public object take_snapshot
@@ -70,18 +71,24 @@ cdef class Log:
 
     @cython.locals(limit="long long", total="long long", number="Py_ssize_t", segment=segment_room.Segment,
                    end="long long", start="long long", stop="long long", slices="list", head="bytes")
-    cpdef read_plan.LogRead read(self, long long offset, long long max_bytes, long long upto)
+    cdef read_plan.LogRead _read(self, long long offset, long long max_bytes, long long upto, bint wait)
+
+    cpdef read_plan.LogRead read_cached(self, long long offset, long long max_bytes, long long upto)
+
+    cdef _open(self, segment_room.Segment segment, bint wait)
+
+    cdef _locate(self, segment_room.Segment segment, long long offset, long long end, bint wait)
 
     cpdef Py_ssize_t segment_number(self, long long offset) except -1
 
     cpdef long long written_bytes(self, segment_room.Segment segment) except -1
 
     @cython.locals(written="long long")
-    cdef long long _end_position(self, segment_room.Segment segment, long long limit) except -1
+    cdef long long _end_position(self, segment_room.Segment segment, long long limit, bint wait) except -1
 
-    cpdef tuple position_of(self, segment_room.Segment segment, long long offset, long long end)
+    cpdef tuple position_of(self, segment_room.Segment segment, long long offset, long long end, bint wait=*)
 
     @cython.locals(index=index_room.SegmentIndex, entry="Py_ssize_t")
-    cdef tuple _read_stop(self, segment_room.Segment segment, file, long long start, long long end, long long remaining_bytes, bint first)
+    cdef tuple _read_stop(self, segment_room.Segment segment, file, long long start, long long end, long long remaining_bytes, bint first, bint wait)
 
     cdef _cache_cursor(self, long long offset, segment_room.Segment segment, long long position)

@@ -7,9 +7,12 @@ A log is created by `Storage.create_log` or recovered by `Storage.open`, and rem
 After a disk error it is `failed` until the next start.
 """
 
+# ruff: noqa: FBT001, FBT002  # C has no keyword-only arguments
+
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import pairwise
 from typing import Protocol
 
@@ -23,12 +26,11 @@ from engine.storage.chunk import Chunk
 from engine.storage.damage import Damage
 from engine.storage.disk import Disk
 from engine.storage.epochs import EpochCache
-from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError, StorageFailed
+from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.read_plan import locate
-from engine.storage.scan import checked_batches
+from engine.storage.scan import CachedView, Readable, checked_batches
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.snapshot_writer import SnapshotWriter
@@ -38,6 +40,8 @@ from engine.wire.batch_header import BatchHeader
 from engine.wire.records import newest_timestamp
 
 _CURSORS_MAX = 64
+_SHORTFALL_BYTES_MAX = 16 * 1024
+"""A read may stop at an index entry that is this far below its size limit."""
 
 
 class LogTruncator(Protocol):
@@ -156,6 +160,7 @@ class Log:
         "segments",
         "segments_version",
         "snapshot",
+        "snapshot_bytes",
         "start_offset",
         "suspended",
         "take_snapshot",
@@ -190,6 +195,7 @@ class Log:
         self.segments = segments
         self.bases = [segment.base_offset for segment in segments]
         self.active = segments[-1]
+        self.active.is_active = True
         self.start_offset = start_offset
         """The log start offset: the first offset that clients may fetch."""
         self.local_start_offset = start_offset
@@ -245,9 +251,11 @@ class Log:
         self.on_damage: Callable[[Log], None] | None = None
         """Called on the loop when `damage` changed."""
         self.take_snapshot: Callable[[], bytes] | None = None
-        """Returns the owner's state as of `end_offset`. Called at each roll and at a clean shutdown."""
+        """Returns the owner's state as of `end_offset`. Called at a roll, a checkpoint or a clean shutdown."""
         self.snapshot: Snapshot | None = None
         """The newest snapshot found when the log was opened."""
+        self.snapshot_bytes = 0
+        """The size of the last snapshot that was taken."""
         self.open_chunk: Chunk | None = None
         self.cached_paths: set[str] = set()
         """Files with bytes that were written under write caching and may not be synced. The flusher adds."""
@@ -264,6 +272,8 @@ class Log:
             broken = "the recovery point is durable"
         elif active is not segments[-1] or active.next_offset != self.end_offset:
             broken = "the last segment is the active one, and ends where the log does"
+        elif active.index is None or not active.is_active:
+            broken = "the active segment's index stays in memory"
         elif self.bases != [segment.base_offset for segment in segments]:
             broken = "`bases` has the base offset of each segment"
         elif not _are_ordered(segments):
@@ -301,7 +311,7 @@ class Log:
             segment = self.roll()
         index = segment.index
         if index is None:
-            index = self._index_for_append(segment)
+            raise InvariantError(f"{self.partition}: the active segment has no index")
         next_offset = base_offset + header.last_offset_delta + 1
         flusher = self._flusher
         if flusher.idle:  # only the loop can wake the thread
@@ -324,12 +334,6 @@ class Log:
             space.refusing = True
         if flusher.idle and not flusher.wake_scheduled:
             flusher.wake_soon()
-
-    def _index_for_append(self, segment: Segment) -> SegmentIndex:
-        try:
-            return self.context.indexes.load(segment)
-        except OSError as error:
-            raise StorageFailed(f"{self.partition}: {error}") from error
 
     def _enqueue(
         self,
@@ -374,6 +378,8 @@ class Log:
             # Nothing is in flight, so the old segment is complete even if no append follows.
             self.durable_segment, self.durable_position = segment, 0
         self.segments_version += 1
+        self.active.is_active, segment.is_active = False, True
+        context.indexes.keep(self.active)
         self.active = segment
         context.changed(self)
         return segment
@@ -381,12 +387,15 @@ class Log:
     def save_snapshot(self) -> None:
         """Save the owner's state as of the log's end, in the background."""
         if self.take_snapshot is not None:
-            settled = self.recovery_offset if self.cached_paths else self.durable_offset
-            if self.delete_limit is not None:
-                settled = min(settled, self.delete_limit)
-            self.context.snapshots.save(
-                self.directory, Snapshot(self.end_offset, self.take_snapshot()), settled
-            )
+            snapshot = Snapshot(self.end_offset, self.take_snapshot())
+            self.snapshot_bytes = len(snapshot.blob)
+            self.context.snapshots.save(self.directory, snapshot, self.settled_offset)
+
+    @property
+    def settled_offset(self) -> int:
+        """The offset below which neither a truncation nor a power cut removes records."""
+        settled = self.recovery_offset if self.cached_paths else self.durable_offset
+        return settled if self.delete_limit is None else min(settled, self.delete_limit)
 
     def flushed(self, chunk: Chunk) -> None:
         """Advance the durable position past a flushed `chunk`. Called in append order."""
@@ -487,15 +496,28 @@ class Log:
     # --- reading ---
 
     def read(self, offset: int, max_bytes: int, upto: int) -> read_plan.LogRead:
+        """Like `read_cached`, but blocks on the disk."""
+        return self._read(offset, max_bytes, upto, wait=True)
+
+    async def load(self, client: Hashable, offset: int, max_bytes: int, upto: int) -> read_plan.LogRead:
+        """Like `read_cached`, but awaits the disk, in the turn of `client`."""
+        read = partial(self.read_cached, offset, max_bytes, upto)
+        return await self.context.files.readers.when_cached(client, read)
+
+    def read_cached(self, offset: int, max_bytes: int, upto: int) -> read_plan.LogRead:
         """Return whole batches, starting with the one that holds `offset`, up to `max_bytes` and below
         `upto`.
 
         The first batch is returned even if it is larger. The result is empty at the end of the log.
         `first_base_offset` is `offset` if that is a known batch boundary; `upto` must be one. The read stops
         before damaged data. Raises `DamagedRecords` if `offset` is damaged, `OffsetOutOfRange` or `OSError`.
+        Raises `NotCached` if locating the batches needs the disk; the batches themselves may still be uncached.
 
         While descriptors are scarce, a result of up to 1 MiB is in memory: a fetch may cover thousands of files.
         """
+        return self._read(offset, max_bytes, upto, wait=False)
+
+    def _read(self, offset: int, max_bytes: int, upto: int, wait: bool) -> read_plan.LogRead:
         if offset < self.local_start_offset or offset > self.end_offset:
             raise OffsetOutOfRange(offset, self.local_start_offset, self.end_offset)
         limit = min(upto, self.durable_offset)
@@ -510,11 +532,13 @@ class Log:
         number = self.segment_number(offset)
         while True:
             segment = self.segments[number]
-            end = self._end_position(segment, limit)
-            start, base_offset = self.position_of(segment, offset, end)
+            end = self._end_position(segment, limit, wait)
+            start, base_offset = self.position_of(segment, offset, end, wait)
             if start < end:
-                file = self.context.files.get(segment.path)
-                stop, offset, head = self._read_stop(segment, file, start, end, max_bytes - total, not slices)
+                file = self._open(segment, wait)
+                stop, offset, head = self._read_stop(
+                    segment, file, start, end, max_bytes - total, not slices, wait
+                )
                 if stop == end:
                     offset = min(limit, segment.next_offset)
                 if stop > start:
@@ -533,43 +557,47 @@ class Log:
             offset = max(offset, self.bases[number])
         result = read_plan.LogRead(tuple(slices), total, first_base_offset, offset, data)
         if 0 < total <= read_plan.COPIED_BYTES_MAX and self.context.files.are_scarce:
+            if wait:
+                result.data = result.read()
             result.release_files()
         return result
 
-    def batches(self, offset: int, upto: int) -> Iterator[tuple[BatchHeader, memoryview]]:
+    def batches(
+        self, offset: int, upto: int, *, wait: bool = True
+    ) -> Iterator[tuple[BatchHeader, memoryview]]:
         """Yield each batch below `upto`, starting with the one that contains `offset`, and verify its
         checksum. Includes control batches.
 
-        Raises `OffsetOutOfRange`; `CorruptFile` at a batch that is damaged on disk.
+        Raises `OffsetOutOfRange`; `CorruptFile` at a batch that is damaged on disk; without `wait`, `NotCached`.
         """
         limit = min(upto, self.durable_offset)
         if offset < self.local_start_offset or offset > self.end_offset:
             raise OffsetOutOfRange(offset, self.local_start_offset, self.end_offset)
         whole = self._intact_limit(offset, limit) if self.damage and offset < limit else limit
         try:
-            yield from self._batches(offset, whole)
+            yield from self._batches(offset, whole, wait)
         except CorruptFile:
             self.check_soon(offset)
             raise
         if whole < limit:
             self._intact_limit(whole, limit)
 
-    def stored_batches(self, offset: int) -> Iterator[tuple[BatchHeader, memoryview]]:
+    def stored_batches(self, offset: int, *, wait: bool = True) -> Iterator[tuple[BatchHeader, memoryview]]:
         """Yield the verified batches from `offset` to the log end. Unlike in `batches`, `offset` may be below
         the log start offset.
         """
         start = self.local_start_offset
         if offset < start:
-            yield from self._batches(offset, start)
-        yield from self.batches(max(offset, start), self.end_offset)
+            yield from self._batches(offset, start, wait)
+        yield from self.batches(max(offset, start), self.end_offset, wait=wait)
 
-    def _batches(self, offset: int, limit: int) -> Iterator[tuple[BatchHeader, memoryview]]:
+    def _batches(self, offset: int, limit: int, wait: bool) -> Iterator[tuple[BatchHeader, memoryview]]:
         for segment in self.segments[self.segment_number(offset) :]:
             if segment.base_offset >= limit or not segment.size:
                 continue
-            file = self.context.files.get(segment.path)
-            end = self._end_position(segment, limit) if segment.damage else self.written_bytes(segment)
-            start, _ = self.position_of(segment, max(offset, segment.base_offset), end)
+            file = self.readable(segment, wait=wait)
+            end = self._end_position(segment, limit, wait) if segment.damage else self.written_bytes(segment)
+            start, _ = self.position_of(segment, max(offset, segment.base_offset), end, wait)
             verified = checked_batches(
                 file,
                 start,
@@ -583,18 +611,33 @@ class Log:
                     return
                 yield header, batch
 
-    def verify(self, read: read_plan.LogRead, offset: int) -> None:
-        """Verify the checksums of `read`, made at `offset`, if they were not verified since the start. Raises `CorruptFile`.
+    def _open(self, segment: Segment, wait: bool) -> OpenFile:
+        files = self.context.files
+        return files.get(segment.path) if wait else files.get_cached(segment.path)
 
-        The scrubber then verifies the whole segment in the background, so that later reads need not.
+    def readable(self, segment: Segment, *, wait: bool) -> Readable:
+        """Return the segment's file for a scan. Without `wait`, opening and reading it raise `NotCached`."""
+        file = self._open(segment, wait)
+        return file if wait else CachedView(file)
+
+    def verify(self, read: read_plan.LogRead, offset: int) -> None:
+        """Verify the checksums of `read`, made at `offset`, if they were not verified since the start.
+
+        Raises `CorruptFile` or `NotCached`. A replay verifies each batch once, and reads nothing else for that.
         """
-        for segment in self.segments[self.segment_number(offset) :]:
-            if segment.base_offset >= read.next_offset:
-                return
-            if segment in self.unread:
-                self.context.scrubber.check_soon(self, segment)
+        end, is_checked = read.next_offset, False
+        for segment in self.segments[self.segment_number(offset) : self.segment_number(end) + 1]:
+            left = segment.unverified
+            if segment not in self.unread or max(offset, left.start) >= min(end, left.stop):
+                continue
+            if not is_checked:
+                read.copy_cached()
                 read.checked()
-                return
+                is_checked = True
+            if offset <= max(left.start, self.local_start_offset):
+                segment.unverified = range(end, left.stop)
+            elif end >= left.stop:
+                segment.unverified = range(left.start, offset)
 
     def mark_damaged(self, start: int, end: int, size: int) -> None:
         """Mark the `size` bytes at offsets [start, end) as damaged: they hold the wrong batches, although
@@ -629,7 +672,7 @@ class Log:
             return self.durable_position
         return segment.size if segment.base_offset < self.durable_segment.base_offset else 0
 
-    def _end_position(self, segment: Segment, limit: int) -> int:
+    def _end_position(self, segment: Segment, limit: int, wait: bool) -> int:
         written = self.written_bytes(segment)
         for damage in segment.damage:
             if damage.start == limit:
@@ -639,15 +682,16 @@ class Log:
         cursor = self._cursors.get(limit)
         if cursor is not None:
             return cursor
-        return locate(
-            self.context.files.get(segment.path),
-            self.context.indexes.index_of(segment),
-            self._interval_bytes,
-            written,
-            limit,
-        ).position
+        return self._locate(segment, limit, written, wait).position
 
-    def position_of(self, segment: Segment, offset: int, end: int) -> tuple[int, int]:
+    def _locate(self, segment: Segment, offset: int, end: int, wait: bool) -> read_plan.BatchPosition:
+        file = self._open(segment, wait)
+        index = segment.index or self.context.indexes.index_of(segment, wait=wait)
+        return read_plan.locate(
+            file.read if wait else file.read_cached, index, self._interval_bytes, end, offset
+        )
+
+    def position_of(self, segment: Segment, offset: int, end: int, wait: bool = True) -> tuple[int, int]:
         """Return the position and base offset of the batch that contains or follows `offset`, before position `end`."""
         if offset <= segment.base_offset:
             position = 0
@@ -662,8 +706,7 @@ class Log:
             return min(damage.position, end), damage.start
         if end == 0:
             return 0, offset
-        file = self.context.files.get(segment.path)
-        located = locate(file, self.context.indexes.index_of(segment), self._interval_bytes, end, offset)
+        located = self._locate(segment, offset, end, wait)
         return located.position, located.base_offset
 
     def _read_stop(
@@ -673,20 +716,25 @@ class Log:
         start: int,
         end: int,
         remaining_bytes: int,
-        first: bool,  # noqa: FBT001  # C has no keyword-only arguments
+        first: bool,
+        wait: bool,
     ) -> tuple[int, int, bytes]:
         """Return the batch boundary at which a read must stop, from the size or the index if possible, else
         by `boundary_within`.
         """
         if end - start <= remaining_bytes:
             return end, -1, b""
-        index = segment.index
-        if index is None:
-            index = self.context.indexes.load(segment)
+        index = segment.index or self.context.indexes.index_of(segment, wait=wait)
+        read = file.read if wait else file.read_cached
         entry = index.entry_at_or_below(start + remaining_bytes)
-        if entry >= 0 and index.positions[entry] > start:
-            return index.positions[entry], index.offsets[entry], b""
-        return read_plan.boundary_within(file, start, end, remaining_bytes, first)
+        if entry < 0 or index.positions[entry] <= start:
+            return read_plan.boundary_within(read, start, end, remaining_bytes, first)
+        position = index.positions[entry]
+        shortfall = start + remaining_bytes - position
+        if shortfall <= _SHORTFALL_BYTES_MAX:
+            return position, index.offsets[entry], b""
+        stop, offset, _ = read_plan.boundary_within(read, position, end, shortfall, first=False)
+        return stop, index.offsets[entry] if stop == position else offset, b""
 
     def _cache_cursor(self, offset: int, segment: Segment, position: int) -> None:
         """Cache the file position of `offset`, where the next read will probably start."""

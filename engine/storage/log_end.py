@@ -1,6 +1,7 @@
 """Changes of a log's end other than appends, in memory. The caller makes the files match; see `truncation`."""
 
 from engine.base.clock import stamp_ms
+from engine.storage.damage import Damage
 from engine.storage.epochs import EpochCache
 from engine.storage.log import Log
 from engine.storage.read_plan import batch_at
@@ -11,14 +12,17 @@ from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 
 def roll_back(log: Log) -> None:
     """Forget all appends that are not durable."""
-    _cut_to(log, log.durable_segment, log.durable_position, log.durable_offset)
+    _cut_to(log, log.durable_segment, log.durable_position, log.durable_offset, wait=True)
 
 
 def cut(log: Log, offset: int) -> None:
-    """Drop every batch that ends after `offset` from the in-memory state. No append may be in flight."""
+    """Drop every batch that ends after `offset` from the in-memory state. No append may be in flight.
+
+    Raises `NotCached` before it changes anything.
+    """
     number = log.segment_number(offset)
     segment = log.segments[number]
-    position, _ = log.position_of(segment, offset, segment.size)
+    position, _ = log.position_of(segment, offset, segment.size, wait=False)
     if offset <= segment.base_offset and number > 0:
         segment = log.segments[number - 1]
         position = segment.size
@@ -27,15 +31,14 @@ def cut(log: Log, offset: int) -> None:
     if damage is not None and damage.start < offset:
         position = damage.position  # batch boundaries inside are unknown
     elif position < segment.size and damage is None:
-        end_offset = min(offset, batch_at(log.context.files.get(segment.path), position).base_offset)
+        end_offset = min(offset, batch_at(log.readable(segment, wait=False).read, position).base_offset)
     end_offset = max(end_offset, log.local_start_offset)  # the start may lie within the first batch
-    _cut_to(log, segment, position, end_offset)
+    _cut_to(log, segment, position, end_offset, wait=False)
     log.durable_segment, log.durable_position, log.durable_offset = segment, position, end_offset
     if (segment.base_offset, position) < (log.recovery_base, log.recovery_position):
         log.recovery_base, log.recovery_position = segment.base_offset, position
     log.recovery_offset = min(log.recovery_offset, end_offset)
     log.cleaned_offset = min(log.cleaned_offset, end_offset)
-    log.context.snapshots.forget(log.directory)
     if log.snapshot is not None and log.snapshot.offset > end_offset:
         log.snapshot = None
 
@@ -53,6 +56,7 @@ def begin_at(log: Log, offset: int) -> None:
         segment.on_disk |= dropped.base_offset == offset and dropped.on_disk
     log.segments, log.bases = [segment], [offset]
     log.active = log.durable_segment = segment
+    segment.is_active = True
     log.local_start_offset = offset
     log.start_offset = log.first_readable_offset()
     log.context.start_moved()
@@ -70,8 +74,14 @@ def skip_to(log: Log, offset: int) -> None:
     log.end_offset = log.durable_offset = log.active.next_offset = offset
 
 
-def _cut_to(log: Log, segment: Segment, position: int, end_offset: int) -> None:
-    index = log.context.indexes.index_of(segment)
+def _cut_to(log: Log, segment: Segment, position: int, end_offset: int, *, wait: bool) -> None:
+    index = log.context.indexes.index_of(segment, wait=wait)
+    if not position:
+        segment.max_timestamp, segment.max_timestamp_offset = NO_TIMESTAMP, segment.base_offset
+    elif segment.max_timestamp_offset >= end_offset:
+        file = log.readable(segment, wait=wait)
+        segment.max_timestamp, segment.max_timestamp_offset = largest_timestamp(file, index, position)
+    log.context.snapshots.forget_above(log.directory, end_offset)
     while log.segments[-1] is not segment:
         dropped = log.segments.pop()
         log.bases.pop()
@@ -80,14 +90,13 @@ def _cut_to(log: Log, segment: Segment, position: int, end_offset: int) -> None:
     segment.size = position
     segment.synced_bytes = min(segment.synced_bytes, position)
     segment.next_offset = max(end_offset, segment.base_offset)
-    if segment.max_timestamp_offset >= end_offset or not position:
-        segment.max_timestamp, segment.max_timestamp_offset = NO_TIMESTAMP, segment.base_offset
-        if position:
-            file = log.context.files.get(segment.path)
-            segment.max_timestamp, segment.max_timestamp_offset = largest_timestamp(file, index, position)
+    segment.is_active = True
+    segment.indexed_bytes = 0
     segment.index_saved = False
     segment.damage = tuple(
-        damage._replace(end=min(damage.end, end_offset), stop=min(damage.stop, position))
+        damage
+        if damage.end <= end_offset and damage.stop <= position
+        else Damage(damage.start, min(damage.end, end_offset), damage.position, min(damage.stop, position))
         for damage in segment.damage
         if damage.start < end_offset
     )

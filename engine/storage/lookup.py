@@ -1,16 +1,16 @@
 """Searches by timestamp, for ListOffsets.
 
-Both searches are generators that yield each call that decompresses a batch and are sent its result, so the
-caller can run those calls on another thread (`search_now` runs them inline). For a batch with undecodable
-records, the header is used.
+Files are read on the reader threads, and batches are decompressed wherever the caller's `run` does that. For a
+batch with undecodable records, the header is used.
 """
 
-from collections.abc import Callable, Generator
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
-from itertools import islice
+from itertools import islice, takewhile
 from typing import NamedTuple
 
 from engine.storage.log import Log
+from engine.storage.open_files import OpenFile
 from engine.storage.scan import scan_batches, scan_headers
 from engine.storage.segment import Segment
 from engine.wire.batch_header import BatchHeader
@@ -28,18 +28,10 @@ class TimestampOffset(NamedTuple):
 
 Found = TimestampOffset | None
 BatchSearch = Callable[[], Found]
-Search = Generator[BatchSearch, Found, Found]
+Run = Callable[[BatchSearch], Awaitable[Found]] | None
+"""A function that runs a search off the event loop, or None to run it inline."""
 
-
-def search_now(search: Search) -> Found:
-    """Run a search to its end in this thread."""
-    try:
-        step = next(search)
-        while True:
-            step = search.send(step())
-    except StopIteration as end:
-        match: Found = end.value
-        return match
+_CLIENT = "lookups by time"
 
 
 async def recover_timestamps(log: Log) -> None:
@@ -49,46 +41,81 @@ async def recover_timestamps(log: Log) -> None:
             await log.context.scrubber.check(log, segment)
 
 
-def find_timestamp(log: Log, timestamp: int, upto: int) -> Search:
+async def find_timestamp(log: Log, timestamp: int, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) whose timestamp is at least `timestamp` ms."""
     limit = min(upto, log.durable_offset)
-    for segment in list(log.segments):
-        if segment.base_offset >= limit:
-            return None
-        if (
-            segment.max_timestamp < timestamp
-            or segment.next_offset <= log.local_start_offset
-            or not segment.size
-        ):
-            continue
-        index = log.context.indexes.index_of(segment)
-        entry_for = (
-            index.entry_for_timestamp if segment.timestamps_verified else index.entry_before_unknown_times
-        )
-        start = index.positions[entry_for(timestamp)] if len(index.positions) else 0
-        for _, header, batch in scan_batches(
-            log.context.files.get(segment.path), start, log.written_bytes(segment)
-        ):
-            if header.next_offset > limit:
-                return None
-            if not may_match(header, timestamp, log.local_start_offset):
-                continue
-            match = yield from _first_at_or_after(header, batch, timestamp, log.local_start_offset)
-            if match is not None:
-                return match
+    if limit <= log.local_start_offset:
+        return None
+    searched = 0
+
+    def next_range() -> tuple[OpenFile, int, int, int] | None:
+        for segment in _segments(log, searched, limit):
+            if segment.max_timestamp >= timestamp:
+                index = log.context.indexes.index_of(segment, wait=False)
+                entry_for = (
+                    index.entry_for_timestamp
+                    if segment.timestamps_verified
+                    else index.entry_before_unknown_times
+                )
+                start = index.positions[entry_for(timestamp)] if len(index.positions) else 0
+                file = log.context.files.get_cached(segment.path)
+                return file, start, log.written_bytes(segment), segment.next_offset
+        return None
+
+    while found := await log.context.files.readers.when_cached(_CLIENT, next_range):
+        file, start, end, searched = found
+        if match := await _first_match(log, scan_batches(file, start, end), timestamp, limit, run):
+            return match
     return None
 
 
-def find_max_timestamp(log: Log, upto: int) -> Search:
+async def find_max_timestamp(log: Log, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) with the largest timestamp (KIP-734)."""
     limit = min(upto, log.durable_offset)
-    best = None
-    for segment in sorted(log.segments, key=lambda segment: -segment.max_timestamp):
-        if (segment.max_timestamp, -segment.base_offset) < _rank(best):
-            break
-        if segment.size and segment.base_offset < limit and segment.next_offset > log.local_start_offset:
-            best = max(best, (yield from _newest_record(log, segment, limit)), key=_rank)
+    if limit <= log.local_start_offset:
+        return None
+    best: Found = None
+    searched: set[Segment] = set()
+
+    def next_range() -> tuple[OpenFile, int, int, int] | None:
+        left = (each for each in _segments(log, 0, limit) if each not in searched)
+        segment = max(left, key=lambda each: each.max_timestamp, default=None)
+        if segment is None or (segment.max_timestamp, -segment.base_offset) < _rank(best):
+            return None
+        file, end = log.context.files.get_cached(segment.path), log.written_bytes(segment)
+        position, _ = log.position_of(segment, segment.max_timestamp_offset, end, wait=False)
+        searched.add(segment)
+        return file, position, end, segment.max_timestamp
+
+    while found := await log.context.files.readers.when_cached(_CLIENT, next_range):
+        best = max(best, await _newest_record(log, *found, limit, run), key=_rank)
     return best
+
+
+def _segments(log: Log, start: int, limit: int) -> Iterator[Segment]:
+    """Yield the segments that have records in [start, limit). Compaction may replace them at any await."""
+    start = max(start, log.local_start_offset)
+    if start < limit:
+        for segment in log.segments[log.segment_number(start) :]:
+            if segment.size and segment.base_offset < limit and segment.next_offset > start:
+                yield segment
+
+
+async def _first_match(
+    log: Log, batches: Iterator[tuple[int, BatchHeader, memoryview]], timestamp: int, limit: int, run: Run
+) -> Found:
+    start_offset = log.local_start_offset
+    candidates = (
+        (header, batch)
+        for _, header, batch in takewhile(lambda item: item[1].next_offset <= limit, batches)
+        if may_match(header, timestamp, start_offset)
+    )
+    while found := await log.context.files.readers.run(_CLIENT, lambda: next(candidates, None)):
+        header, batch = found
+        search = partial(search_batch, header, batch, timestamp, start_offset)
+        if match := await run(search) if run and header.codec else search():
+            return match
+    return None
 
 
 def _rank(match: Found) -> tuple[int, int]:
@@ -96,31 +123,33 @@ def _rank(match: Found) -> tuple[int, int]:
     return (-1, 1) if match is None else (match.timestamp, -match.offset)
 
 
-def _newest_record(log: Log, segment: Segment, limit: int) -> Search:
-    """Search one segment. A trim or compaction may have removed the record that its `max_timestamp` is from."""
+async def _newest_record(
+    log: Log, file: OpenFile, position: int, end: int, timestamp: int, limit: int, run: Run
+) -> Found:
+    """Search one segment. Its largest `timestamp` is at `position`, unless a trim or compaction removed the record."""
     start_offset = log.local_start_offset
-    file, end = log.context.files.get(segment.path), log.written_bytes(segment)
 
-    def search(position: int, timestamp: int) -> Search:
-        for _, header, batch in islice(scan_batches(file, position, end), 1):
-            if header.next_offset <= limit and may_match(header, timestamp, start_offset):
-                return (yield from _first_at_or_after(header, batch, timestamp, start_offset))
-        return None
+    async def search(position: int, timestamp: int) -> Found:
+        return await _first_match(log, islice(scan_batches(file, position, end), 1), timestamp, limit, run)
 
-    position, _ = log.position_of(segment, segment.max_timestamp_offset, end)
-    if match := (yield from search(position, segment.max_timestamp)):
+    def scan() -> tuple[BatchSearch | None, int, int]:
+        divided, position, newest = None, 0, -1
+        for at, header in scan_headers(file, 0, end, 0, end):
+            if header.next_offset > limit:
+                break
+            if header.base_offset < start_offset < header.next_offset:
+                divided = partial(
+                    _newest_from, header, memoryview(file.read(header.total_bytes, at)), start_offset
+                )
+            elif header.base_offset >= start_offset and header.record_count and header.max_timestamp > newest:
+                position, newest = at, header.max_timestamp
+        return divided, position, newest
+
+    if match := await search(position, timestamp):
         return match
-    best, newest = None, -1
-    for at, header in scan_headers(file, 0, end, 0, end):
-        if header.next_offset > limit:
-            break
-        if header.base_offset < start_offset < header.next_offset:
-            best = yield partial(
-                _newest_from, header, memoryview(file.read(header.total_bytes, at)), start_offset
-            )
-        elif header.base_offset >= start_offset and header.record_count and header.max_timestamp > newest:
-            position, newest = at, header.max_timestamp
-    return max(best, (yield from search(position, newest)), key=_rank) if newest >= 0 else best
+    divided, position, newest = await log.context.files.readers.run(_CLIENT, scan)
+    best = None if divided is None else await run(divided) if run else divided()
+    return max(best, await search(position, newest), key=_rank) if newest >= 0 else best
 
 
 def _newest_from(header: BatchHeader, batch: memoryview, start_offset: int) -> Found:
@@ -137,11 +166,6 @@ def may_match(header: BatchHeader, timestamp: int, start_offset: int) -> bool:
     """Return whether the batch may have a record at or after both `timestamp` and `start_offset`."""
     is_recent = header.max_timestamp >= timestamp or header.lacks_max_timestamp
     return is_recent and header.next_offset > start_offset
-
-
-def _first_at_or_after(header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int) -> Search:
-    search = partial(search_batch, header, batch, timestamp, start_offset)
-    return (yield search) if header.codec else search()
 
 
 def search_batch(header: BatchHeader, batch: memoryview, timestamp: int, start_offset: int) -> Found:

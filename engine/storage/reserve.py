@@ -54,6 +54,9 @@ class ReservedDisk:
         self.size = disk.size
         self.status = disk.status
         self.read = disk.read
+        self.open_cached = disk.open_cached
+        self.read_cached = disk.read_cached
+        self.is_cached = disk.is_cached
         self.sync = disk.sync
         self.write_back = disk.write_back
         self.begin_syncs = disk.begin_syncs

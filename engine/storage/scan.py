@@ -22,6 +22,20 @@ WINDOW_BYTES = 1024 * 1024
 OFFSET_MAX = 2**63 - 1
 
 
+class Readable(Protocol):
+    """A source of segment bytes, possibly for only part of the segment."""
+
+    def read(self, length: int, position: int, /) -> bytes:
+        """Up to `length` bytes from `position`; fewer only at the end."""
+
+
+class CachedView:
+    """A file as a `Readable` for the event loop: it raises `NotCached` instead of waiting."""
+
+    def __init__(self, open_file: OpenFile) -> None:
+        self.read = open_file.read_cached
+
+
 def plausible(header: BatchHeader, offset_min: int) -> bool:
     """Return whether the header's fields are valid for a stored batch at or after `offset_min`."""
     return (
@@ -35,7 +49,7 @@ def plausible(header: BatchHeader, offset_min: int) -> bool:
 
 
 def scan_headers(
-    file: OpenFile, position: int, end: int, offset_min: int, verify_from: int
+    file: Readable, position: int, end: int, offset_min: int, verify_from: int
 ) -> Iterator[tuple[int, BatchHeader]]:
     """Yield (position, header) of each whole batch in [position, end); stop at the first bytes that are not a batch.
 
@@ -67,16 +81,17 @@ def scan_headers(
         position += total
 
 
-def largest_timestamp(file: OpenFile, index: SegmentIndex, end: int) -> tuple[int, int]:
+def largest_timestamp(file: Readable, index: SegmentIndex, end: int) -> tuple[int, int]:
     """Return the largest timestamp in positions [0, end) and the base offset of the first batch with it, or
     (-1, -1).
 
-    `index` must cover exactly these batches. At most two index intervals are read.
+    `index` must cover at least these batches. At most two of its intervals are read.
     """
-    if not len(index.positions):
+    final = bisect_left(index.positions, end) - 1
+    if final < 0:
         return NO_TIMESTAMP, -1
-    before = index.timestamps[-1]
-    last = _largest(file, index.positions[-1], end, index.offsets[-1])
+    before = index.timestamps[final]
+    last = _largest(file, index.positions[final], end, index.offsets[final])
     if last[0] > before:
         return last
     entry = bisect_left(index.timestamps, before)
@@ -86,19 +101,12 @@ def largest_timestamp(file: OpenFile, index: SegmentIndex, end: int) -> tuple[in
     return _largest(file, start, index.positions[entry], index.offsets[entry - 1])
 
 
-def _largest(file: OpenFile, start: int, end: int, offset_min: int) -> tuple[int, int]:
+def _largest(file: Readable, start: int, end: int, offset_min: int) -> tuple[int, int]:
     largest = (NO_TIMESTAMP, -1)
     for _, header in scan_headers(file, start, end, offset_min, end):
         if header.max_timestamp > largest[0]:
             largest = (header.max_timestamp, header.base_offset)
     return largest
-
-
-class Readable(Protocol):
-    """A source of segment bytes, possibly for only part of the segment."""
-
-    def read(self, length: int, position: int) -> bytes:
-        """Up to `length` bytes from `position`; fewer only at the end."""
 
 
 def scan_batches(file: Readable, position: int, end: int) -> Iterator[tuple[int, BatchHeader, memoryview]]:
@@ -131,7 +139,7 @@ def scan_batches(file: Readable, position: int, end: int) -> Iterator[tuple[int,
 
 
 def checked_batches(
-    file: OpenFile, position: int, end: int, *, name: str, offset_min: int, offset_end: int
+    file: Readable, position: int, end: int, *, name: str, offset_min: int, offset_end: int
 ) -> Iterator[tuple[int, BatchHeader, memoryview]]:
     """Yield the batches of a range that must hold only whole batches, verifying CRCs and that offsets ascend
     within bounds.

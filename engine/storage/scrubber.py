@@ -7,14 +7,17 @@ verified when a read or compaction finds an error, and by a periodic scrub of a 
 import logging
 from collections import deque
 from collections.abc import Mapping
+from functools import partial
 from typing import NamedTuple
 
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
-from engine.storage.damage import Damage, describe, merged, scan_for_damage
+from engine.storage.damage import Damage, MaskedFile, Unreadable, describe, merged, scan_for_damage
+from engine.storage.disk import Disk
 from engine.storage.log import Log
-from engine.storage.open_files import OpenFiles
+from engine.storage.open_files import OpenFile, OpenFiles
+from engine.storage.scan import WINDOW_BYTES
 from engine.storage.segment import Segment
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 
@@ -47,6 +50,7 @@ class Scrubber:
         """Logs that may have `unread` segments."""
         self._damaged: dict[Log, None] = {}
         """Logs that have had damage since the start."""
+        self._checked_for_errors: set[Segment] = set()
         self._working = False
         self._next_scrub_at = context.clock.monotonic() + SCRUB_INTERVAL_S
 
@@ -66,7 +70,10 @@ class Scrubber:
         return [log for log in self._damaged if log.damage]
 
     def _verify_later(self, log: Log) -> None:
-        log.unread.update(segment for segment in log.segments if segment.size)
+        for segment in log.segments:
+            if segment.size:
+                log.unread.add(segment)
+                segment.unverified = range(segment.base_offset, segment.next_offset)
         if log.unread:
             self._unverified[log] = None
 
@@ -77,12 +84,34 @@ class Scrubber:
                 self._working = True
                 self._context.background.spawn(self._work)
 
+    def check_file(self, path: str) -> None:
+        """Verify the segment at `path` after a read error, at most once in a round of `scrub`."""
+        directory = path.rpartition("/")[0]
+        for log in self._logs.values():
+            if log.directory == directory:
+                for segment in log.segments:
+                    if segment.path == path and segment not in self._checked_for_errors:
+                        self._checked_for_errors.add(segment)
+                        self.check_soon(log, segment)
+
+    async def _retry_unreadable(self, log: Log) -> None:
+        """Serve the ranges again that the disk can read by now."""
+        for segment, part in [(each, part) for each in log.segments for part in each.damage]:
+            if isinstance(part, Unreadable) and await self._context.files.readers.run(
+                self, partial(_is_readable, self._context.disk, segment.path, part)
+            ):
+                logger.warning("%s: offsets %d to %d can be read again", log.partition, part.start, part.end)
+                await self.check(log, segment, cleared=part)
+
     async def scrub(self) -> None:
         """Verify some of the segments that were not verified since the start."""
         if self._context.clock.monotonic() >= self._next_scrub_at:
             self._next_scrub_at = self._context.clock.monotonic() + SCRUB_INTERVAL_S
             for log in self._logs.values():
                 self._verify_later(log)
+        self._checked_for_errors.clear()
+        for log in self.damaged():
+            await self._retry_unreadable(log)
         left = SCRUB_BYTES
         for log in tuple(self._unverified):
             for segment in tuple(log.unread):
@@ -102,8 +131,11 @@ class Scrubber:
             self._working = False
             self._waiting.clear()
 
-    async def check(self, log: Log, segment: Segment) -> None:
-        """Verify the checksums of the segment's durable batches, and record any corruption."""
+    async def check(self, log: Log, segment: Segment, *, cleared: Damage | None = None) -> None:
+        """Verify the checksums of the segment's durable batches, and record any corruption.
+
+        Known damage stays on record, except for `cleared`.
+        """
         generation, size = log.generation, log.written_bytes(segment)
         if log.deleted or log.failed is not None or segment not in log.segments:
             log.unread.discard(segment)
@@ -111,15 +143,18 @@ class Scrubber:
         next_offset = segment.next_offset if size == segment.size else log.durable_offset
         interval_bytes = self._context.config.index_interval_bytes
         files, path = self._context.files, segment.path
-        result = await self._context.loop.run_in_executor(
-            None, lambda: _scan_segment(files, segment, size, next_offset, interval_bytes)
+        result = await files.readers.run(
+            self, lambda: _scan_segment(files, segment, size, next_offset, interval_bytes)
         )
         if log.deleted or log.generation != generation or segment not in log.segments:
             return
         if segment.path != path:  # compaction renamed the file meanwhile, so it may have seemed missing
             return
         log.unread.discard(segment)
-        self._note(log, segment, merged(segment.damage, result.damage), result.entries)
+        known = [part for part in segment.damage if part is not cleared]
+        self._note(
+            log, segment, merged(known, result.damage), result.entries if size == segment.size else None
+        )
         if not segment.timestamps_verified:
             await self._correct_timestamps(log, segment, size, result)
 
@@ -129,8 +164,9 @@ class Scrubber:
 
         def correct_file() -> None:
             saved = context.indexes.read(segment)
-            if saved is not None and saved.timestamps != scanned.timestamps:
-                replace_file(context.disk, segment.index_path, scanned.encode(size))
+            if saved is not None and saved[0].understates_timestamps(scanned):
+                index = scanned if saved[1] == size else scanned.coarse(saved[1])
+                replace_file(context.disk, segment.index_path, index.encode(min(size, saved[1])))
 
         async with context.files_lock:
             if log.deleted or log.generation != generation or segment not in log.segments:
@@ -142,7 +178,9 @@ class Scrubber:
         if log.generation != generation:
             return
         if segment.index is not None:
-            segment.index.raise_timestamps(scanned, result.newest[0])
+            scanned.extend_from(segment.index, size, result.newest[0])
+            segment.set_index(scanned)
+            context.indexes.keep(segment)
         before = segment.max_timestamp
         segment.note_scanned(*result.newest)
         log.segments_version += segment.max_timestamp != before
@@ -162,12 +200,11 @@ class Scrubber:
             if part not in segment.damage:
                 logger.error("%s: %s", log.partition, describe(segment.path, part))
         segment.damage = damage
-        if index is not None and segment is not log.active:
-            segment.index = index
-        else:
-            index = self._context.indexes.index_of(segment)
-        for part in damage:
-            index.insert(part.end, part.stop, segment.max_timestamp)
+        if index is None or segment is log.active:
+            index = segment.index
+        if index is not None:
+            segment.set_index(index)
+            self._context.indexes.keep(segment)
         segment.index_saved = False
         log.forget_cursors()
         log.segments_version += 1
@@ -177,6 +214,16 @@ class Scrubber:
         self._checkpointer.request()
 
 
+def _is_readable(disk: Disk, path: str, part: Damage) -> bool:
+    try:
+        file = OpenFile(disk, path)  # not the shared one, whose errors start another scan
+        for position in range(part.position, part.stop, WINDOW_BYTES):
+            file.read(min(WINDOW_BYTES, part.stop - position), position)
+    except OSError:
+        return False
+    return True
+
+
 def _scan_segment(
     files: OpenFiles, segment: Segment, size: int, next_offset: int, interval_bytes: int
 ) -> _ScanResult:
@@ -184,12 +231,12 @@ def _scan_segment(
     index, largest, largest_offset = SegmentIndex(interval_bytes), NO_TIMESTAMP, -1
     damage: list[Damage] = []
     try:
-        file = files.get(segment.path)
+        file = MaskedFile(files.get(segment.path))
     except FileNotFoundError:
         return _ScanResult((Damage(segment.base_offset, next_offset, 0, size),) if size else (), index)
     for item in scan_for_damage(file, size, base_offset=segment.base_offset, next_offset=next_offset):
         if isinstance(item, Damage):
-            damage.append(item)
+            damage.append(file.classify(item))
             index.insert(item.end, item.stop, largest)
         else:
             position, header = item

@@ -10,6 +10,9 @@ cdef class Segment:
     cdef public object directory
     cdef public segment_index.SegmentIndex index
     cdef public bint index_saved
+    cdef public long long indexed_bytes
+    cdef public bint is_active
+    cdef public object unverified
     cdef public long long max_timestamp
     cdef public long long max_timestamp_offset
     cdef public long long next_offset

@@ -19,6 +19,8 @@ class Segment:
         "directory",
         "index",
         "index_saved",
+        "indexed_bytes",
+        "is_active",
         "max_timestamp",
         "max_timestamp_offset",
         "next_offset",
@@ -27,6 +29,7 @@ class Segment:
         "size",
         "synced_bytes",
         "timestamps_verified",
+        "unverified",
         "written_ms",
     )
 
@@ -48,6 +51,11 @@ class Segment:
         """No earlier than the last write of a batch that `max_timestamp` does not cover; see `retention.last_write_ms`."""
         self.index = index
         self.index_saved = False
+        self.indexed_bytes = 0
+        """The part of an active segment that its index file covers. A recovery scans the rest."""
+        self.is_active = False
+        self.unverified = range(0)
+        """While the segment is in `Log.unread`: the offsets whose checksums no read has verified."""
         self.on_disk = False
         self.damage: tuple[Damage, ...] = ()
         """The known damaged ranges, in order."""
@@ -73,6 +81,12 @@ class Segment:
         if max_timestamp > self.max_timestamp:
             self.max_timestamp, self.max_timestamp_offset = max_timestamp, offset
         self.timestamps_verified = True
+
+    def set_index(self, index: SegmentIndex) -> None:
+        """Use `index`, with an entry after each damaged range so that no search crosses one."""
+        for damage in self.damage:
+            index.insert(damage.end, damage.stop, self.max_timestamp)
+        self.index = index
 
     def damage_at(self, offset: int) -> Damage | None:
         for damage in self.damage:

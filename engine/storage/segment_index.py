@@ -2,7 +2,7 @@
 
 There is at most one entry per `index_interval_bytes`. Entry i means that a batch with base offset
 `offsets[i]` starts at `positions[i]`, and that no earlier batch has a timestamp above `timestamps[i]`. All
-three columns are ascending.
+three columns are ascending. Any subset that includes the first entry is a valid index too; see `coarse`.
 
 File layout (in the `checked_file` envelope, magic RPIX): segment size u64, count u64, then the three columns,
 each `count` × i64 little-endian.
@@ -19,6 +19,10 @@ from engine.storage.errors import CorruptFile
 MAGIC = b"RPIX"
 VERSION = 1
 NO_TIMESTAMP = -1
+ENTRY_BYTES = 24
+COARSE_INTERVAL_BYTES = 512 * 1024
+COARSE_ENTRIES_MIN = 64
+"""A coarse index has an entry per `COARSE_INTERVAL_BYTES`, or about this many for a small segment."""
 
 _HEAD = struct.Struct("<QQ")
 _FIRST = 0
@@ -81,14 +85,49 @@ class SegmentIndex:
         entry = self.entry_for_timestamp(timestamp)
         return max(bisect_left(self.timestamps, self.timestamps[entry]) - 1, 0)
 
-    def raise_timestamps(self, scanned: "SegmentIndex", newest: int) -> None:
-        """Correct the time column from an index of the segment's first batches, whose largest timestamp is `newest`."""
+    def understates_timestamps(self, scanned: "SegmentIndex") -> bool:
+        """Return whether an entry lacks a timestamp that a scan of the same segment has found before it."""
         if self.timestamps == scanned.timestamps:
-            return
-        for entry, position in enumerate(self.positions):
-            at = bisect_left(scanned.positions, position)
-            before = scanned.timestamps[at] if at < len(scanned.positions) else newest
-            self.timestamps[entry] = max(self.timestamps[entry], before)
+            return False
+        for position, timestamp in zip(self.positions, self.timestamps, strict=True):
+            entry = scanned.entry_at_or_below(position)
+            if entry >= 0 and timestamp < scanned.timestamps[entry]:
+                return True
+        return False
+
+    def extend_from(self, other: "SegmentIndex", position: int, newest: int) -> None:
+        """Add the entries of `other` from `position` on. `newest` is the largest timestamp before that."""
+        for entry in range(bisect_left(other.positions, position), len(other.positions)):
+            self.add(other.offsets[entry], other.positions[entry], max(other.timestamps[entry], newest))
+
+    @property
+    def size_bytes(self) -> int:
+        return ENTRY_BYTES * len(self.positions)
+
+    @property
+    def is_dense(self) -> bool:
+        """Whether `coarse` would at least halve the index."""
+        count = len(self.positions)
+        return count > 2 * COARSE_ENTRIES_MIN and count > 2 * self.positions[-1] // COARSE_INTERVAL_BYTES
+
+    def copy(self) -> "SegmentIndex":
+        """Return a copy that another thread may encode."""
+        copy = SegmentIndex(self._interval_bytes)
+        copy.offsets, copy.positions, copy.timestamps = self.offsets[:], self.positions[:], self.timestamps[:]
+        return copy
+
+    def coarse(self, end: int) -> "SegmentIndex":
+        """Return a small index of the batches before position `end`. It includes the last of their entries."""
+        copy = SegmentIndex(self._interval_bytes)
+        interval = min(end // COARSE_ENTRIES_MIN, COARSE_INTERVAL_BYTES) or 1
+        last = bisect_left(self.positions, end) - 1
+        entry = 0
+        while entry <= last:
+            position = self.positions[entry]
+            copy.insert(self.offsets[entry], position, self.timestamps[entry])
+            following = bisect_left(self.positions, position - position % interval + interval)
+            entry = max(min(following, last), entry + 1)
+        return copy
 
     def entry_at_or_below(self, position: int) -> int:
         """The last entry that starts at or below `position`; -1 when none does."""
@@ -110,13 +149,19 @@ class SegmentIndex:
         """Decode an index file, which must be for a segment of exactly `segment_bytes`. Raises `CorruptFile`
         or `UnsupportedVersion`.
         """
+        index, size = cls.decode_prefix(data, interval_bytes, name)
+        if size != segment_bytes:
+            raise CorruptFile(f"{name}: made for a segment of {size} bytes, which now has {segment_bytes}")
+        return index
+
+    @classmethod
+    def decode_prefix(cls, data: bytes, interval_bytes: int, name: str) -> "tuple[SegmentIndex, int]":
+        """Like `decode`, for a segment that may have grown since. Also return the size that the index covers."""
         payload = unseal(MAGIC, VERSION, data, name)
         if len(payload) < _HEAD.size:
             raise CorruptFile(f"{name}: no header")
         size, count = _HEAD.unpack_from(payload)
-        if size != segment_bytes:
-            raise CorruptFile(f"{name}: made for a segment of {size} bytes, which now has {segment_bytes}")
-        if len(payload) != _HEAD.size + 24 * count:
+        if len(payload) != _HEAD.size + ENTRY_BYTES * count:
             raise CorruptFile(f"{name}: {count} entries do not fit")
         index = cls(interval_bytes)
         for number, column in enumerate((index.offsets, index.positions, index.timestamps)):
@@ -126,7 +171,7 @@ class SegmentIndex:
                 column.byteswap()
         if count:
             index._entry_at = index.positions[-1] + interval_bytes
-        return index
+        return index, size
 
 
 def _little_endian(column: "array[int]") -> bytes:

@@ -3,6 +3,7 @@
 Call `begin`, then `copy` and `add` in offset order, then `finish` to replace the old file.
 """
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.storage.log import Log
@@ -58,9 +59,13 @@ class SegmentRewrite:
         """Copy bytes [position, stop) of the old file. Raises `OSError`."""
         while position < stop:
             length = min(_COPY_BYTES, stop - position)
-            old = self._context.files.get(self.segment.path)
-            await self.add(await self._context.background.run(lambda: old.read(length, position)))  # noqa: B023  # awaited in the same turn
+            await self.add(
+                await self._context.files.readers.run(self, partial(self._read_old, length, position))
+            )
             position += length
+
+    def _read_old(self, length: int, position: int) -> bytes:
+        return self._context.files.get(self.segment.path).read(length, position)
 
     async def add(self, data: bytes | memoryview) -> None:
         """Append whole batches from another replica. Raises `OSError`.

@@ -1,4 +1,4 @@
-"""Background writing of producer snapshots, which are taken whenever a segment is sealed.
+"""Background writing of producer snapshots, which are taken when a segment is sealed and at some checkpoints.
 
 Only each log's newest snapshot is queued, so older ones are skipped with tiny segments or an overloaded disk.
 """
@@ -9,7 +9,7 @@ from functools import partial
 from engine.base.os_conditions import report_cause
 from engine.storage.background import Background
 from engine.storage.disk import Disk
-from engine.storage.snapshots import Snapshot, write_snapshot
+from engine.storage.snapshots import Snapshot, read_newest, write_snapshot
 
 logger = logging.getLogger(__name__)
 
@@ -45,8 +45,17 @@ class SnapshotWriter:
             self._is_writing = False
 
     def forget(self, directory: str) -> None:
-        """Drop the queued snapshot of a deleted or truncated log."""
+        """Drop the queued snapshot of a deleted log."""
         self._waiting.pop(directory, None)
+
+    def forget_above(self, directory: str, end_offset: int) -> None:
+        """Drop the queued snapshot of a log that now ends before it."""
+        if directory in self._waiting and self._waiting[directory][0].offset > end_offset:
+            self.forget(directory)
+
+    async def newest(self, directory: str, end_offset: int) -> Snapshot | None:
+        """Return the newest saved snapshot; see `read_newest`."""
+        return await self._background.run(partial(read_newest, self._disk, directory, end_offset))
 
     def forget_all(self) -> None:
         """Drop all queued snapshots. `Storage.close` writes the final ones itself."""

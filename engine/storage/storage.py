@@ -53,7 +53,7 @@ from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.set_aside import SetAside
 from engine.storage.snapshot_writer import SnapshotWriter
-from engine.storage.snapshots import Snapshot, install_snapshot, stage_snapshot, write_snapshot
+from engine.storage.snapshots import Snapshot, drop_above, install_snapshot, stage_snapshot, write_snapshot
 from engine.storage.space import Space
 from engine.storage.truncation import Truncator
 from engine.storage.wal import Wal
@@ -87,6 +87,7 @@ class Storage:
         disk: Disk,
         lock: DirectoryLock,
         files: OpenFiles,
+        indexes: IndexCache,
         background: Background,
         recovered: Recovered,
         flusher: type[Flusher],
@@ -102,7 +103,7 @@ class Storage:
             loop=loop,
             disk=disk,
             files=files,
-            indexes=IndexCache(disk, files, config.index_interval_bytes),
+            indexes=indexes,
             flusher=self.flusher,
             background=background,
             flushed_lsn=self.wal.lsn,
@@ -112,6 +113,7 @@ class Storage:
         self._failed: dict[Log, None] = {}
         """The logs whose `failed` is set."""
         self._take_changed = self.changes.subscribe()
+        self._take_grown = self.changes.subscribe()
         self._unsynced: dict[Log, None] = {}
         """Logs that may have records after their recovery point."""
         self.space = Space(self.context)
@@ -126,6 +128,7 @@ class Storage:
         """Logs that lost durable records."""
         self.truncator = Truncator(self.context, self.checkpointer, self._failed)
         self.scrubber = Scrubber(self.context, self.logs, self.checkpointer)
+        files.readers.on_unreadable = partial(loop.call_soon_threadsafe, self.scrubber.check_file)
         self.set_aside = SetAside(self.context, self.move_log)
         """Logs that were moved out of the way because no partition claims them."""
         self.watch = FileWatch(
@@ -226,13 +229,16 @@ class Storage:
         disk.make_directory(f"{path}/{layout.TRASH_DIRECTORY}")
         lock = DirectoryLock(disk, path)
         files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
+        indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
         background = Background(loop)
         try:
             recovery = Recovery(
-                disk, path, SegmentScanner(files, config.index_interval_bytes, stamp_ms(clock))
+                disk, path, SegmentScanner(files, indexes, config.index_interval_bytes, stamp_ms(clock))
             )
             recovered = await background.run(recovery.recover)
-            storage = cls(path, config, clock, loop, disk, lock, files, background, recovered, flusher)
+            storage = cls(
+                path, config, clock, loop, disk, lock, files, indexes, background, recovered, flusher
+            )
             for plan, snapshot in recovered.logs:
                 log_config = topic_config(plan.state.partition) if topic_config else TopicConfig()
                 storage._register_recovered(plan, snapshot, log_config)
@@ -335,6 +341,7 @@ class Storage:
         await asyncio.sleep(0)
         self.key_value.abandon(StorageFailed("the storage is closed"))
         self.context.background.stop(wait=stopped)
+        self.context.files.readers.stop(wait=stopped)
         self.context.files.clear()
         self.wal.close()
         self._lock.release()
@@ -348,14 +355,16 @@ class Storage:
         for log in self.logs.values():
             has_snapshot = log.snapshot is not None and log.snapshot.offset == log.end_offset
             if log.take_snapshot is not None and not has_snapshot:
-                saves.append((log.directory, Snapshot(log.end_offset, log.take_snapshot())))
+                saves.append(
+                    (log.directory, Snapshot(log.end_offset, log.take_snapshot()), log.settled_offset)
+                )
         try:
             # The file system merges concurrent syncs into one journal commit.
             with ThreadPoolExecutor(_SYNC_THREADS, "storage-close") as pool:
                 self.checkpointer.parallel = pool
                 await self.checkpointer.run()
                 indexes = [
-                    (segment.index_path, segment.index.encode(segment.size))
+                    (segment.index_path, segment.index.coarse(segment.size).encode(segment.size))
                     for log in self.logs.values()
                     for segment in log.segments
                     if segment.size >= SAVED_SEGMENT_BYTES_MIN
@@ -369,9 +378,9 @@ class Storage:
         return True
 
     def _save_all(
-        self, pool: Executor, saves: list[tuple[str, Snapshot]], indexes: list[tuple[str, bytes]]
+        self, pool: Executor, saves: list[tuple[str, Snapshot, int]], indexes: list[tuple[str, bytes]]
     ) -> None:
-        work = [partial(write_snapshot, self.disk, directory, snapshot) for directory, snapshot in saves]
+        work = [partial(write_snapshot, self.disk, *save) for save in saves]
         work += [partial(replace_file, self.disk, path, data) for path, data in indexes]
         for done in [pool.submit(job) for job in work]:
             done.result()
@@ -382,8 +391,8 @@ class Storage:
         return self.context.background.run(work)
 
     def read_in_background(self, work: Callable[[], T]) -> Awaitable[T]:
-        """Run `work`, which only reads files, on the reading thread: it does not wait for syncs."""
-        return self.context.background.read(work)
+        """Run `work`, which only reads files, on a reader thread: it does not wait for syncs."""
+        return self.context.files.readers.run(self, work)
 
     def spawn(self, work: Callable[[], Awaitable[None]]) -> None:
         """Start `work()` as a task of its own; close waits for it."""
@@ -631,6 +640,9 @@ class Storage:
     def _poll(self) -> None:
         self.space.poll()
         self._report_failures()
+        for log in self._take_grown():
+            if not log.deleted:
+                self.context.indexes.keep(log.active)
         if self.checkpointer.number >= self._removed_until:
             self._removed_ids.clear()
         clock = self.context.clock
@@ -760,6 +772,7 @@ class Storage:
     async def _resume(self, log: Log) -> None:
         """Truncate the failed writes from the files, then accept appends again."""
         await self.truncator.truncate_files(log)
+        await self.in_background(partial(drop_above, self.disk, log.directory, log.end_offset))
         log.suspended = None
 
     def set_table_offsets(self, offsets: Mapping[int, int]) -> None:

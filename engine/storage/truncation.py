@@ -6,12 +6,13 @@ but never a hole. Loop thread only; file operations run on the flusher or the ba
 
 import asyncio
 import errno
+from contextlib import suppress
 
 from engine.base.errors import invariant
 from engine.storage import layout, log_end
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
-from engine.storage.errors import OffsetOutOfRange, StorageFailed, StorageFull
+from engine.storage.errors import OffsetOutOfRange, StorageError, StorageFailed, StorageFull
 from engine.storage.log import Log
 from engine.storage.snapshots import drop_above
 
@@ -29,6 +30,9 @@ class Truncator:
 
     async def trim_prefix(self, log: Log, offset: int) -> None:
         """Implement `Log.trim_prefix`: checkpoint the new start offset, then remove the files below it."""
+        if offset > log.local_start_offset and log.on_start_moved is not None:
+            with suppress(OSError, StorageError):  # the callback locates this batch, and reports a failure
+                await log.load(log, offset, 1, log.durable_offset)
         if offset > log.end_offset:
             raise OffsetOutOfRange(offset, log.start_offset, log.end_offset)
         if offset <= log.start_offset:
@@ -97,7 +101,7 @@ class Truncator:
                 await self._checkpoint_before(log)
                 if log.failed is not None:
                     raise type(log.failed)(*log.failed.args)
-                log_end.cut(log, offset)
+                await self._context.files.readers.when_cached(log, lambda: log_end.cut(log, offset))
                 log.floor_lsn = self._context.flushed_lsn
                 await self._checkpointer.run()
                 await self.truncate_files(log)

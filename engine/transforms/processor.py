@@ -24,6 +24,7 @@ from engine.partition.batch_worker import BatchWorker
 from engine.partition.delayed_fetch import DelayedFetch
 from engine.partition.manager import PartitionManager, archived_upto
 from engine.partition.partition import READ_COMMITTED, Partition
+from engine.partition.record_reads import load_records
 from engine.rpc.messages import TransformStatus
 from engine.transforms.budget import Budget
 from engine.transforms.code import Problem, TransformError, record_location
@@ -410,7 +411,9 @@ class Processor:
             if archived is not None:
                 data = await self._context.worker.run(self, lambda _: archived.committed())
                 return data, archived.batches.next_offset
-        fetched = self.partition.read(position, bytes_max, READ_COMMITTED)
+        fetched = await load_records(
+            self._transform.name, self.partition, position, bytes_max, READ_COMMITTED
+        )
         if fetched is None:
             return b"", position
         aborted = AbortedTransactions(self.partition.aborted_transactions(position, fetched.next_offset))

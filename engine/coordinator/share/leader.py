@@ -38,6 +38,7 @@ from engine.partition.delayed_fetch import DelayedFetch, FetchPurgatory
 from engine.partition.errors import PartitionError
 from engine.partition.manager import PartitionManager, archived_upto
 from engine.partition.partition import READ_COMMITTED, Partition
+from engine.partition.record_reads import load_records
 from engine.partition.timestamps import EARLIEST, LATEST
 from engine.wire.aborted import AbortedTransactions
 from engine.wire.batch_header import parse_header
@@ -414,7 +415,7 @@ class ShareLeader:
                 return _ReadResult(data, archived.batches.next_offset, AbortedTransactions(aborted))
             if archived is not None:
                 offset = local_start
-        read = partition.read(offset, bytes_max, isolation)
+        read = await load_records(self, partition, offset, bytes_max, isolation)
         if read is None:
             return _ReadResult(b"", offset, AbortedTransactions(()))
         transactions = (

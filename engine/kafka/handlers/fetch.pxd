@@ -20,6 +20,9 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef bint _is_timed_out
     cdef bint _must_respond_now
     cdef int _isolation
+    cdef dict _loading
+    cdef object _loads
+    cdef int _disk_waits
     cdef list _session_responses
     cdef int _min_bytes
     cdef list _partitions
@@ -33,8 +36,16 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef dict _topics
     cdef public kafka_call.Call call
 
-    @cython.locals(number="Py_ssize_t")
     cdef start(self)
+
+    cdef bint _needs_disk(self) except -1
+
+    @cython.locals(number="Py_ssize_t")
+    cdef _park(self, int wait_ms)
+
+    cdef _stop_waiting(self)
+
+    cdef _read_again(self)
 
     @cython.locals(responses="list", requested="list", entry=wire_fetch.FetchPartition)
     cdef _read(self)

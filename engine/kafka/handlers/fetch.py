@@ -3,7 +3,8 @@
 Versions 4-18. KIP-74 (the first batch whole), KIP-227 (sessions), KIP-320 (leader epochs), KIP-392 (a consumer that
 names its rack is sent to a replica there, and served by a follower), KIP-516 (topic ids, 13), KIP-595 (diverging epoch).
 
-Records that only object storage has are read while the request waits, and never on the loop; data that is here does not wait for them.
+Records that only the disk or object storage has are read while the request waits, and never on the loop. Records in the page
+cache do not wait for them.
 
 Empty batches are never sent. If only they remain, the consumer gets a marker that advances it (`engine.wire.empty_batches`).
 
@@ -29,13 +30,15 @@ from engine.partition.errors import PartitionError
 from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED
 from engine.partition.read_replica_log import ReadReplicaLog
-from engine.partition.record_reads import read_without_empty
+from engine.partition.record_reads import UNCACHED_BYTES_MAX, read_without_empty
 from engine.security.acls import Operation, Resource
+from engine.storage.readers import NotCached
 from engine.wire.api_keys import ApiKey
 from engine.wire.empty_batches import gap_marker
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
+    import asyncio
     from collections.abc import Sequence
 
     from engine.kafka.call import Call
@@ -44,6 +47,9 @@ if TYPE_CHECKING:
 
 VERSIONS = (4, 18)
 WAIT_MS_MAX = 300_000
+DISK_WAIT_MS = 2_000
+DISK_WAITS_MAX = 3
+"""How long and how often an empty fetch waits for the disk. `max_wait_ms` bounds only the wait for new records."""
 LEADER_HINTS_FROM = 16
 """First version whose response can contain the addresses of new leaders."""
 COPIED_BYTES_MAX = 32 * 1024
@@ -63,9 +69,12 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_bytes_max",
         "_caught_up",
         "_context",
+        "_disk_waits",
         "_follower_fetching",
         "_is_timed_out",
         "_isolation",
+        "_loading",
+        "_loads",
         "_min_bytes",
         "_must_respond_now",
         "_partitions",
@@ -123,6 +132,10 @@ class _Fetch(delayed_fetch.DelayedFetch):
         """The readable bytes of each partition; tracked only if `min_bytes` is above 1."""
         self._archived: list[partition_module.Partition] | None = None
         """Partitions being read from object storage, or None if there are none."""
+        self._loads = call.services.partitions.loads
+        self._loading: dict[partition_module.Partition, asyncio.Future[None]] | None = None
+        """Partitions being read from the disk, or None if there are none."""
+        self._disk_waits = 0
 
     def start(self) -> None:
         """Respond immediately if there is enough data or an error; otherwise wait in the purgatory."""
@@ -131,7 +144,9 @@ class _Fetch(delayed_fetch.DelayedFetch):
             return
         self._read()
         session = self._session
-        if (
+        if self._needs_disk():
+            self._park(max(self._request.max_wait_ms, DISK_WAIT_MS))
+        elif (
             self._read_bytes >= self._min_bytes
             or self._request.max_wait_ms <= 0
             or self._must_respond_now
@@ -140,7 +155,15 @@ class _Fetch(delayed_fetch.DelayedFetch):
             or (self._archived is not None and self._read_bytes)
         ):
             self._send_response()
-            return
+        else:
+            self._park(self._request.max_wait_ms)
+
+    def _needs_disk(self) -> bool:
+        """Return whether the last read has nothing to send only because its records are still being loaded."""
+        return self._loading is not None and not self._read_bytes and not self._must_respond_now
+
+    def _park(self, wait_ms: int) -> None:
+        services, session = self.call.services, self._session
         self._waiting_for = {}
         for number in range(len(self._partitions)):
             self._waiting_for[self._partitions[number]] = self._requested[number]
@@ -148,12 +171,28 @@ class _Fetch(delayed_fetch.DelayedFetch):
             self._waiting_for.pop(
                 partition, None
             )  # local appends must not wake a request for archived records
-        if services.purgatory.park(self, self._waiting_for, min(self._request.max_wait_ms, WAIT_MS_MAX)):
+        if self._loading is not None:
+            self._disk_waits += 1
+            for partition in self._loading:
+                self._waiting_for.pop(partition, None)
+            for load in set(self._loading.values()):
+                load.add_done_callback(self._loaded)
+        if services.purgatory.park(self, self._waiting_for, min(wait_ms, WAIT_MS_MAX)):
             self.call.connection.on_lost[self] = self._abandon
             if session is not None:
                 session.waiting[self] = self._also_wait_for
         else:
             self._send_response()
+
+    def _loaded(self, _load: "asyncio.Future[None]") -> None:
+        self.wake()
+
+    def _stop_waiting(self) -> None:
+        if self._session is not None:
+            self._session.waiting.pop(self, None)
+        if self._loading is not None:
+            for load in set(self._loading.values()):
+                load.remove_done_callback(self._loaded)
 
     def _also_wait_for(self, partition: partition_module.Partition, entry: wire_fetch.FetchPartition) -> None:
         """Add a previously idle session partition, which has changed, to the waiting request."""
@@ -173,7 +212,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
             return offset < partition.readable_upto(self._isolation)
         try:
             read = partition.read(offset, max(entry.max_bytes, 1), self._isolation)
-        except PartitionError:
+        except (PartitionError, NotCached):
             return True
         self._available_bytes[partition] = 0 if read is None else read.bytes
         return sum(self._available_bytes.values()) >= self._min_bytes
@@ -182,18 +221,23 @@ class _Fetch(delayed_fetch.DelayedFetch):
         """Respond with the data available now."""
         connection = self.call.connection
         connection.on_lost.pop(self, None)
-        if self._session is not None:
-            self._session.waiting.pop(self, None)
+        self._stop_waiting()
         throttle = self.call.services.throttle
         if throttle is None:
-            self._read()
-            self._send_response()
+            self._read_again()
             return
         connection.begin_work(throttle, self.call, self.call.services.clock.monotonic())
         if not self._is_throttled():
-            self._read()
-            self._send_response()
+            self._read_again()
         connection.end_work()
+
+    def _read_again(self) -> None:
+        self._read()
+        if self._needs_disk() and not self._is_timed_out and self._disk_waits < DISK_WAITS_MAX:
+            self.woken = False
+            self._park(DISK_WAIT_MS)
+        else:
+            self._send_response()
 
     def _is_throttled(self) -> bool:
         """Send an empty, throttled response and return True if the client's fetch quota is exhausted
@@ -226,8 +270,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
 
     def _abandon(self) -> None:
         self.call.services.purgatory.cancel(self)
-        if self._session is not None:
-            self._session.waiting.pop(self, None)
+        self._stop_waiting()
 
     def _read(self) -> None:
         """Read all requested partitions, or the active ones of a session."""
@@ -235,6 +278,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._requested = []
         self._read_bytes = 0
         self._must_respond_now = False
+        self._loading = None
         if self._session is not None:
             self._read_session(self._session)
             return
@@ -381,6 +425,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
             read = partition.read(offset, max(limit, 1), self._isolation)
             if read is not None and read.has_empty:
                 read = read_without_empty(partition, offset, limit, self._isolation)
+        except NotCached:
+            return self._read_uncached(partition, entry, result, limit, offset)
         except PartitionError as error:
             if (
                 error.code is ErrorCode.OFFSET_OUT_OF_RANGE
@@ -410,6 +456,31 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 ]
             self._count_fetched(partition, size)
             partition.counters.fetched_records += next_offset - offset
+            if self._loads.loaded and next_offset < partition.log.recovery_offset:
+                self._loads.read_ahead(
+                    self.call.connection, partition, offset, next_offset, max(limit, 1), self._isolation
+                )
+        return result
+
+    def _read_uncached(
+        self,
+        partition: partition_module.Partition,
+        entry: wire_fetch.FetchPartition,
+        result: wire_fetch.FetchedPartition,
+        limit: int,
+        offset: int,
+    ) -> wire_fetch.FetchedPartition:
+        """Return the cached start of a large read, or an empty response while the records are loaded."""
+        if limit > UNCACHED_BYTES_MAX:
+            return self._read_records(partition, entry, result, UNCACHED_BYTES_MAX, offset)
+        error = self._loads.take_error(partition, offset)
+        if error is not None:
+            return _failed(partition, entry, error)
+        if self._loading is None:
+            self._loading = {}
+        self._loading[partition] = self._loads.start(
+            self.call.connection, partition, offset, max(limit, 1), self._isolation
+        )
         return result
 
     def _count_fetched(self, partition: partition_module.Partition, size: int) -> None:

@@ -210,7 +210,13 @@ class Recovery:
             self._report.bytes_truncated += log.sizes[segment.base_offset] - segment.size
         for base in planned.remove:
             self._report.bytes_truncated += self._remove_segment(log, base)
-        self._report.bytes_scanned += sum(each.size for each in planned.segments if each.index is not None)
+        self._report.bytes_scanned += sum(
+            each.size - each.indexed_bytes for each in planned.segments if each.index is not None
+        )
+        for segment in planned.truncate:
+            segment.indexed_bytes = 0
+        if planned.segments:
+            self._scanner.indexes.open_active(planned.segments[-1])
         self._report.warnings += planned.warnings
         return read_newest(self._disk, log.directory, planned.end_offset)
 

@@ -8,8 +8,9 @@ from engine.storage import layout
 from engine.storage.checkpoint import LogState, SegmentState
 from engine.storage.damage import Damage, merged, next_intact
 from engine.storage.disk import Disk
+from engine.storage.index_cache import IndexCache
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.scan import OFFSET_MAX, scan_headers
+from engine.storage.scan import OFFSET_MAX, largest_timestamp, scan_headers
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.wal_frame import FILE_HEADER_BYTES, FileHeader, Frame, decode_file_header, iter_frames
@@ -52,11 +53,14 @@ def scan_directories(disk: Disk, directory: str) -> tuple[list[LogFiles], list[s
 
 
 def _list_files(disk: Disk, log: LogFiles) -> LogFiles:
+    indexes = {}
     for name, is_directory, size in disk.list_directory(log.directory):
         if is_directory:
             continue
         if (base := layout.parse_numbered(name, "log")) is not None:
             log.sizes[base] = size
+        elif (base := layout.parse_numbered(name, "index")) is not None:
+            indexes[base] = name
         elif offset := layout.parse_numbered(name, "compacted"):
             log.compacted_below = max(log.compacted_below, offset)
         elif offsets := layout.parse_ranged(name, "swap"):
@@ -65,6 +69,8 @@ def _list_files(disk: Disk, log: LogFiles) -> LogFiles:
             log.swapped.append(offsets)
         elif name.endswith(".new") or layout.parse_ranged(name, "cleaned"):
             log.leftovers.append(name)
+    # A later segment with the same base offset must not inherit such an index.
+    log.leftovers += [name for base, name in indexes.items() if base not in log.sizes]
     return log
 
 
@@ -112,6 +118,7 @@ class SegmentScanner:
     """Builds the metadata of segments. A missing file counts as empty."""
 
     files: OpenFiles
+    indexes: IndexCache
     index_interval_bytes: int
     now_ms: int
 
@@ -131,8 +138,7 @@ class SegmentScanner:
             segment.next_offset = max(segment.next_offset, recorded.next_offset)
         if recorded and recorded.damage and segment.index is not None:
             segment.damage = merged(recorded.damage, segment.damage)
-            for damage in segment.damage:
-                segment.index.insert(damage.end, damage.stop, segment.max_timestamp)
+            segment.set_index(segment.index)
             segment.next_offset = max(segment.next_offset, segment.damage[-1].end)
         return scan
 
@@ -157,6 +163,8 @@ class SegmentScanner:
         synced_size, synced_end = (recorded.size, recorded.next_offset) if recorded else (0, 0)
         scan = SegmentScan(segment, size)
         file = self.files.get(segment.path) if size else None
+        if file and recorded and not recorded.damage and 0 < verify_from <= size:
+            index = self._skip_indexed(file, segment, verify_from) or index
         while True:
             batches = scan_headers(file, segment.size, size, segment.next_offset, verify_from) if file else ()
             for _, batch in batches:
@@ -173,6 +181,7 @@ class SegmentScanner:
             position, offset = segment.size, segment.next_offset
             if position >= synced_size or offset >= synced_end:
                 segment.next_offset = max(offset, dict(log.swapped).get(base, 0))
+                self.indexes.keep(segment)
                 return scan
             if file and (intact := next_intact(file, position, size, offset, OFFSET_MAX)):
                 segment.size, segment.next_offset = intact[0], intact[1].base_offset
@@ -180,6 +189,24 @@ class SegmentScanner:
             else:
                 segment.size, segment.next_offset = size, synced_end
             segment.damage += (Damage(offset, segment.next_offset, position, segment.size),)
+
+    def _skip_indexed(self, file: OpenFile, segment: Segment, synced_size: int) -> SegmentIndex | None:
+        """Advance an empty `segment` to the last synced entry of its index file, if that matches the segment's file."""
+        saved = self.indexes.read(segment)
+        if saved is None or (entry := saved[0].entry_at_or_below(synced_size - 1)) <= 0:
+            return None
+        index = saved[0]
+        position, offset = index.positions[entry], index.offsets[entry]
+        found = next(scan_headers(file, position, synced_size, offset, 0), None)
+        newest = largest_timestamp(file, index, position)
+        if found is None or found[1].base_offset != offset or newest[0] != index.timestamps[entry]:
+            return None
+        index.cut(position)
+        segment.index, segment.next_offset = index, offset
+        segment.size = segment.indexed_bytes = position
+        segment.max_timestamp, segment.max_timestamp_offset = newest
+        segment.timestamps_verified = False
+        return index
 
 
 def _from_checkpoint(directory: str, recorded: SegmentState, now_ms: int) -> Segment:

@@ -176,7 +176,7 @@ class CloudTopics:
         else:
             return None
         while offset < end:
-            read = log.read(offset, READ_BYTES, end)
+            read = await log.load(self, offset, READ_BYTES, end)
             if not read.bytes:
                 break
             oldest = min(oldest, await asyncio.to_thread(_oldest_in, read))

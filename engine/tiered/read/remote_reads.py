@@ -297,7 +297,7 @@ class ArchivedReads:
         offset = max(offset, log.local_start_offset)
         while offset < upto:
             try:
-                read = log.read(offset, SIZE_SCAN_BYTES, upto)
+                read = await log.load(self, offset, SIZE_SCAN_BYTES, upto)
             except StorageError as error:
                 raise StoreError(str(error)) from error
             if not read.bytes:
@@ -364,7 +364,7 @@ class ArchivedReads:
         if self._shared is None:
             raise StoreError("object storage is disabled")
         try:
-            read = partition.log.read(offset, PLACEHOLDER_SCAN_BYTES, partition.high_watermark)
+            read = await partition.log.load(self, offset, PLACEHOLDER_SCAN_BYTES, partition.high_watermark)
         except StorageError as error:
             raise StoreError(str(error)) from error
         batches = await self._shared.read(read, offset, min(bytes_max, PLACEHOLDER_READ_BYTES_MAX))

@@ -47,7 +47,9 @@ async def local_sizes(log: Log, segments: Sequence[Segment]) -> list[int]:
     for segment in segments:
         size = segment.size_bytes
         if segment.base_offset >= log.local_start_offset:
-            size = sum(read.bytes for _, read in local_reads(log, segment.base_offset, segment.next_offset))
-            await asyncio.sleep(0)  # each may read a little from the disk
+            size = sum(
+                read.bytes for _, read in await local_reads(log, segment.base_offset, segment.next_offset)
+            )
+            await asyncio.sleep(0)
         sizes.append(size)
     return sizes

@@ -98,7 +98,7 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
     first = max(start, log.local_start_offset)
     parts, written_ms, next_offset, first_offset = [], 0, first, -1
     held = []  # keep the files open so that their inodes are not reused
-    for local, read in local_reads(log, first, end):
+    for local, read in await local_reads(log, first, end):
         next_offset = read.next_offset
         for part in read.slices:
             if isinstance(part, bytes):
@@ -140,13 +140,19 @@ def interval_max_s(led: LeaderPartition) -> float:
     return METADATA_INTERVAL_S if led.log.partition.topic in METADATA_TOPICS else float("inf")
 
 
-def local_reads(log: Log, start: int, end: int) -> Iterator[tuple[LocalFile, LogRead]]:
-    """Read [start, end) file by file, stopping at corruption."""
+async def local_reads(log: Log, start: int, end: int) -> list[tuple[LocalFile, LogRead]]:
+    """Locate [start, end) file by file, stopping at corruption."""
+    return await log.context.files.readers.when_cached(
+        "uploads", lambda: list(_cached_reads(log, start, end))
+    )
+
+
+def _cached_reads(log: Log, start: int, end: int) -> Iterator[tuple[LocalFile, LogRead]]:
     for local in log.segments[max(bisect_right(log.bases, start) - 1, 0) :]:
         if local.base_offset >= end:
             return
         upto = min(end, local.next_offset)
-        read = log.read(max(start, local.base_offset), local.size, upto)
+        read = log.read_cached(max(start, local.base_offset), local.size, upto)
         yield local, read
         if read.next_offset < upto:
             return

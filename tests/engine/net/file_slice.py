@@ -1,9 +1,14 @@
-"""File range that stands in for a log segment slice in responses."""
+"""Slices of temporary files, as a log returns them for a response."""
+
+import os
+
+from engine.storage.disk import HostDisk
+from engine.storage.open_files import OpenFile
+from engine.storage.read_plan import FileSlice
+from engine.storage.readers import Readers
 
 
-class Slice:
+class Slice(FileSlice):
     def __init__(self, file, position, length):
-        self.file, self.position, self.length = file, position, length
-
-    def fileno(self):
-        return self.file.fileno()
+        opened = OpenFile(HostDisk(), str(file.name), readers=Readers(), fd=os.dup(file.fileno()))
+        super().__init__(opened, position, length)

@@ -354,7 +354,9 @@ def test_record_log_applies_committed_records_on_every_replica(with_cluster):
         assert await logs[leader.node_id].append([(b"c", None)]) == 2
         await until(lambda: all(len(records) == 3 for records in applied.values()))
         assert len({tuple(records) for records in applied.values()}) == 1
-        assert [record[:3] for record in logs[others[0].node_id].replay()] == applied[leader.node_id]
+        assert [
+            record[:3] async for batch in logs[others[0].node_id].replay() for record in batch
+        ] == applied[leader.node_id]
         with pytest.raises(AppendRefused):
             await logs[others[0].node_id].append([(b"x", b"y")])
         cluster.cut_off(others[0])

@@ -149,9 +149,9 @@ def test_concurrent_appends_share_a_batch_and_replay_in_order(with_local_broker)
             (3, b"c", b"3", now),
             (4, b"d", b"4", now),
         ]
-        assert list(log.replay()) == replayed
+        assert [record async for batch in log.replay() for record in batch] == replayed
         await log.trim_prefix(2)
-        assert list(log.replay()) == replayed[2:]
+        assert [record async for batch in log.replay() for record in batch] == replayed[2:]
 
     with_local_broker(scenario)
 
@@ -163,7 +163,10 @@ def test_replay_passes_over_a_batch_whose_records_do_not_decode(with_local_broke
         await log.append([(b"a", b"1")])
         partition.append_internal(bytearray(malformed_batches(0)["a record too many"]))
         await log.append([(b"b", b"2")])
-        assert [record[:3] for record in log.replay()] == [(0, b"a", b"1"), (5, b"b", b"2")]
+        assert [record[:3] async for batch in log.replay() for record in batch] == [
+            (0, b"a", b"1"),
+            (5, b"b", b"2"),
+        ]
 
     with_local_broker(scenario)
     assert "skipping offsets 1-4" in caplog.text

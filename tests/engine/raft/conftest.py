@@ -56,6 +56,9 @@ class Owner:
     def group_data_lost(self, end_offset):
         self.group_truncated(end_offset)
 
+    async def group_refresh(self):
+        pass
+
     def group_truncated(self, end_offset):
         assert end_offset >= self.high_watermark
         self.events.append(("cut", end_offset))

@@ -56,6 +56,7 @@ class SimulatedDisk:
         self.random = random.Random(seed)
         self.steps_left = steps_left
         self.off = False
+        self.is_cold = False  # whether nothing is reported as cached
         self.jitter = 0.02  # fraction of operations that stall, to vary thread interleavings
         self.fail_next = {}  # operation -> errno
         self.space = 1 << 40
@@ -185,6 +186,15 @@ class SimulatedDisk:
 
     def read(self, handle, length, position):
         return bytes(self.handles[handle].data[position : position + length])
+
+    def open_cached(self, path):
+        return None if self.is_cold or path not in self.tree else self.open(path)
+
+    def read_cached(self, handle, length, position):
+        return None
+
+    def is_cached(self, handle, length, position):
+        return not self.is_cold
 
     def write(self, handle, buffers, position):
         self.wait_at_gate("write", self.handles[handle].path)

@@ -12,7 +12,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.compaction_plan import group_segments
 from engine.storage.errors import OffsetOutOfRange
-from engine.storage.lookup import find_max_timestamp, find_timestamp, search_now
+from engine.storage.lookup import find_max_timestamp, find_timestamp
 from engine.storage.retention import RetentionSegment, expired_count
 from engine.wire.batch_header import TRANSACTIONAL, parse_header, stamp
 from engine.wire.records import build_batch, build_control_batch
@@ -424,7 +424,7 @@ async def test_malformed_batches_are_kept_and_skipped(tmp_path, codec):
     batches = list(log.batches(0, log.end_offset))
     assert len(batches) < len(malformed) + 6
     assert {bytes(batch[21:]) for _, batch in batches} >= {batch[21:] for batch in malformed}
-    last = search_now(find_max_timestamp(log, log.end_offset))
+    last = await find_max_timestamp(log, log.end_offset)
     assert last.offset < log.end_offset
-    assert search_now(find_timestamp(log, 0, log.end_offset)) is not None
+    assert (await find_timestamp(log, 0, log.end_offset)) is not None
     await storage.close()

@@ -14,7 +14,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.config import StorageConfig
 from engine.storage.errors import OffsetOutOfRange
-from engine.storage.lookup import find_max_timestamp, find_timestamp, search_now
+from engine.storage.lookup import find_max_timestamp, find_timestamp
 from engine.storage.storage import Storage
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch
@@ -271,12 +271,12 @@ def run_machine(disk_class):
             if live:
                 timestamp = live[number % len(live)][1] + shift
                 expected = next((record for record in live if record[1] >= timestamp), None)
-                assert search_now(find_timestamp(self.log, timestamp, self.end)) == expected
+                assert self.wait(find_timestamp(self.log, timestamp, self.end)) == expected
             else:
-                assert search_now(find_timestamp(self.log, 0, self.end)) is None
+                assert self.wait(find_timestamp(self.log, 0, self.end)) is None
             if all(batch.base >= self.start or batch.next <= self.start for batch in self.batches):
                 largest = max(live, key=lambda record: record[1], default=None)
-                assert search_now(find_max_timestamp(self.log, self.end)) == largest
+                assert self.wait(find_max_timestamp(self.log, self.end)) == largest
 
         @rule()
         def look_up_epochs(self):

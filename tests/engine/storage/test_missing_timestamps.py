@@ -6,7 +6,7 @@ import engine.storage.log
 from engine.base.clock import ManualClock
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
-from engine.storage.lookup import find_max_timestamp, find_timestamp, recover_timestamps, search_now
+from engine.storage.lookup import find_max_timestamp, find_timestamp, recover_timestamps
 from engine.wire.batch_header import parse_header
 from engine.wire.compression import GZIP, NONE
 from engine.wire.records import NewRecord, build_batch, rebuild_batch
@@ -47,10 +47,10 @@ async def upgraded(path, clock, monkeypatch, *, sealed, **writes):
     return storage, storage.logs[1], timestamps
 
 
-def assert_lookups(log, timestamps):
+async def assert_lookups(log, timestamps):
     for offset, timestamp in enumerate(timestamps):
-        assert search_now(find_timestamp(log, timestamp - 1, log.end_offset))[:2] == (offset, timestamp)
-    assert search_now(find_max_timestamp(log, log.end_offset))[:2] == (len(timestamps) - 1, timestamps[-1])
+        assert (await find_timestamp(log, timestamp - 1, log.end_offset))[:2] == (offset, timestamp)
+    assert (await find_max_timestamp(log, log.end_offset))[:2] == (len(timestamps) - 1, timestamps[-1])
 
 
 async def assert_expires_in(seconds, storage, log, clock):
@@ -67,7 +67,7 @@ async def test_replica_derives_the_timestamps_of_batches_from_an_earlier_release
     clock = ManualClock(START_MS)
     storage = await open_test_storage(tmp_path, clock)
     log = storage.create_log(1, PARTITION, RETAINED)
-    assert_lookups(log, await write_every_minute(log, clock, codec=codec))
+    await assert_lookups(log, await write_every_minute(log, clock, codec=codec))
     await assert_expires_in(600, storage, log, clock)
     await storage.close()
 
@@ -83,14 +83,14 @@ async def test_upgrade_deletes_no_fresh_record_before_its_segment_is_scanned(
     storage, log, timestamps = await upgraded(tmp_path, clock, monkeypatch, sealed=sealed, has_max=has_max)
     log.set_config(RETAINED)
     await storage.housekeep()
-    assert_lookups(log, timestamps)
+    await assert_lookups(log, timestamps)
     await storage.close()
 
     storage = await open_test_storage(tmp_path, clock)
     log = storage.logs[1]
     log.set_config(RETAINED)
-    assert_lookups(log, timestamps)  # without another scan
-    index = log.context.indexes.index_of(log.segments[0])
+    await assert_lookups(log, timestamps)  # without another scan
+    index = log.context.indexes.index_of(log.segments[0], wait=True)
     assert index.timestamps[-1] == timestamps[index.offsets[-1] - 1]
     await assert_expires_in(600, storage, log, clock)
     await storage.close()
@@ -104,7 +104,7 @@ async def test_first_lookup_after_an_upgrade_scans_segments_without_a_timestamp(
         tmp_path, ManualClock(START_MS), monkeypatch, sealed=sealed, codec=GZIP
     )
     await recover_timestamps(log)
-    assert_lookups(log, timestamps)
+    await assert_lookups(log, timestamps)
     await storage.close()
 
 
@@ -112,7 +112,7 @@ async def test_appends_after_an_upgrade_keep_the_index_in_order(tmp_path, monkey
     clock = ManualClock(START_MS)
     storage, log, timestamps = await upgraded(tmp_path, clock, monkeypatch, sealed=False)
     timestamps += await write_every_minute(log, clock, has_max=lambda number: True)
-    assert_lookups(log, timestamps)
+    await assert_lookups(log, timestamps)
     await storage.close()
 
 
@@ -167,5 +167,5 @@ async def test_max_timestamp_lookup_passes_over_removed_records(tmp_path):
     await wait_durable(log)
     for start, expected in ((0, (0, 90)), (1, (2, 70)), (3, (5, 65))):
         await log.trim_prefix(start)
-        assert search_now(find_max_timestamp(log, log.end_offset))[:2] == expected
+        assert (await find_max_timestamp(log, log.end_offset))[:2] == expected
     await storage.close()

@@ -7,7 +7,7 @@ import pytest
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.errors import DirectoryLocked, OffsetOutOfRange, StorageFailed, StorageFull
-from engine.storage.lookup import find_max_timestamp, find_timestamp, search_now
+from engine.storage.lookup import find_max_timestamp, find_timestamp
 from tests.engine.storage.helpers import PARTITION, append, open_storage, wait_durable
 from tests.support.waiting import until
 
@@ -146,18 +146,18 @@ async def test_full_disk_rejects_appends_but_serves_reads(tmp_path):
 async def test_times_are_looked_up_across_segments(tmp_path):
     storage = await open_storage(tmp_path)
     log = storage.create_log(1, PARTITION, TopicConfig(segment_bytes=300))
-    assert search_now(find_timestamp(log, 0, 0)) is None
-    assert search_now(find_max_timestamp(log, log.end_offset)) is None
+    assert (await find_timestamp(log, 0, 0)) is None
+    assert (await find_max_timestamp(log, log.end_offset)) is None
     for number in range(20):
         append(log, b"v", timestamp=1000 + number * 10)
     await wait_durable(log)
-    assert search_now(find_timestamp(log, 0, 20)) == (0, 1000, 0)
-    assert search_now(find_timestamp(log, 1055, 20)) == (6, 1060, 0)
-    assert search_now(find_timestamp(log, 1190, 20)) == (19, 1190, 0)
-    assert search_now(find_timestamp(log, 1191, 20)) is None
-    assert search_now(find_timestamp(log, 1190, 19)) is None
-    assert search_now(find_max_timestamp(log, log.end_offset)) == (19, 1190, 0)
-    assert search_now(find_max_timestamp(log, 5)) == (4, 1040, 0)
+    assert (await find_timestamp(log, 0, 20)) == (0, 1000, 0)
+    assert (await find_timestamp(log, 1055, 20)) == (6, 1060, 0)
+    assert (await find_timestamp(log, 1190, 20)) == (19, 1190, 0)
+    assert (await find_timestamp(log, 1191, 20)) is None
+    assert (await find_timestamp(log, 1190, 19)) is None
+    assert (await find_max_timestamp(log, log.end_offset)) == (19, 1190, 0)
+    assert (await find_max_timestamp(log, 5)) == (4, 1040, 0)
     await storage.close()
 
 

@@ -1,7 +1,7 @@
 """An internal topic in memory, for tests of the runtime, of coordinators and of the handlers."""
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
@@ -41,11 +41,11 @@ class FakeLog:
 
         self._commits.spawn(commit())
 
-    def replay(self) -> Iterator[tuple[int, bytes | None, bytes | None, int]]:
+    async def replay(self):
         if self.failure is not None:
             raise self.failure
         for offset, (key, value) in enumerate(self.records):
-            yield offset, key, value, 0
+            yield [(offset, key, value, 0)]
 
 
 class FakeTopic:
