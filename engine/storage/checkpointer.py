@@ -9,11 +9,9 @@ write-ahead files. Runs never overlap: a call during a run waits for a later one
 import asyncio
 from collections.abc import Callable, Mapping
 from concurrent.futures import Executor
-from contextlib import suppress
 from typing import NamedTuple
 
 from engine.base.pace import paced
-from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, SegmentState, write_checkpoint
 from engine.storage.context import StorageContext
 from engine.storage.damage import Unreadable
@@ -236,8 +234,7 @@ class Checkpointer:
         except OSError as error:
             return target.log, error
         for segment, index, size in target.indexes:
-            with suppress(OSError):  # a missing index is rebuilt, so a full disk must not fail the log
-                replace_file(self._context.disk, segment.index_path, index.encode(size))
+            self._context.indexes.write(segment, index, size)
         return None
 
     def _row(self, log: Log) -> tuple[str, int]:

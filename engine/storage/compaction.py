@@ -13,7 +13,7 @@ every replica has them.
 Dropped: records superseded within the compacted range, records without a key, and aborted records.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 
@@ -22,6 +22,7 @@ from engine.storage.compaction_keys import RECORD_COST, LatestRecords, Work
 from engine.storage.disk import Disk
 from engine.storage.open_files import OpenFile
 from engine.storage.scan import checked_batches
+from engine.storage.segment_index import COARSE_INTERVAL_BYTES
 from engine.wire.aborted import AbortedTransactions
 from engine.wire.batch_header import DELETE_HORIZON, BatchHeader, parse_header
 from engine.wire.empty_batches import empty_batches
@@ -89,6 +90,8 @@ class GroupOutput:
     next_offset: int
     max_timestamp: int
     max_timestamp_offset: int
+    index_entries: Sequence[Sequence[int]] = ()
+    """The arguments of `SegmentIndex.add` for a coarse index."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -252,6 +255,7 @@ class _Round:
         changed = len(segments) > 1
         pending: list[memoryview | bytearray] = []
         written = size = 0
+        entries: list[list[int]] = []
         max_timestamp, max_timestamp_offset = -1, base
         for header, batch in self._batches(segments):
             yield _cost(header)
@@ -267,6 +271,8 @@ class _Round:
             changed = changed or output is not batch
             if output is None:
                 continue
+            if size >= len(entries) * COARSE_INTERVAL_BYTES:
+                entries.append([header.base_offset, size, max_timestamp])
             # Records that were removed from the batch no longer count.
             newest = newest_timestamp(output, header if output is batch else parse_header(output))
             if newest > max_timestamp:
@@ -293,6 +299,7 @@ class _Round:
                 next_offset=segments[-1].next_offset,
                 max_timestamp=max_timestamp,
                 max_timestamp_offset=max_timestamp_offset,
+                index_entries=entries,
             )
         )
 

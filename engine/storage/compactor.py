@@ -442,6 +442,7 @@ class Compactor:
         def remove() -> None:
             for part in old:
                 disk.unlink(part.index_path)
+            context.indexes.write_entries(segment, group.index_entries)
             for part in old[1:]:
                 disk.unlink(part.path)
             if old[1:]:

@@ -4,10 +4,12 @@ Half of the budget holds dense indexes; beyond it, the oldest become coarse. The
 sealed segments; beyond it, the oldest are dropped. An active segment always has an index, so an append never reads.
 """
 
+from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from engine.storage.checked_file import read_whole
+from engine.storage.checked_file import read_whole, replace_file
 from engine.storage.disk import Disk
 from engine.storage.errors import CorruptFile, UnsupportedVersion
 from engine.storage.open_files import OpenFiles
@@ -121,6 +123,19 @@ class IndexCache:
             return SegmentIndex.decode_prefix(data, self._interval_bytes, segment.index_path)
         except (CorruptFile, UnsupportedVersion, OSError):
             return None  # the index can be rebuilt from the segment
+
+    def write(self, segment: Segment, index: SegmentIndex, size: int) -> None:
+        """Save the index of the segment's first `size` bytes. Not on the loop."""
+        with suppress(OSError):  # a missing index is rebuilt, so a full disk must not fail the log
+            replace_file(self._disk, segment.index_path, index.encode(size))
+
+    def write_entries(self, segment: Segment, entries: Sequence[Sequence[int]]) -> None:
+        """Save the index of a compacted segment, whose first reader would otherwise scan it. Not on the loop."""
+        if len(entries) > 1:
+            index = SegmentIndex(self._interval_bytes)
+            for entry in entries:
+                index.add(*entry)
+            self.write(segment, index, segment.size)
 
     def _load(self, segment: Segment) -> _Loaded:
         """Read or rebuild an index, without changing the segment. Any thread."""

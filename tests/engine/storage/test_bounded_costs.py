@@ -9,6 +9,8 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.config import KIB, StorageConfig
 from engine.storage.lookup import find_timestamp
+from engine.wire.batch_header import parse_header
+from engine.wire.records import build_batch
 from tests.engine.storage.helpers import PARTITION, append, open_simulated, open_storage, wait_durable
 from tests.support.fakes.cold_disk import ColdDisk
 from tests.support.seeds import FIRST_SEED
@@ -98,4 +100,25 @@ async def test_a_crash_scans_only_what_follows_the_saved_index(simulated_disk, s
             assert log.snapshot == (saved_offset, b"state")
         assert log.read(0, 1 << 30, log.end_offset).read() == b"".join(batches)
         await assert_found(log, batches, draw.sample(range(len(batches)), 20))
+    await storage.close()
+
+
+async def test_a_seek_does_not_scan_a_compacted_segment(tmp_path):
+    disk = ColdDisk()
+    storage = await open_storage(tmp_path, disk=disk, compaction_in_process=False)
+    log = storage.create_log(1, PARTITION, TopicConfig(cleanup_policy=frozenset({"compact"})))
+    batches = [
+        build_batch([(b"%d" % (n % 99), bytes(50_000))], base_offset=n, timestamp_ms=1000 + n)
+        for n in range(100)
+    ]
+    for batch in batches:
+        log.append(batch, parse_header(batch))
+    await wait_durable(log)
+    log.roll()
+    await storage.checkpointer.run()
+    assert (await storage.housekeep()).compacted
+    disk.read_bytes = 0
+    await log.load("test", 50, 1, 100)
+    assert disk.read_bytes < 1 << 20
+    await assert_found(log, batches, range(1, 100, 7))
     await storage.close()
