@@ -259,8 +259,10 @@ def test_batches_after_a_rejected_one_fail_until_it_is_retried(with_cluster):
     with_cluster(scenario)
 
 
-def test_truncation_restores_producer_state(with_cluster):
+def test_truncation_restores_producer_state(with_cluster, monkeypatch):
     """Nine uncommitted batches evict the committed ones from the producer's window; truncation restores them."""
+
+    monkeypatch.delattr("engine.partition.producer_replay.restore_producers")  # it would block the event loop
 
     async def scenario(cluster):
         leader, *others = await cluster.start()

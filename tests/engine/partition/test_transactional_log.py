@@ -336,3 +336,15 @@ def test_retention_deletes_past_an_open_transaction(with_local_broker):
         assert partition.read(partition.log_start_offset, 1, READ_COMMITTED) is None
 
     with_local_broker(scenario)
+
+
+def test_a_clean_stop_saves_the_producer_state(with_local_broker):
+    async def scenario(broker):
+        partition = await broker.partition()
+        Producer(1).send(partition, [(b"k", bytes(10_000))])
+        await broker.reopen()
+        partition = await broker.partition()
+        assert partition.log.snapshot.offset == partition.end_offset == 1
+        assert partition.has_open_transaction(1, 0)
+
+    with_local_broker(scenario)

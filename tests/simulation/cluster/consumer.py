@@ -2,17 +2,17 @@
 
 from collections.abc import Collection, Sequence
 
-from engine.partition.partition import READ_COMMITTED, Partition
+from engine.partition.partition import Partition
 from engine.wire.batch_header import iter_headers
 from tests.simulation.cluster.model import Entry, KeyValue, Violation, committed_records, open_transactions
-from tests.support.clients.read_committed import readable
+from tests.support.clients.read_committed import read_committed, readable
 
 
 def consume(partition: Partition, max_bytes: int) -> tuple[dict[int, KeyValue], int]:
     """Return the records by offset, and the consumer's final position, which only returned batches advance."""
     records: dict[int, KeyValue] = {}
     position = partition.log_start_offset
-    while (read := partition.read(position, max_bytes, READ_COMMITTED)) is not None and read.bytes:
+    while (read := read_committed(partition, position, max_bytes)) is not None and read.bytes:
         data = read.read()
         transactions = partition.aborted_transactions(position, read.next_offset)
         aborted = [(transaction.first_offset, transaction.producer_id) for transaction in transactions]

@@ -1,15 +1,25 @@
 """Reads a partition as Kafka's clients do with isolation.level=read_committed."""
 
 from engine.partition.partition import READ_COMMITTED
+from engine.storage.readers import NotCached
 from engine.wire.batch_header import HEADER_BYTES, iter_headers
 from engine.wire.records import ABORT, iter_records, read_marker
+
+
+def read_committed(partition, offset, max_bytes):
+    """Call `Partition.read`, and load what it misses on this thread."""
+    while True:
+        try:
+            return partition.read(offset, max_bytes, READ_COMMITTED)
+        except NotCached as miss:
+            miss.install(miss.load())
 
 
 def committed_records(partition, offset=0, max_bytes=1 << 20):
     """The records from `offset` up to the last stable offset, fetched `max_bytes` at a time."""
     records = []
     offset = max(offset, partition.log_start_offset)
-    while (read := partition.read(offset, max_bytes, READ_COMMITTED)) is not None:
+    while (read := read_committed(partition, offset, max_bytes)) is not None:
         aborted = [
             (transaction.first_offset, transaction.producer_id)
             for transaction in partition.aborted_transactions(offset, read.next_offset)
