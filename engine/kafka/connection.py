@@ -279,6 +279,7 @@ class KafkaConnection(net_connection.FrameConnection):
             self.services.connection_lost(self)
         if self.login is not None:
             self.login.end()
+        self.services.partitions.loads.cancel(self)
         waiting, self.on_lost = self.on_lost, {}
         for callback in waiting.values():
             callback()

@@ -6,6 +6,7 @@ finds them in the page cache. Loop thread only.
 
 import asyncio
 from collections.abc import Hashable
+from functools import partial
 
 from engine.base.bounded import BoundedDict
 from engine.partition.errors import PartitionError
@@ -41,6 +42,7 @@ class FetchLoads:
             if len(pending) >= CLIENT_LOADS_MAX:
                 return next(iter(pending.values()))
             pending[key] = asyncio.ensure_future(self._load(client, partition, offset, max_bytes, isolation))
+            pending[key].add_done_callback(partial(self._forget, client, key))
         return pending[key]
 
     def take_error(self, partition: Partition, offset: int) -> ErrorCode | None:
@@ -57,10 +59,19 @@ class FetchLoads:
             if len(self._pending.get(client, ())) < THREADS:
                 self.start(client, partition, end, max_bytes, isolation)
 
+    def cancel(self, client: Hashable) -> None:
+        """Drop the loads of a client that has disconnected."""
+        for task in self._pending.get(client, {}).values():
+            task.cancel()
+
     def close(self) -> None:
-        for pending in self._pending.values():
-            for task in pending.values():
-                task.cancel()
+        for client in self._pending:
+            self.cancel(client)
+
+    def _forget(self, client: Hashable, key: _Key, _task: object) -> None:
+        del self._pending[client][key]
+        if not self._pending[client]:
+            del self._pending[client]
 
     async def _load(
         self, client: Hashable, partition: Partition, offset: int, max_bytes: int, isolation: int
@@ -79,7 +90,3 @@ class FetchLoads:
         except PartitionError as error:
             if error.code is ErrorCode.KAFKA_STORAGE_ERROR:  # the next read finds any other error by itself
                 self._errors[key] = error.code
-        finally:
-            del self._pending[client][key]
-            if not self._pending[client]:
-                del self._pending[client]

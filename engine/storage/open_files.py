@@ -178,11 +178,13 @@ class OpenFiles:
             file := self._add(OpenFile(self._disk, path, readers=self.readers, fd=fd), invalidations)
         ):
             return file
-        raise NotCached(path, partial(self.get, path), partial(self._add, invalidations=invalidations))
+        raise NotCached(
+            (path, invalidations), partial(self.get, path), partial(self._add, invalidations=invalidations)
+        )
 
     def _add(self, file: OpenFile, invalidations: int) -> OpenFile | None:
         """Cache a file and return the cached one, or None if its path may have been replaced since it was opened."""
-        evicted = []  # closed after the lock is released
+        evicted: list[object] = []  # closed after the lock is released
         with self._lock:
             if invalidations != self._invalidations:
                 return None

@@ -17,6 +17,8 @@ from engine.storage.errors import StorageError
 T = TypeVar("T")
 
 THREADS = 4
+CLIENT_THREADS_MAX = 2
+"""A client never takes every thread, because some reads are long, such as rebuilding an index."""
 SCANS_MAX = 2
 """Replays of a log that run at a time. Each holds a buffer, and takes a part of every loop iteration."""
 RELOADS_MAX = 32
@@ -50,6 +52,8 @@ class Readers:
         self._queues: dict[Hashable, deque[tuple[Callable[[], Any], asyncio.Future[Any]]]] = {}
         self._loading: dict[Hashable, asyncio.Future[Any]] = {}
         self._is_stopped = False
+        self._running: Counter[Hashable] = Counter()
+        self._waiters: Counter[Hashable] = Counter()
 
     def run(self, client: Hashable, work: Callable[[], T]) -> "asyncio.Future[T]":
         """Run `work` on a thread in the client's turn. Cancelling the future drops work that has not started."""
@@ -81,13 +85,19 @@ class Readers:
                 errors[miss.key] = error  # irrelevant if retention or compaction has replaced the file
 
     async def load(self, client: Hashable, miss: NotCached) -> None:
-        """Load the missing data. Concurrent reads of the same data share one load."""
+        """Load the missing data. Concurrent reads of the same data share one load, which the last one cancels."""
         key = miss.key
         loading = self._loading.get(key)
-        if loading is None:
+        if loading is None or loading.done():
             loading = self._loading[key] = self.run(client, miss.load)
-            loading.add_done_callback(lambda _: self._loading.pop(key).exception())
-        await asyncio.wait((loading,))
+        self._waiters[key] += 1
+        try:
+            await asyncio.wait((loading,))
+        finally:
+            self._waiters[key] -= 1
+            if not self._waiters[key]:
+                del self._waiters[key]
+                self._loading.pop(key).cancel()
         miss.install(loading.result())
 
     def stop(self, *, wait: bool) -> None:
@@ -96,8 +106,10 @@ class Readers:
         self._executor.shutdown(wait=wait)
 
     def _start_next(self) -> None:
-        while self._queues and self.running < THREADS:
-            client = next(iter(self._queues))
+        while self.running < THREADS:
+            client = next((each for each in self._queues if self._running[each] < CLIENT_THREADS_MAX), None)
+            if client is None:
+                return
             queue = self._queues.pop(client)
             work, done = queue.popleft()
             if queue:
@@ -108,12 +120,16 @@ class Readers:
                 done.set_exception(StorageError("the storage is closed"))
                 continue
             self.running += 1
+            self._running[client] += 1
             done.get_loop().run_in_executor(self._executor, work).add_done_callback(
-                partial(self._finished, done)
+                partial(self._finished, client, done)
             )
 
-    def _finished(self, done: "asyncio.Future[Any]", outcome: "asyncio.Future[Any]") -> None:
+    def _finished(
+        self, client: Hashable, done: "asyncio.Future[Any]", outcome: "asyncio.Future[Any]"
+    ) -> None:
         self.running -= 1
+        self._running -= Counter((client,))
         error = outcome.exception()
         if not done.cancelled():
             if error is None:

@@ -128,7 +128,7 @@ class Storage:
         """Logs that lost durable records."""
         self.truncator = Truncator(self.context, self.checkpointer, self._failed)
         self.scrubber = Scrubber(self.context, self.logs, self.checkpointer)
-        files.readers.on_unreadable = partial(loop.call_soon_threadsafe, self.scrubber.check_file)
+        files.readers.on_unreadable = lambda path: loop.call_soon_threadsafe(self.scrubber.check_file, path)
         self.set_aside = SetAside(self.context, self.move_log)
         """Logs that were moved out of the way because no partition claims them."""
         self.watch = FileWatch(

@@ -95,7 +95,7 @@ async def test_a_file_system_that_reports_nothing_as_cached_is_read_once(tmp_pat
 
 async def test_clients_take_turns():
     readers, gates, order = Readers(), [threading.Event() for _ in range(THREADS)], []
-    busy = [readers.run("busy", gate.wait) for gate in gates]
+    busy = [readers.run(gate, gate.wait) for gate in gates]
     reads = [readers.run(client, partial(order.append, client)) for client in "aaaabbc"]
     gates[0].set()
     await asyncio.gather(*reads)
@@ -103,6 +103,22 @@ async def test_clients_take_turns():
         gate.set()
     await asyncio.gather(*busy)
     assert "".join(order) == "abcabaa"
+
+
+async def test_a_slow_client_leaves_threads_to_others_and_its_cancelled_loads_never_run():
+    readers, gate, loaded = Readers(), threading.Event(), []
+    slow = [readers.run("slow", gate.wait) for _ in range(THREADS)]
+    cancelled = asyncio.ensure_future(readers.load("slow", NotCached("key", partial(loaded.append, "slow"))))
+    try:
+        readers.run("other", partial(loaded.append, "other"))
+        await asyncio.sleep(0)
+        await until(lambda: loaded, "the other client reads")
+        cancelled.cancel()
+        await asyncio.wait((cancelled,))
+    finally:
+        gate.set()
+    await asyncio.gather(*slow, readers.run("slow", list))
+    assert loaded == ["other"]
 
 
 @pytest.mark.parametrize("restart", [False, True])
