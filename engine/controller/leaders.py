@@ -5,7 +5,7 @@ or twice. A restarted broker receives all leaderships again. A partition that no
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from engine.model.ids import NO_NODE
@@ -82,6 +82,9 @@ class Leaders:
     def counts(self) -> Counter[int]:
         """Return the number of groups that each broker leads."""
         return Counter(leader.node_id for leader in self._known.values())
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._known)
 
     def __len__(self) -> int:
         return len(self._known)

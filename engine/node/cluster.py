@@ -212,10 +212,9 @@ class Cluster:
         controller.route.remote = self._remote_controller
         controller.alive = self.gossip.alive
         controller.is_relayed = self.gossip.is_relayed
+        # This includes earlier deletions, which gossip can arrive after and a snapshot can skip.
         controller.on_topics_deleted.append(
-            lambda topics: self.gossip.forget_deleted(
-                {each.log_id for topic in topics for each in topic.partitions}
-            )
+            lambda _topics: self.gossip.forget_deleted(controller.state.topics.retired(controller.leaders))
         )
         self._remote_controller.before_join = self._controller_group.become_replicated
         discovered.formation.is_registered = self._is_registered

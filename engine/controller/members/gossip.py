@@ -306,9 +306,11 @@ class Gossip:
         self._feed.forget({log_id})
 
     def forget_deleted(self, log_ids: Set[int]) -> None:
-        """Stop announcing and relaying the leaderships of deleted partitions."""
+        """Forget the leaders of deleted partitions, and stop announcing and relaying them."""
         for feed in (self._feed, *(other.feed for other in self._peers.values())):
             feed.forget(log_ids)
+        for log_id in log_ids:
+            self._leaders.forget(log_id)
 
     def _set_own(self, log_id: int, leader: Leader) -> None:
         if self._feed.get(log_id) == leader:

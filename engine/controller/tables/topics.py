@@ -460,6 +460,11 @@ class Topics:
         """Whether a partition of `topic` that had this log is known to have been deleted."""
         return any(logs.topic == topic and logs.first <= log_id <= logs.last for logs in self.deleted)
 
+    def retired(self, log_ids: Iterable[int]) -> set[int]:
+        """Return those of `log_ids` that were handed out, and no longer belong to a partition."""
+        in_use = {partition.log_id for topic in self.by_id.values() for partition in topic.partitions}
+        return {log_id for log_id in set(log_ids) - in_use if FIRST_LOG_ID <= log_id < self.next_log_id}
+
     def _remember_deleted(self, ranges: Iterable[DeletedLogs]) -> None:
         for logs in ranges:
             self.deleted[logs] = None

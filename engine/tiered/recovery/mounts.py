@@ -211,6 +211,8 @@ class MountService:
         while True:
             await asyncio.sleep(POLL_S)
             in_progress = list(self._controller.state.mounts.in_progress())
+            if not in_progress:
+                self._closed_s.clear()
             self._wait_reasons = {
                 mount_id: waiting_for
                 for mount_id, waiting_for in self._wait_reasons.items()

@@ -171,7 +171,7 @@ class Archiver:
                 if state.task is not None:
                     state.task.cancel()
             self._archives, self._bucket = {}, store
-        current = {}
+        current, topics = {}, set()
         for led in self._leader_partitions():
             log_id = led.log.log_id
             archive = self._archives.get(log_id)
@@ -180,6 +180,7 @@ class Archiver:
                     archive.task.cancel()
                 archive = ArchiveState(led.term, uploaded_s=now_s, scrub_s=now_s + FIRST_SCRUB_S)
             current[log_id] = archive
+            topics.add(led.log.partition.topic)
             job = Job(self.context, store, archive, led)
             if archive.task is None and now_s >= archive.retry_s and _has_work(job, now_s):
                 archive.task = asyncio.ensure_future(self._run_with_backoff(job))
@@ -187,6 +188,7 @@ class Archiver:
             if current.get(log_id) is not archive and archive.task is not None:
                 archive.task.cancel()
         self._archives = current
+        self._takeovers = {topic: error for topic, error in self._takeovers.items() if topic in topics}
 
     async def _run_with_backoff(self, job: Job) -> None:
         archive, led = job.archive, job.led
