@@ -42,6 +42,7 @@ PARTS = {
     "chaos": Part(("tests/chaos",), packages=("seaweedfs",)),
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "recovery": Part(("tests/chaos/recovery",), workers=0),
+    "large-data": Part(("tests/chaos/large_data",), workers=0),
     "clients": Part(("tests/interop",), packages=("libssl-dev", "seaweedfs")),
     "deployed": Part(("tests/interop/deployed",), workers=3),
     "ecosystem": Part(

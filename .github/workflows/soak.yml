@@ -26,6 +26,7 @@ jobs:
           - chaos
           - nemesis
           - recovery
+          - large-data
           - clients
           - deployed
           - ecosystem

@@ -15,7 +15,7 @@ ACCEPTED = re.compile(
             r"needs? root|only root|no right to mount|cannot be (mounted|made|opened|written)|mounted read-only",
             r"no (private (mounts|network)|virtual pair|bridge|loop device|block device|control groups|/dev/net/tun)",
             r"this host is tuned|systemd runs here|one clock source|no interrupt of this disk|this user may open",
-            r"not on a disk|calls of this machine are not known|on Linux only|only Linux|other systems",
+            r"not on a disk|free disk space|calls of this machine are not known|on Linux only|only Linux|other systems",
             # Programs that the project does not install.
             r"\b(docker|podman)\b|\b(groff|strace|systemd-analyze|cargo) is not installed|mkfs\.ext4",
             # Redpanda's transform SDK for Rust needs Debian's toolchain, which is large.
