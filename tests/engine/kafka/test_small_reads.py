@@ -1,6 +1,7 @@
 """A small fetch reads the disk once, and a large response copies only its first records into memory."""
 
 import os
+from functools import partial
 
 import pytest
 
@@ -15,15 +16,16 @@ BATCH_BYTES = len(records(VALUES[0]))
 
 @pytest.fixture
 def reads(monkeypatch):
-    """Record the file position of every `pread` call."""
+    """Record the file position of every successful read."""
     positions = []
-    pread = os.pread
 
-    def counted(fd, length, position):
+    def counted(read, fd, size, position, *flags):
+        result = read(fd, size, position, *flags)
         positions.append(position)
-        return pread(fd, length, position)
+        return result
 
-    monkeypatch.setattr(os, "pread", counted)
+    for name in ("pread", "preadv"):
+        monkeypatch.setattr(os, name, partial(counted, getattr(os, name)))
     return positions
 
 

@@ -1,7 +1,5 @@
 """Slices of temporary files, as a log returns them for a response."""
 
-import os
-
 from engine.storage.disk import HostDisk
 from engine.storage.open_files import OpenFile
 from engine.storage.read_plan import FileSlice
@@ -10,5 +8,5 @@ from engine.storage.readers import Readers
 
 class Slice(FileSlice):
     def __init__(self, file, position, length):
-        opened = OpenFile(HostDisk(), str(file.name), readers=Readers(), fd=os.dup(file.fileno()))
+        opened = OpenFile(HostDisk(), f"/dev/fd/{file.fileno()}", readers=Readers())
         super().__init__(opened, position, length)
