@@ -683,8 +683,6 @@ class Partition:
             not self.log.damage or self.unrecoverable
         ):
             self.reload_producers()
-        if not len(self.producers):
-            return 0
         if self.producers.transactions is not None:
             # Deleted records of the first segment reappear if the checkpoint is lost.
             self.producers.transactions.aborted.forget_below(self.log.bases[0])

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Executor
 from typing import NamedTuple
 
-from engine.base.pace import paced
+from engine.base.pace import Pacer, paced
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, SegmentState, write_checkpoint
 from engine.storage.context import StorageContext
 from engine.storage.damage import Unreadable
@@ -33,7 +33,7 @@ from engine.storage.segment_sync import (
 from engine.storage.wal import Wal
 
 ROWS_PER_ITERATION = 200
-"""Checkpoint rows encoded per event loop iteration."""
+"""Segments whose checkpoint rows are encoded per event loop iteration."""
 EARLY_SAVES_MAX = 16
 """Logs per run whose index and snapshot are saved before they reach `unsaved_bytes_max`. Each costs four syncs."""
 SNAPSHOT_SHARE = 16
@@ -159,7 +159,9 @@ class Checkpointer:
         for target in targets:
             if target.log not in broken and not target.log.deleted:
                 _advance_recovery_point(target, self._context.indexes)
-        async for log in paced(list(self._logs.values()), ROWS_PER_ITERATION):
+        pacer = Pacer(ROWS_PER_ITERATION)
+        for log in list(self._logs.values()):
+            await pacer.spend(len(log.segments))
             if not log.deleted:
                 self._row(log)  # fills the cache
         states = [self._row(log) for log in self._logs.values()]

@@ -99,6 +99,9 @@ class Housekeeper:
         log_ids = dict.fromkeys(log.log_id for log in self._take_changed())
         for log_id in log_ids:
             self._agenda.cancel(log_id)
+            if log_id not in self._logs:
+                self.kept_for_tables.pop(log_id, None)
+                self.compactor.damaged.pop(log_id, None)
         log_ids |= dict.fromkeys(self._agenda.take_due(expiry_ms(self._context.clock)))
         return [self._logs[log_id] for log_id in log_ids if log_id in self._logs]
 

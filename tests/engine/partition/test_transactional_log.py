@@ -348,3 +348,20 @@ def test_a_clean_stop_saves_the_producer_state(with_local_broker):
         assert partition.has_open_transaction(1, 0)
 
     with_local_broker(scenario)
+
+
+def test_aborted_transactions_are_forgotten_after_their_producers_expired(with_local_broker):
+    async def scenario(broker):
+        partition = await broker.partition()
+        producer = Producer(1)
+        producer.send(partition, [(b"k", b"v")])
+        end = producer.end(partition, commit=False)
+        await committed(partition, end)
+        broker.clock.advance(1_000)
+        assert partition.expire_producers(10_000) == 1
+        assert partition.all_aborted(0, end)
+        await partition.delete_records(end)
+        partition.expire_producers(10_000)
+        assert not partition.all_aborted(0, end)
+
+    with_local_broker(scenario)
