@@ -77,6 +77,7 @@ HOT_MODULES: list[str] = [
     "engine.storage.flush",
     "engine.storage.flusher",
     "engine.storage.log",
+    "engine.storage.page_cache",
     "engine.storage.read_plan",
     "engine.storage.segment",
     "engine.storage.segment_index",

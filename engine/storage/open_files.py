@@ -70,7 +70,7 @@ class OpenFile:
 
     def read_resident(self, length: int, position: int) -> bytes:
         """Like `read`, within a range that `is_cached` has just confirmed."""
-        return self.read(length, position)
+        return self._disk.read_cached(self.fd, length, position) or self.read(length, position)
 
     def read_cached(self, length: int, position: int) -> bytes:
         """Like `read`, but raises `NotCached` instead of waiting."""

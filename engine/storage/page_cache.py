@@ -10,18 +10,19 @@ import os
 import struct
 import sys
 
+# A module, not names: its .pxd file binds the same names to C when compiled.
+import engine.storage.cache_calls as cache_calls
+from engine.storage.cache_calls import STEP_BYTES
+
 MAPPINGS_MAX = 4096
 """Files that are mapped at a time. The kernel limits a process to about 65,000 mappings."""
 
 _PAGE = mmap.PAGESIZE
-_NOWAIT: int = getattr(os, "RWF_NOWAIT", 0)
-"""0 where Python was built for an older C library, as conda's is."""
+_STEP_BYTES = STEP_BYTES
 _UNSUPPORTED = frozenset({errno.EOPNOTSUPP, errno.ENOSYS, errno.EINVAL, errno.EPERM})
 _OPENAT2, _AT_FDCWD, _RESOLVE_CACHED = 437, -100, 0x20
 _OPEN_HOW = struct.pack("QQQ", os.O_RDWR | os.O_CLOEXEC, 0, _RESOLVE_CACHED)
 _PROT_NONE = 0
-_STEP_PAGES = 384
-_PageFlags = ctypes.c_char * _STEP_PAGES
 _PAST_ANY_SEGMENT = 1 << 40
 
 _libc = ctypes.PyDLL(None)  # these calls do not wait, so they keep the GIL
@@ -29,7 +30,6 @@ _long = ctypes.c_long
 _libc.mmap.argtypes = (_long, _long, ctypes.c_int, ctypes.c_int, ctypes.c_int, _long)
 _libc.mmap.restype = _long
 _libc.munmap.argtypes = (_long, _long)
-_libc.mincore.argtypes = (_long, _long, ctypes.c_char_p)
 _libc.syscall.argtypes = (_long, _long, ctypes.c_char_p, ctypes.c_char_p, _long)
 
 
@@ -44,8 +44,10 @@ def open_cached(path: str) -> int | None:
 class PageCache:
     """The page cache of one file system's open files. Any thread."""
 
+    __slots__ = ("_has_mincore", "_has_nowait", "_mappings")
+
     def __init__(self) -> None:
-        self._has_nowait = bool(_NOWAIT)
+        self._has_nowait = True
         self._has_mincore: bool | None = None
         self._mappings: dict[int, tuple[int, int]] = {}
         """An address and size by handle, because `mincore` takes no descriptor. The pages are inaccessible."""
@@ -53,10 +55,8 @@ class PageCache:
     def read(self, handle: int, length: int, position: int) -> bytes | None:
         """Return exactly `length` bytes without waiting, or None. A miss makes the kernel start reading."""
         if self._has_nowait:
-            buffer = bytearray(length)
             try:
-                if os.preadv(handle, (buffer,), position, _NOWAIT) == length:
-                    return bytes(buffer)
+                return cache_calls.read_nowait(handle, length, position)
             except OSError as error:  # the ordinary read that follows reports a fault of the disk
                 self._has_nowait = error.errno not in _UNSUPPORTED
         return None
@@ -69,8 +69,12 @@ class PageCache:
             mapping = self._map(handle, max(2 * end, _PAGE))
             if mapping is None:
                 return False
-        start = position - position % _PAGE
-        return _is_resident(mapping[0] + start, end - start)
+        address, start = mapping[0], position - position % _PAGE
+        while start < end:
+            if not cache_calls.is_resident(address + start, min(end - start, _STEP_BYTES)):
+                return False
+            start += _STEP_BYTES
+        return True
 
     def forget(self, handle: int) -> None:
         """Unmap a file before it is closed."""
@@ -96,23 +100,12 @@ class PageCache:
         return mapping
 
 
-def _is_resident(address: int, length: int) -> bool:
-    while length > 0:
-        step = min(length, _STEP_PAGES * _PAGE)
-        pages = _PageFlags()
-        if _libc.mincore(address, step, pages) or len(pages.value) * _PAGE < step:  # `value` ends at a zero
-            return False
-        address += step
-        length -= step
-    return True
-
-
 def _reports_missing_pages(handle: int) -> bool:
     """Return whether `mincore` can be trusted. Some sandboxes report every page as resident."""
     address = _libc.mmap(0, _PAGE, _PROT_NONE, mmap.MAP_SHARED, handle, _PAST_ANY_SEGMENT)
     if address == -1:
         return False
     try:
-        return not _is_resident(address, _PAGE)
+        return not cache_calls.is_resident(address, _PAGE)
     finally:
         _libc.munmap(address, _PAGE)

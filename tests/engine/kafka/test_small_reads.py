@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 
 from engine.kafka.handlers.fetch import COPIED_BYTES_MAX
+from engine.storage.disk import HostDisk
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 from tests.engine.kafka.data_path import fetch, fetched, produce, records, values
@@ -17,15 +18,15 @@ BATCH_BYTES = len(records(VALUES[0]))
 @pytest.fixture
 def reads(monkeypatch):
     """Record the file position of every successful read."""
-    positions = []
+    positions, disk = [], HostDisk()
 
-    def counted(read, fd, size, position, *flags):
-        result = read(fd, size, position, *flags)
-        positions.append(position)
-        return result
+    def counted(read, handle, length, position):
+        if data := read(handle, length, position):
+            positions.append(position)
+        return data
 
-    for name in ("pread", "preadv"):
-        monkeypatch.setattr(os, name, partial(counted, getattr(os, name)))
+    disk.read, disk.read_cached = partial(counted, disk.read), partial(counted, disk.read_cached)
+    monkeypatch.setattr("engine.storage.storage.HostDisk", lambda: disk)
     return positions
 
 
