@@ -140,6 +140,7 @@ def serve_admin(
             cluster_config=cluster_config,
             versions=versions,
             ready=ready,
+            disk_usage=lambda: local.storage.space.usage,
         ),
         Internals(controller, cluster.log, partitions, cluster.groups, gossip, object_storage.last_uploads),
         KafkaClients(kafka.server, kafka.services),

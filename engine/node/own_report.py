@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from engine.admin.services.state import CONTROLLER_PARTITION, KAFKA_NAMESPACE, disk_view
+from engine.admin.services.state import CONTROLLER_PARTITION, KAFKA_NAMESPACE
 from engine.base.version import VERSION
 from engine.controller.members.gossip import Report
 from engine.node.local_parts import LocalParts
@@ -22,7 +22,7 @@ CAUSE_LENGTH_MAX = 200
 def own_report(local: LocalParts) -> Report:
     """Return a report of the current configuration and storage state."""
     directory, storage, cluster_config = local.config.data_directory, local.storage, local.cluster_config
-    disk = disk_view(directory)
+    disk = storage.space.usage
     failures = storage.failures()[:DAMAGED_MAX]
     return Report(
         version=VERSION,

@@ -112,7 +112,7 @@ class ObjectCache:
         limits: Callable[[], CacheLimits],
         wall_s: Callable[[], float],
     ) -> None:
-        """Create the cache. The directory is not touched before the first `get`."""
+        """Create the cache. The directory is not touched before the first `get`. `limits` runs on a thread."""
         self._directory = directory
         self._disk = disk
         self._limits = limits
@@ -309,7 +309,7 @@ class ObjectCache:
 
         `length` is the size of the new piece. Nothing is evicted for a piece larger than the whole cache.
         """
-        limits = self._limits()
+        limits = await self.run(self._limits)
         if length > limits.bytes_max:
             return False
         try:

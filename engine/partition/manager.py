@@ -309,7 +309,8 @@ class PartitionManager:
             if await self._storage.release_log_id(log_id) and self._groups is not None:
                 # The partition moved away and back, and its leader may still rely on what the old log acknowledged.
                 self._groups.new_incarnation()
-            log = self._storage.create_log(log_id, name, config)
+            await self._storage.make_log_directory(log_id, name)
+            log = self._storage.create_log(log_id, name, config, has_directory=True)
         if log.end_offset < first_offset:
             await log.restart_at(first_offset)
         return log
@@ -492,7 +493,10 @@ class PartitionManager:
                     old.close()
                 await self._groups.replacements.discard({group: reasons[old.log] for old, group in replicas})
                 async for old, group in paced(replicas, REOPENS_PER_ITERATION):
-                    log = self._storage.create_log(old.log.log_id, old.topic_partition, old.config)
+                    await self._storage.make_log_directory(old.log.log_id, old.topic_partition)
+                    log = self._storage.create_log(
+                        old.log.log_id, old.topic_partition, old.config, has_directory=True
+                    )
                     self._storage.watch.missing.pop(old.log, None)
                     log.set_archive(old.log.archive_start, old.log.archived_offset)
                     new = await self._open_with_log(log, old.topic_id, old.leader_epoch, old.config, ())

@@ -1,6 +1,7 @@
 """The storage's background threads and tasks. Closing the storage waits for them.
 
 One thread syncs files; on an overloaded disk its queue can take minutes, so reads use `readers` instead.
+Another examines files, and creates and removes directories.
 """
 
 import asyncio
@@ -18,16 +19,21 @@ logger = logging.getLogger(__name__)
 
 
 class Background:
-    """The sync thread and the background tasks of one storage. Loop thread only."""
+    """The sync thread, the metadata thread and the background tasks of one storage. Loop thread only."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._executor = ThreadPoolExecutor(1, "storage-background")
+        self._metadata = ThreadPoolExecutor(1, "storage-metadata")
         self._tasks: set[asyncio.Task[None]] = set()
 
     def run(self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work` on the sync thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._executor, work)
+
+    def run_metadata(self, work: Callable[[], T]) -> Awaitable[T]:
+        """Run `work`, which syncs nothing, on the metadata thread, after the jobs already queued."""
+        return self._loop.run_in_executor(self._metadata, work)
 
     def spawn(self, work: Callable[[], Awaitable[None]]) -> None:
         """Start `work()` as a background task, logging disk errors."""
@@ -49,5 +55,6 @@ class Background:
             await asyncio.wait(list(self._tasks), timeout=timeout_s)
 
     def stop(self, *, wait: bool) -> None:
-        """Stop the thread once its queue is empty, blocking until then if `wait` is set."""
+        """Stop the threads once their queues are empty, blocking until then if `wait` is set."""
         self._executor.shutdown(wait=wait)
+        self._metadata.shutdown(wait=wait)

@@ -7,7 +7,7 @@ write-ahead files. Runs never overlap: a call during a run waits for a later one
 """
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
 from typing import NamedTuple
 
@@ -114,7 +114,7 @@ class Checkpointer:
         """Extra values for each log's entry (`LogState.facts`), by log id."""
         self.number = initial.number
         self.wal_floor = wal.lsn
-        self.before_write: Callable[[], None] = lambda: None
+        self.before_write: Callable[[], Awaitable[None]] | None = None
         """A hook that raises `StorageError` if the checkpoint file must not be written."""
         self.parallel: Executor | None = None
         """A thread pool that syncs even a few logs in parallel, set only while the storage is closing."""
@@ -164,6 +164,8 @@ class Checkpointer:
             await pacer.spend(len(log.segments))
             if not log.deleted:
                 self._row(log)  # fills the cache
+        if self.before_write is not None:
+            await self.before_write()
         states = [self._row(log) for log in self._logs.values()]
         rows = [row for row, _ in states]
         version = max((version for _, version in states), default=1)
@@ -171,7 +173,6 @@ class Checkpointer:
         key_values = self._key_value.rows()
         lost_logs = dict(self.lost_logs)
         number = self.number + 1
-        self.before_write()
         pinned = min((log.pinned_lsn for log in self._logs.values() if log.failed), default=None)
         await self._context.background.run(
             lambda: write_checkpoint(

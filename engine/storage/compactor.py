@@ -15,6 +15,7 @@ import asyncio
 import logging
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from engine.base.clock import expiry_ms
@@ -46,6 +47,7 @@ from engine.storage.context import StorageContext
 from engine.storage.disk import Disk
 from engine.storage.errors import StorageError
 from engine.storage.log import Log
+from engine.storage.open_files import OpenFile
 from engine.storage.retention import newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
@@ -419,12 +421,13 @@ class Compactor:
         context, disk = self._context, self._context.disk
         swap = f"{log.directory}/{layout.ranged(group.base_offset, group.next_base, 'swap')}"
 
-        def commit() -> None:
+        def commit() -> list[OpenFile]:
             _mark_compacted(disk, log.directory, group.next_base)
             disk.rename(str(group.path), swap)
             disk.sync_directory(log.directory)
+            return [context.files.get(part.path) for part in old]
 
-        await context.background.run(commit)
+        open_files = await context.background.run(commit)
         segment = Segment(log.directory, group.base_offset, None, old[0].created_ms)
         segment.path = swap
         segment.size = segment.synced_bytes = group.size
@@ -433,7 +436,6 @@ class Compactor:
         segment.max_timestamp_offset = group.max_timestamp_offset
         segment.written_ms = max(part.written_ms for part in old)
         segment.on_disk = True
-        open_files = [context.files.get(part.path) for part in old]
         log.replace_segments(old, segment)
         for part in old:
             context.indexes.forget(part)
@@ -458,12 +460,12 @@ class Compactor:
         """Rename the `.swap` files to segment names. Readers keep their open descriptors."""
         context, disk = self._context, self._context.disk
         finals = [f"{log.directory}/{layout.numbered(segment.base_offset, 'log')}" for segment in swapped]
-        replaced = context.files.keep_open(finals)
+        in_thread = context.background.run_metadata
+        replaced = await in_thread(partial(context.files.keep_open, finals))
         for segment, final in zip(swapped, finals, strict=True):
-            swap = segment.path
-            disk.rename(swap, final)
+            file = await in_thread(partial(context.files.get, segment.path))
+            with context.files.renaming(file, final):
+                await in_thread(partial(disk.rename, segment.path, final))
             segment.path = final
-            context.files.forget(swap)
-            context.files.forget(final)
         await context.background.run(lambda: disk.sync_directory(log.directory))
         await context.background.run(replaced.clear)

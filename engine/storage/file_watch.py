@@ -3,24 +3,28 @@
 Writes and syncs of an open file succeed after it was unlinked, so the write path cannot tell. A timer compares the paths with the
 open files instead: the write-ahead log in every round, the logs in slices. A round covers the logs that changed since
 the last one, and the next `IDLE_LOGS_PER_ROUND` of all logs. It takes one poll interval, and up to `INTERVALS_MAX` with
-many changed logs. It runs on the loop: `stat` does not wait for the journal, and the logs cannot change meanwhile.
+many changed logs. The loop notes what it expects, a thread examines the files, and a finding counts only if the
+expectation still holds afterwards.
 """
 
 import asyncio
 import errno
 import logging
 from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 from engine.base.agenda import ChangeFeed
 from engine.storage import layout
 from engine.storage.context import StorageContext
 from engine.storage.disk import Disk, FileStatus
 from engine.storage.log import Log
+from engine.storage.open_files import OpenFile
 from engine.storage.scrubber import Scrubber
+from engine.storage.segment import Segment
 from engine.storage.wal import Wal
 
 LOGS_AT_ONCE = 100
-"""Logs checked per event loop iteration."""
+"""Logs checked per handover to the thread."""
 LOGS_PER_INTERVAL = 2_000
 INTERVALS_MAX = 5
 IDLE_LOGS_PER_ROUND = 100
@@ -39,6 +43,59 @@ def status_of(disk: Disk, path: str) -> FileStatus | None:
         if error.errno in _GONE:
             return None
         raise
+
+
+class _Expected(NamedTuple):
+    """The files that a log had when its check began."""
+
+    log: Log
+    generation: int
+    active: Segment
+    on_disk: bool
+    size: int
+    opened: OpenFile | None
+    """Only an open file has a stable inode number on every file system. A closed one is opened by its path again."""
+    sealed: dict[str, Segment]
+
+
+def _find_problem(disk: Disk, expected: _Expected) -> str | None:
+    path, directory = expected.active.path, expected.log.directory
+    status = status_of(disk, path) if expected.on_disk else None
+    if status is None:
+        if status_of(disk, directory) is None:
+            return f"its directory {directory} is missing"
+        return f"its active segment {path} is missing" if expected.on_disk else None
+    if expected.opened is not None and disk.status(expected.opened.fd).identity != status.identity:
+        return f"its active segment {path} was replaced"
+    if status.size < expected.size:
+        return f"its active segment {path} was truncated or replaced"
+    return None
+
+
+def _examine(disk: Disk, expected: _Expected) -> tuple[str | None, list[str]]:
+    """Return what is wrong with the directory or the active segment, and the missing sealed segments. Blocks."""
+    try:
+        reason = _find_problem(disk, expected)
+        return reason, [] if reason else [path for path in expected.sealed if status_of(disk, path) is None]
+    except OSError as error:
+        logger.debug("cannot check the files of %s: %s", expected.log.partition, error)
+        return None, []
+
+
+def _examine_wal(disk: Disk, directory: str, opened: Mapping[str, FileStatus]) -> dict[str, str]:
+    """Return a reason for each write-ahead log file that is no longer at its path. Blocks."""
+    reasons = {}
+    for path, expected in opened.items():
+        status = status_of(disk, path)
+        if status is not None and status.identity == expected.identity:
+            continue
+        if status_of(disk, directory) is None:
+            reasons[path] = f"the data directory {directory} is missing"
+        elif status_of(disk, f"{directory}/{layout.WAL_DIRECTORY}") is None:
+            reasons[path] = f"the write-ahead log directory {directory}/{layout.WAL_DIRECTORY} is missing"
+        else:
+            reasons[path] = f"the write-ahead log file {path} was removed or replaced"
+    return reasons
 
 
 class FileWatch:
@@ -81,24 +138,30 @@ class FileWatch:
         intervals = min(max(count / LOGS_PER_INTERVAL, 1), INTERVALS_MAX)
         slices = max(-(-count // LOGS_AT_ONCE), 1)
         pause_s = self._context.config.free_bytes_poll_ms / 1000 * intervals / slices
-        self._timer = self._context.loop.call_later(pause_s, self._check_slice)
+        self._timer = self._context.loop.call_later(
+            pause_s, self._context.background.spawn, self._check_slice
+        )
 
-    def stop(self) -> None:
+    async def stop(self) -> None:
         """Check everything one last time: a shutdown with missing files is not clean."""
         if self._timer is not None:
             self._timer.cancel()
-        self.check_wal()
-        for log in list(self._logs.values()):
-            self._check_log(log, self._round)
+        await self.check_wal()
+        await self._check_logs([(log, self._round) for log in self._logs.values()])
 
-    def _check_slice(self) -> None:
+    async def _check_slice(self) -> None:
+        if self._context.closed:
+            return
         if not self._unchecked:
             self._begin_round()
-        self.start()
-        self.check_wal()
-        for log, visit in self._unchecked[-LOGS_AT_ONCE:]:
-            self._check_log(log, visit)
+        visits = self._unchecked[-LOGS_AT_ONCE:]
         del self._unchecked[-LOGS_AT_ONCE:]
+        try:
+            await self.check_wal()
+            await self._check_logs(visits)
+        finally:
+            if not self._context.closed:
+                self.start()
 
     def _begin_round(self) -> None:
         self._round += 1
@@ -111,69 +174,66 @@ class FileWatch:
         self._unchecked = list(visits.items())
         self._round_size = len(visits)
 
-    def check_wal(self) -> None:
+    async def check_wal(self) -> None:
         """Check the write-ahead log, and with it the data directory, now."""
-        if self._wal_missing:
-            return
-        directory = self._context.directory
+        context = self._context
+        opened: dict[str, FileStatus] = {}
+
+        def note(path: str, handle: int) -> bool:
+            opened[path] = context.disk.status(handle)
+            return False
+
         try:
-            path = self._wal.find_file(self._is_detached)
-            if path is None:
-                return
-            if status_of(self._context.disk, directory) is None:
-                reason = f"the data directory {directory} is missing"
-            elif status_of(self._context.disk, f"{directory}/{layout.WAL_DIRECTORY}") is None:
-                reason = f"the write-ahead log directory {directory}/{layout.WAL_DIRECTORY} is missing"
-            else:
-                reason = f"the write-ahead log file {path} was removed or replaced"
+            self._wal.find_file(note)
+            reasons = await context.background.run_metadata(
+                lambda: _examine_wal(context.disk, context.directory, opened)
+            )
         except OSError as error:
             logger.debug("cannot check the write-ahead log: %s", error)  # writes report a failing disk
             return
-        self._wal_missing = True
-        self._on_wal(reason)
+        # A checkpoint may have deleted a file meanwhile. Its name is never used again.
+        detached = self._wal.find_file(lambda path, _handle: path in reasons)
+        if detached is not None and not self._wal_missing:
+            self._wal_missing = True
+            self._on_wal(reasons[detached])
 
-    def _is_detached(self, path: str, handle: int) -> bool:
-        status = status_of(self._context.disk, path)
-        return status is None or status.identity != self._context.disk.status(handle).identity
-
-    def _check_log(self, log: Log, visit: int) -> None:
+    def _is_watched(self, log: Log) -> bool:
         # A suspended log is being truncated, and its files change on another thread.
-        if log.deleted or log.suspended is not None or log in self.missing:
-            return
-        try:
-            reason = self._find_problem(log)
-            if reason is None:
-                self._check_sealed(log, visit)
-                return
-        except OSError as error:
-            logger.debug("cannot check the files of %s: %s", log.partition, error)
-            return
-        self.missing[log] = reason
-        self._on_log(log, reason)
+        return not log.deleted and log.suspended is None and log not in self.missing
 
-    def _find_problem(self, log: Log) -> str | None:
-        disk, segment = self._context.disk, log.active
-        on_disk = segment.on_disk  # read first: the flusher sets it after it created the file
-        status = status_of(disk, segment.path) if on_disk else None
-        if status is None:
-            if status_of(disk, log.directory) is None:
-                return f"its directory {log.directory} is missing"
-            return f"its active segment {segment.path} is missing" if on_disk else None
-        # Only an open file has a stable inode number on every file system. A closed one is opened by its path again.
-        file = self._context.files.peek(segment.path)
-        if file is not None and disk.status(file.fd).identity != status.identity:
-            return f"its active segment {segment.path} was replaced"
-        if status.size < log.written_bytes(segment):
-            return f"its active segment {segment.path} was truncated or replaced"
-        return None
+    async def _check_logs(self, visits: list[tuple[Log, int]]) -> None:
+        disk = self._context.disk
+        checks = [self._expect(log, visit) for log, visit in visits if self._is_watched(log)]
+        findings = await self._context.background.run_metadata(
+            lambda: [_examine(disk, each) for each in checks]
+        )
+        for expected, (reason, gone) in zip(checks, findings, strict=True):
+            log = expected.log
+            if not self._is_watched(log) or log.generation != expected.generation:
+                continue
+            if reason is not None and log.active is expected.active:
+                self.missing[log] = reason
+                self._on_log(log, reason)
+            for path in gone:
+                segment = expected.sealed[path]
+                if segment.path == path and segment in log.segments and not self._context.closed:
+                    # It counts as damaged, and other replicas repair it.
+                    self._context.files.forget(path)
+                    self._scrubber.check_soon(log, segment)
 
-    def _check_sealed(self, log: Log, visit: int) -> None:
-        """Hand missing sealed segments to the scrubber: they count as damaged, and other replicas repair them."""
-        sealed = len(log.segments) - 1
-        if log.failed is not None or self._context.closed:
-            return
-        for step in range(min(sealed, SEALED_PER_ROUND)):
-            segment = log.segments[(visit * SEALED_PER_ROUND + step) % sealed]
-            if segment.on_disk and not segment.damage and status_of(self._context.disk, segment.path) is None:
-                self._context.files.forget(segment.path)
-                self._scrubber.check_soon(log, segment)
+    def _expect(self, log: Log, visit: int) -> _Expected:
+        active = log.active
+        count = 0 if log.failed is not None or self._context.closed else len(log.segments) - 1
+        sealed = (
+            log.segments[(visit * SEALED_PER_ROUND + step) % count]
+            for step in range(min(count, SEALED_PER_ROUND))
+        )
+        return _Expected(
+            log,
+            log.generation,
+            active,
+            active.on_disk,
+            log.written_bytes(active),
+            self._context.files.peek(active.path),
+            {segment.path: segment for segment in sealed if segment.on_disk and not segment.damage},
+        )

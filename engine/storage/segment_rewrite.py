@@ -101,20 +101,26 @@ class SegmentRewrite:
             if log.deleted or log.generation != self._generation or old not in log.segments:
                 await self.drop()
                 return False
+            replaced = await context.background.run(lambda: context.files.keep_open([old.path]))
+            await context.background.run(lambda: disk.unlink(old.index_path))
             segment = Segment(log.directory, old.base_offset, None, old.created_ms)
             segment.size = segment.synced_bytes = self._size
             segment.next_offset = old.next_offset
             segment.max_timestamp, segment.max_timestamp_offset = old.max_timestamp, old.max_timestamp_offset
             segment.timestamps_verified, segment.written_ms = old.timestamps_verified, old.written_ms
             segment.on_disk = True
-            disk.unlink(old.index_path)
-            replaced = context.files.keep_open([segment.path])
+            # On the loop, so that no read applies the old positions to the new file.
             disk.rename(self._path, segment.path)
             context.files.forget(segment.path)
             context.indexes.forget(old)
             log.unread.discard(old)
             log.replace_segments([old], segment)
-            await context.background.run(lambda: disk.sync_directory(log.directory))
+
+            def commit() -> None:
+                disk.unlink(old.index_path)  # a job that was queued meanwhile may have saved it again
+                disk.sync_directory(log.directory)
+
+            await context.background.run(commit)
         await context.background.run(replaced.clear)
         await self._checkpointer.run()
         return True

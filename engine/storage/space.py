@@ -5,6 +5,8 @@ offsets) are accepted until the disk and the reserve are full; see `reserve`.
 """
 
 import logging
+import shutil
+from typing import NamedTuple
 
 from engine.base.conditions import Kind
 from engine.base.os_conditions import NO_SPACE, READ_ONLY, report_cause
@@ -45,6 +47,21 @@ DISK_OVERLOADED = Kind(
 )
 
 
+class Usage(NamedTuple):
+    """The size of a file system, for reports."""
+
+    free_bytes: int
+    total_bytes: int
+
+
+def _usage_of(directory: str) -> Usage | None:
+    try:
+        usage = shutil.disk_usage(directory)
+    except OSError:
+        return None
+    return Usage(usage.free, usage.total)
+
+
 class Space:
     """The free space and append backlog of one data directory. Loop thread only."""
 
@@ -53,6 +70,7 @@ class Space:
         "_exhausted",
         "_filling_reserve",
         "_no_space",
+        "_refreshing",
         "_reported_full",
         "_was_out_of_bytes",
         "failure",
@@ -61,6 +79,7 @@ class Space:
         "pending_bytes_hard_max",
         "read_only",
         "refusing",
+        "usage",
     )
 
     def __init__(self, context: StorageContext) -> None:
@@ -73,13 +92,16 @@ class Space:
         """Appended but not yet flushed."""
         self.pending_bytes_hard_max = 2 * context.config.pending_bytes_max
         self.free_bytes = 0
-        """The file system's free bytes at the last `poll`, minus the bytes flushed since."""
+        """The file system's free bytes at the last `refresh`, minus the bytes flushed since."""
+        self.usage: Usage | None = None
+        """As of the last `refresh`, or None if it could not be read."""
+        self._refreshing = False
         self.read_only = False
-        """Whether the file system is mounted read-only, as of the last `poll`."""
+        """Whether the file system is mounted read-only, as of the last `refresh`."""
         self._no_space = False
         """Whether a client's append got ENOSPC."""
         self._exhausted = False
-        """Whether an internal append got ENOSPC since the last `poll`, meaning that the reserve is used up."""
+        """Whether an internal append got ENOSPC since the last `refresh`, meaning that the reserve is used up."""
         self._reported_full = False
         self._was_out_of_bytes = False
         self._filling_reserve = False
@@ -121,14 +143,34 @@ class Space:
         self.update()
 
     def poll(self) -> None:
-        """Refresh the free space from the file system."""
+        """Report a write backlog, and start a `refresh` unless the last one still waits for the disk."""
         context = self._context
+        if self.congested:
+            DISK_OVERLOADED.report(
+                "", f"{self.pending_bytes} bytes are waiting to be written to {context.directory}"
+            )
+        if not self._refreshing:
+            self._refreshing = True
+            context.background.spawn(self.refresh)
+
+    async def refresh(self) -> None:
+        """Read the free space from the file system."""
+        context = self._context
+        disk, directory = context.disk, context.directory
+
+        def measure() -> tuple[int, bool, int, Usage | None]:
+            missing = disk.missing_bytes if isinstance(disk, ReservedDisk) else 0
+            return disk.free_bytes(directory), disk.is_read_only(directory), missing, _usage_of(directory)
+
         try:
-            self.free_bytes = context.disk.free_bytes(context.directory)
-            self._check_read_only()
+            self.free_bytes, read_only, missing, self.usage = await context.background.run_metadata(measure)
+            self._report_read_only(read_only=read_only)
         except OSError as error:
+            missing, self.usage = 0, None
             if not report_cause(error, f"reading the free space of {context.directory}"):
                 logger.warning("cannot read the free space of %s: %s", context.directory, error)
+        finally:
+            self._refreshing = False
         has_space = self.free_bytes >= max(context.config.min_free_bytes, _FREE_AFTER_NO_SPACE_BYTES)
         if has_space:
             self._no_space = False
@@ -139,11 +181,7 @@ class Space:
         self.update()
         if self._reported_full:
             self._report_full()
-        if self.congested:
-            DISK_OVERLOADED.report(
-                "", f"{self.pending_bytes} bytes are waiting to be written to {context.directory}"
-            )
-        self._fill_reserve()
+        self._fill_reserve(missing)
 
     def update(self) -> None:
         """Decide again whether appends are refused, and log a change."""
@@ -167,10 +205,9 @@ class Space:
             f"storage_min_free_bytes reserves {self._context.config.min_free_bytes}"
         )
 
-    def _check_read_only(self) -> None:
+    def _report_read_only(self, *, read_only: bool) -> None:
         """Report a read-only file system before a write fails. The kernel remounts a damaged one read-only."""
         context = self._context
-        read_only = context.disk.is_read_only(context.directory)
         if read_only:
             READ_ONLY.report(
                 "", f"the file system of {context.directory} is read-only: nothing can be written"
@@ -179,13 +216,12 @@ class Space:
             READ_ONLY.clear()
         self.read_only = read_only
 
-    def _fill_reserve(self) -> None:
+    def _fill_reserve(self, missing: int) -> None:
         """Fill the reserve again if some of it was used and there is space."""
         context = self._context
         disk = context.disk
         if not isinstance(disk, ReservedDisk) or self._filling_reserve or context.closed:
             return
-        missing = disk.missing_bytes
         if not missing or self.free_bytes - missing < min(
             context.config.min_free_bytes, _RESERVE_LEAVES_BYTES
         ):

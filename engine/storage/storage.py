@@ -43,11 +43,11 @@ from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext
 from engine.storage.lost_logs import LostLogs
-from engine.storage.open_files import OpenFiles
 from engine.storage.own_name import write_name
 from engine.storage.recovery.apply import Recovered, Recovery
 from engine.storage.recovery.plan import LogPlan
 from engine.storage.recovery.scan import SegmentScanner
+from engine.storage.renamable_files import RenamableFiles
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
@@ -86,7 +86,7 @@ class Storage:
         loop: asyncio.AbstractEventLoop,
         disk: Disk,
         lock: DirectoryLock,
-        files: OpenFiles,
+        files: RenamableFiles,
         indexes: IndexCache,
         background: Background,
         recovered: Recovered,
@@ -228,7 +228,7 @@ class Storage:
         disk.make_directory(f"{path}/{layout.WAL_DIRECTORY}")
         disk.make_directory(f"{path}/{layout.TRASH_DIRECTORY}")
         lock = DirectoryLock(disk, path)
-        files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
+        files = RenamableFiles(disk, config.open_files_max, config.descriptors_max)
         indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
         background = Background(loop)
         try:
@@ -299,6 +299,7 @@ class Storage:
         await self.in_background(self.wal.create_first)
         await self.checkpointer.run()
         await self.in_background(lambda: self._prepare_directory(wal_directory, old_files))
+        await self.space.refresh()
         self.flusher.start()
         self._poll()
         self.watch.start()
@@ -329,7 +330,7 @@ class Storage:
             await asyncio.wait_for(self.flusher.run(lambda: None), self.config.close_timeout_ms / 1000)
         except TimeoutError:
             clean = False
-        self.watch.stop()
+        await self.watch.stop()
         await self._housekeeper.compactor.stop()
         async with self._housekeeping:
             pass
@@ -409,16 +410,28 @@ class Storage:
 
     # --- logs ---
 
-    def create_log(self, log_id: int, partition: TopicPartition, config: TopicConfig) -> Log:
+    async def make_log_directory(self, log_id: int, partition: TopicPartition) -> None:
+        """Create the directory for `create_log` on a thread. Raises as that does."""
+        name = layout.log_directory(partition, log_id)
+        await self.context.background.run_metadata(partial(self._make_log_directory, name))
+
+    def _make_log_directory(self, name: str) -> None:
+        self.disk.make_directory(f"{self.directory}/{name}")
+        write_name(self.disk, self.directory, name)
+
+    def create_log(
+        self, log_id: int, partition: TopicPartition, config: TopicConfig, *, has_directory: bool = False
+    ) -> Log:
         """Create an empty log, whose directory becomes durable before its first append does.
 
+        After startup, call `make_log_directory` first and pass `has_directory`; otherwise this blocks.
         Raises `ValueError` for a name that is not a valid directory, or `OSError`.
         """
         invariant(log_id not in self.logs, f"log id {log_id} is taken")
         name = layout.log_directory(partition, log_id)
         directory = f"{self.directory}/{name}"
-        self.disk.make_directory(directory)
-        write_name(self.disk, self.directory, name)
+        if not has_directory:
+            self._make_log_directory(name)
         log = Log(
             self._log_context,
             log_id,
@@ -522,11 +535,14 @@ class Storage:
                 # Each call scans all open files, so it covers a whole topic.
                 async for topic_directory in paced(sources, RELEASES_PER_ITERATION):
                     self.context.files.forget_under(topic_directory)
-            for topic_directory in sources:
-                with suppress(OSError):
-                    # Remove the topic's directory if it is now empty. This runs on the loop, so it cannot
-                    # race with `create_log`.
-                    self.disk.remove_empty_directory(topic_directory)
+
+            def remove_empty() -> None:
+                for directory in sources:
+                    with suppress(OSError):
+                        self.disk.remove_empty_directory(directory)
+
+            # `make_log_directory` uses the same thread, so the two cannot race.
+            await self.context.background.run_metadata(remove_empty)
 
     def _forget(self, log: Log) -> None:
         self.logs.pop(log.log_id, None)
@@ -630,10 +646,10 @@ class Storage:
     def _count_start_move(self) -> None:
         self.start_moves += 1
 
-    def _check_directory(self) -> None:
+    async def _check_directory(self) -> None:
         """Raise `StorageFailed` if another directory took the data directory's place: its checkpoint must not be overwritten."""
-        if not self._lock.is_in_place():
-            self.watch.check_wal()
+        if not await self.context.background.run_metadata(self._lock.is_in_place):
+            await self.watch.check_wal()
             if self.space.failure is not None:
                 raise StorageFailed(*self.space.failure.args)
 

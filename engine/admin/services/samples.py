@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from engine.admin.services.state import KAFKA_NAMESPACE, disk_view, lagging, leader_of
+from engine.admin.services.state import KAFKA_NAMESPACE, lagging, leader_of
 from engine.base.clock import expiry_ms
 from engine.base.pace import paced
 from engine.metrics.sources import (
@@ -154,7 +154,7 @@ class Sampler:
 
     def disk(self) -> DiskSample | None:
         """Sample the data directory's free space."""
-        disk = disk_view(self._kafka.node_config.data_directory)
+        disk = self._storage.space.usage
         if disk is None:
             return None
         percent = self._kafka.cluster_config.integer("storage_space_alert_free_threshold_percent")

@@ -1,9 +1,7 @@
 """The cluster's brokers, partitions and properties as this broker knows them, for the Admin API and the metrics."""
 
-import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import NamedTuple
 from uuid import UUID
 
@@ -139,15 +137,6 @@ def lagging(controller: Controller, partition: PartitionMetadata) -> tuple[int, 
     )
 
 
-def disk_view(directory: Path) -> DiskView | None:
-    """Return the usage of a directory's file system, or None if it cannot be read."""
-    try:
-        stats = os.statvfs(directory)
-    except OSError:
-        return None
-    return DiskView(str(directory), stats.f_bavail * stats.f_frsize, stats.f_blocks * stats.f_frsize)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterView:
     """Combines the controller's metadata with the health that brokers report."""
@@ -160,6 +149,8 @@ class ClusterView:
     versions: VersionRange
     """The cluster versions that this broker can run."""
     ready: Callable[[], bool]
+    disk_usage: Callable[[], tuple[int, int] | None]
+    """Returns the free and total bytes of the data directory's file system, if known."""
 
     @property
     def node_id(self) -> int:
@@ -182,7 +173,8 @@ class ClusterView:
 
     def disk(self) -> DiskView | None:
         """Return the usage of this broker's data directory."""
-        return disk_view(self.node_config.data_directory)
+        usage = self.disk_usage()
+        return None if usage is None else DiskView(str(self.node_config.data_directory), *usage)
 
     def brokers(self) -> list[BrokerView]:
         """List the brokers by id."""

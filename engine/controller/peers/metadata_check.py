@@ -13,6 +13,8 @@ Until the controller leader has confirmed its log, a broker therefore queries ea
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TypeVar
 
 from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
@@ -29,7 +31,10 @@ from engine.rpc.messages import CommittedBatch, MetadataComparison
 from engine.rpc.methods import Method
 from engine.rpc.network import RpcNetwork
 from engine.storage.errors import StorageError
+from engine.storage.readers import NotCached
 
+T = TypeVar("T")
+_BatchBefore = Callable[[int], tuple[int, int, int] | None]
 logger = logging.getLogger(__name__)
 
 REQUEST_TIMEOUT_MS = 1_000
@@ -150,8 +155,8 @@ class MetadataCheck:
     async def _compare_with(self, peer: int) -> None:
         # A broker that is still starting does not know the method either, but sends no messages yet.
         has_joined = peer in self._senders
-        committed = self._committed_batch()
         try:
+            committed = await self._when_cached(self._committed_batch)
             response = await Method.COMPARE_METADATA.call(
                 self._network, peer, committed, timeout_ms=REQUEST_TIMEOUT_MS
             )
@@ -186,13 +191,27 @@ class MetadataCheck:
                 f"here, and this data directory may hold the only copy of some topics; {PROCEDURE}"
             )
 
-    def _committed_batch(self) -> CommittedBatch | None:
+    async def _when_cached(self, read: Callable[[_BatchBefore], T]) -> T:
+        """Return `read(batch_before)` once the batches that it needs are cached, or have proved unreadable."""
+        readers = self._log.partition.log.context.files.readers
+        try:
+            return await readers.when_cached(self, partial(read, self._batch_before))
+        except (StorageError, OSError):
+            return read(self._cached_batch_before)
+
+    def _cached_batch_before(self, end: int) -> tuple[int, int, int] | None:
+        try:
+            return self._batch_before(end)
+        except NotCached:
+            return None
+
+    def _committed_batch(self, batch_before: _BatchBefore) -> CommittedBatch | None:
         """Return the last batch that this broker knows to be committed, if its log still has it."""
         group = self._log.partition.group
         if group is None:
             return None
         end = max(group.store.committed_offset, self._log.committed)
-        batch = self._batch_before(end)
+        batch = batch_before(end)
         return None if batch is None else CommittedBatch(*batch, known_term=group.term)
 
     def _batch_before(self, end: int) -> tuple[int, int, int] | None:
@@ -201,7 +220,7 @@ class MetadataCheck:
         if not log.local_start_offset < end <= log.durable_offset:
             return None
         try:
-            header, _ = next(log.batches(end - 1, log.durable_offset))
+            header, _ = next(log.batches(end - 1, log.durable_offset, wait=False))
         except (StorageError, OSError, StopIteration):
             return None
         return header.leader_epoch, header.next_offset, header.crc
@@ -217,7 +236,9 @@ class MetadataCheck:
 
     async def _handle(self, sender: int, theirs: CommittedBatch | None) -> MetadataComparison:
         broker = await self._recorded(NodeId(sender))
-        agrees = self._agrees(theirs)
+        agrees, committed = await self._when_cached(
+            lambda batch_before: (self._agrees(theirs, batch_before), self._committed_batch(batch_before))
+        )
         if agrees is False:
             self._conflicts.add(sender)
             METADATA_CONFLICT.report(
@@ -228,7 +249,7 @@ class MetadataCheck:
         return MetadataComparison(
             age=0 if broker is None else broker.age,
             process="" if broker is None else broker.process,
-            committed=self._committed_batch(),
+            committed=committed,
             agrees=agrees,
         )
 
@@ -236,7 +257,7 @@ class MetadataCheck:
         self._conflicts.discard(node)
         METADATA_CONFLICT.clear(str(node))
 
-    def _agrees(self, theirs: CommittedBatch | None) -> bool | None:
+    def _agrees(self, theirs: CommittedBatch | None, batch_before: _BatchBefore) -> bool | None:
         """Return whether this log has the peer's committed batch. Only a current leader is sure to, so others return None."""
         log, group = self._log.partition.log, self._log.partition.group
         # Not `ControllerLog.leading`: a new leader serves only once the starting brokers have accepted its first entry.
@@ -251,7 +272,7 @@ class MetadataCheck:
         if theirs.end > log.end_offset:
             return False
         # The term alone proves nothing: a restored broker may have voted in it a second time.
-        own = self._batch_before(theirs.end)
+        own = batch_before(theirs.end)
         return None if own is None else own == (theirs.term, theirs.end, theirs.crc)
 
     async def _recorded(self, node: NodeId) -> Broker | None:

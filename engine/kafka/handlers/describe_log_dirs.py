@@ -27,7 +27,7 @@ async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> 
     """Describe the data directory and the buckets. Partitions without a replica on this broker are omitted."""
     partitions = context.services.partitions
     directory: Path = context.services.node_config.data_directory
-    total_bytes, usable_bytes = _disk_space(directory)
+    total_bytes, usable_bytes = await asyncio.to_thread(_disk_space, directory)
     return {
         "throttle_time_ms": 0,
         "error_code": 0,

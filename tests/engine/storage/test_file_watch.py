@@ -237,7 +237,7 @@ def test_checks_are_sliced_and_not_part_of_an_append(tmp_path, monkeypatch):
         counts = []
         for _ in range(3):
             storage.watch._timer.cancel()
-            storage.watch._check_slice()
+            await storage.watch._check_slice()
             counts.append(sum("/kafka/t/" in path for path in checked))
         assert counts == [10, 20, 25]
         await storage.close()

@@ -148,23 +148,23 @@ def test_compaction_is_never_due_before_its_computed_time(parts, data):
 
 
 async def test_the_file_watch_checks_written_logs_at_once_and_idle_ones_in_turn(tmp_path, monkeypatch):
-    def next_round():
+    async def next_round():
         checked.clear()
         storage.watch._timer.cancel()
-        storage.watch._check_slice()
+        await storage.watch._check_slice()
         return set(checked)
 
     checked = []
     clock = ManualClock(START_MS)
     storage = await open_test_storage(tmp_path, clock, free_bytes_poll_ms=HOUR_MS)
     monkeypatch.setattr(file_watch, "IDLE_LOGS_PER_ROUND", 2)
-    monkeypatch.setattr(storage.watch, "_find_problem", lambda log: checked.append(log.log_id))
+    monkeypatch.setattr(file_watch, "_find_problem", lambda _, expected: checked.append(expected.log.log_id))
     logs = [storage.create_log(at, TopicPartition("t", at), TopicConfig()) for at in range(10)]
-    assert next_round() == set(range(10))
-    rounds = [next_round() for _ in range(5)]
+    assert await next_round() == set(range(10))
+    rounds = [await next_round() for _ in range(5)]
     assert sorted(log_id for each in rounds for log_id in each) == list(range(10))
     await write(logs[0], clock)
-    assert next_round() == {0, 6, 7}
+    assert await next_round() == {0, 6, 7}
     await storage.close()
 
 

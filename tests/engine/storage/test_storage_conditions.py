@@ -55,10 +55,10 @@ async def test_low_space_and_a_read_only_file_system_are_reported_while_they_las
     disk = simulated_disk()
     storage = await open_simulated(disk, StorageConfig(min_free_bytes=1 << 30))
     disk.space, disk.is_read_only = 1 << 29, lambda _: True
-    storage.space.poll()
+    await storage.space.refresh()
     assert sorted(active()) == [("disk_full", ""), ("read_only_file_system", "")]
     disk.space, disk.is_read_only = 1 << 40, lambda _: False
-    storage.space.poll()
+    await storage.space.refresh()
     assert not active()
     await storage.close()
 
