@@ -16,6 +16,7 @@ from tests.support import (
     default_ports,
     properties,  # noqa: F401  # registers the profiles
 )
+from tests.support.brokers import loop_guard
 from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
@@ -171,6 +172,14 @@ def _broker_fork_server():
     BrokerProcess.fork_server = None if EXECUTES else server
     yield
     server.close()
+
+
+@pytest.fixture(autouse=True)
+def _no_blocking_file_operations():
+    """Fail the test if a guarded broker made a blocking file operation on its event loop."""
+    yield
+    if findings := loop_guard.take_findings():
+        pytest.fail(findings, pytrace=False)
 
 
 @pytest.fixture(autouse=True)

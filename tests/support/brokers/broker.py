@@ -10,6 +10,7 @@ from pathlib import Path
 
 import yaml
 
+from tests.support.brokers import loop_guard
 from tests.support.brokers.forked_broker import ForkedProcess, ForkServer
 from tests.support.ports import free_ports
 
@@ -38,6 +39,7 @@ class BrokerProcess:
 
     The ports stay the same across restarts, so clients can reconnect. `prefix` is a wrapper command that
     execs the broker. Pass `forkable=False` to inspect the process's memory, limits or command line.
+    With `guarded`, a blocking file operation on the event loop fails the test (`loop_guard`).
     """
 
     fork_server: ForkServer | None = None
@@ -57,6 +59,7 @@ class BrokerProcess:
         proxy: Mapping[str, object] | None = None,
         proxy_client: Mapping[str, object] | None = None,
         forkable: bool = True,
+        guarded: bool = False,
     ) -> None:
         """Write the broker's configuration files.
 
@@ -72,6 +75,10 @@ class BrokerProcess:
         self.log_path = directory / "broker.log"
         self.config_path = directory / "redpanda.yaml"
         self.environment = {**os.environ, "PYTHONPATH": str(ROOT), **(environment or {})}
+        self._module = "engine.node"
+        if guarded or loop_guard.GUARDS_ALL:
+            self.environment[loop_guard.REPORT_VARIABLE] = loop_guard.shared_report().name
+            self._module = loop_guard.__name__
         self.arguments = arguments
         self.prefix = prefix
         self.forkable = forkable
@@ -151,7 +158,7 @@ class BrokerProcess:
                 self.process = server.spawn(arguments, self.directory, self.environment, self.log_path)
                 return
             self.process = subprocess.Popen(
-                [*self.prefix, sys.executable, "-m", "engine.node", *arguments],
+                [*self.prefix, sys.executable, "-m", self._module, *arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

@@ -15,6 +15,7 @@ import threading
 import time
 from pathlib import Path
 
+from tests.support.brokers.loop_guard import run_node
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 PRELOADED = ("engine.node.host", "engine.admin.app", "engine.http.protocol", "uvloop")
@@ -113,9 +114,7 @@ def run_broker(arguments, directory, environment, log_path):
     with Path(os.devnull).open("rb") as null, Path(log_path).open("ab") as log:
         for descriptor, file in enumerate((null, log, log)):
             os.dup2(file.fileno(), descriptor)
-    from engine.node.__main__ import main
-
-    return main(arguments)
+    return run_node(arguments)
 
 
 def serve(modules):
