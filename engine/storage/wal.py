@@ -6,6 +6,7 @@ a checkpoint has synced the segments, so that a file's frames are no longer need
 
 import threading
 from collections.abc import Callable
+from mmap import PAGESIZE
 
 from engine.storage import layout
 from engine.storage.config import MIB, StorageConfig
@@ -83,15 +84,13 @@ class Wal:
     @property
     def size_bytes(self) -> int:
         """The total size of the active, full and spare files, excluding those left on disk for failed logs."""
-        with self._lock:
-            files = [*self._used, *self._spares, *([self._active] if self._active else [])]
-            return sum(file.size for file in files)
+        # Like `needs_spare`, this runs on the event loop, so it avoids the lock that threads hold during I/O.
+        return sum(file.size for file in (*self._used, *self._spares, self._active) if file)
 
     def find_file(self, matches: Callable[[str, int], bool]) -> str | None:
         """Return the path of an open file for which `matches(path, handle)` is true, or None.
 
-        Also return None while another thread holds the lock, since deleting a large file would block the
-        event loop for too long.
+        Also return None while another thread holds the lock, since deleting a large file takes long.
         """
         if not self._lock.acquire(blocking=False):
             return None
@@ -108,15 +107,12 @@ class Wal:
             self._spares.append(spare)
 
     def needs_spare(self) -> bool:
-        if self._spares:  # checked after every flush and nearly always true, so skip the lock
-            return False
-        with self._lock:
-            return (
-                self._active is not None
-                and not self._spares
-                and not self._no_space_for_spare
-                and self._file_count() < self._config.wal_files_max
-            )
+        return (
+            not self._spares
+            and self._active is not None
+            and not self._no_space_for_spare
+            and self._file_count() < self._config.wal_files_max
+        )
 
     def prepare(self) -> None:
         """Create a zeroed spare file in advance. Background thread only. Raises `OSError`."""
@@ -188,6 +184,10 @@ class Wal:
                 )
             )
             buffers.append(payload)
+        padding = -(position + total) % PAGESIZE
+        if total + padding >= PAGESIZE:
+            # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
+            buffers.append(_ZEROS[: min(padding, file.size - position - total)])
         self._disk.write_durable(file.handle, buffers, position)
         file.end = position + total
         self.lsn = lsn_of(file.sequence, file.end)

@@ -10,12 +10,14 @@ from pathlib import Path
 import pytest
 
 from engine.model.topic_config import TopicConfig
+from engine.storage.config import StorageConfig
 from engine.storage.disk import HostDisk
 from engine.storage.errors import DamagedRecords, UnreadableFile
 from engine.storage.lookup import find_max_timestamp, find_timestamp
 from engine.storage.open_files import OpenFile
 from engine.storage.readers import THREADS, NotCached, Readers
 from engine.storage.replay import replay
+from engine.storage.wal import Wal
 from tests.engine.storage.helpers import PARTITION, append, open_storage, wait_durable
 from tests.support.active_conditions import active_conditions
 from tests.support.fakes.cold_disk import ColdDisk
@@ -157,3 +159,15 @@ async def test_the_last_close_of_a_deleted_file_leaves_the_loop(tmp_path, monkey
     os.unlink(file.path)
     del file
     await until(lambda: set(threads) - {threading.current_thread()}, "another thread frees the file")
+
+
+def test_the_write_ahead_log_overwrites_each_block_whole_when_it_enters_it(tmp_path):
+    """A partial write of an evicted block would wait for a read, behind those of a replay."""
+    disk, draw, ends = HostDisk(), random.Random(FIRST_SEED), []
+    disk.write_durable = lambda _handle, buffers, position: ends.append(position + sum(map(len, buffers)))
+    wal = Wal(disk, str(tmp_path), StorageConfig(), 1)
+    wal.create_first()
+    for _ in range(50):
+        wal.write([(1, 0, 0, 0, bytes(draw.randrange(6000)))])
+        assert max(ends) % 4096 == 0
+    wal.close()
