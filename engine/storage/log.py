@@ -625,15 +625,24 @@ class Log:
 
         Raises `CorruptFile` or `NotCached`. A replay verifies each batch once, and reads nothing else for that.
         """
-        end, is_checked = read.next_offset, False
-        for segment in self.segments[self.segment_number(offset) : self.segment_number(end) + 1]:
+        end = read.next_offset
+        segments = [
+            segment
+            for segment in self.segments[self.segment_number(offset) : self.segment_number(end) + 1]
+            if segment in self.unread
+            and max(offset, segment.unverified.start) < min(end, segment.unverified.stop)
+        ]
+        if not segments:
+            return
+        try:
+            read.copy_cached()
+            read.checked()
+        except CorruptFile:
+            for segment in segments:
+                self.context.scrubber.check_soon(self, segment)
+            raise
+        for segment in segments:
             left = segment.unverified
-            if segment not in self.unread or max(offset, left.start) >= min(end, left.stop):
-                continue
-            if not is_checked:
-                read.copy_cached()
-                read.checked()
-                is_checked = True
             if offset <= max(left.start, self.local_start_offset):
                 segment.unverified = range(end, left.stop)
             elif end >= left.stop:
