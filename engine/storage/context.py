@@ -9,7 +9,7 @@ from engine.storage.config import StorageConfig
 from engine.storage.disk import Disk
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
-from engine.storage.renamable_files import RenamableFiles
+from engine.storage.open_files import OpenFiles
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -22,7 +22,7 @@ class StorageContext:
     clock: Clock
     loop: asyncio.AbstractEventLoop
     disk: Disk
-    files: RenamableFiles
+    files: OpenFiles
     indexes: IndexCache
     flusher: Flusher
     background: Background

@@ -11,8 +11,8 @@ import threading
 import time
 import weakref
 from collections import OrderedDict
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import NoReturn
 
@@ -143,6 +143,7 @@ class OpenFiles:
         self._lock = threading.Lock()
         """Held to add or remove a file, never during I/O. A lookup needs none: each call of `OrderedDict` is atomic."""
         self._invalidations = 0
+        self._renaming: OpenFile | None = None
         self.readers = Readers()
 
     @property
@@ -160,8 +161,13 @@ class OpenFiles:
             pass
         while True:
             invalidations = self._invalidations
-            file = self._add(OpenFile(self._disk, path, create=create, readers=self.readers), invalidations)
-            if file is not None:
+            try:
+                opened = OpenFile(self._disk, path, create=create, readers=self.readers)
+            except FileNotFoundError:
+                if (file := self._renaming) is None or file.path != path:
+                    raise
+                return file
+            if (file := self._add(opened, invalidations)) is not None:
                 return file
 
     def get_cached(self, path: str) -> OpenFile:
@@ -209,6 +215,17 @@ class OpenFiles:
             self._invalidations += 1
             file = self._files.pop(path, None)
         del file  # closed after the lock is released
+
+    @contextmanager
+    def renaming(self, file: OpenFile, new_path: str) -> Iterator[None]:
+        """Serve `file` under its old path while a thread renames it, then evict both paths. Hold `files_lock`."""
+        self._renaming = file
+        try:
+            yield
+        finally:
+            self._renaming = None
+            self.forget(file.path)
+            self.forget(new_path)
 
     def keep_open(self, paths: Iterable[str]) -> list[OpenFile]:
         """Open the large files among `paths`, so that replacing them frees no space until the returned list is cleared.

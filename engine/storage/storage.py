@@ -43,11 +43,11 @@ from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext
 from engine.storage.lost_logs import LostLogs
+from engine.storage.open_files import OpenFiles
 from engine.storage.own_name import write_name
 from engine.storage.recovery.apply import Recovered, Recovery
 from engine.storage.recovery.plan import LogPlan
 from engine.storage.recovery.scan import SegmentScanner
-from engine.storage.renamable_files import RenamableFiles
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
@@ -86,7 +86,7 @@ class Storage:
         loop: asyncio.AbstractEventLoop,
         disk: Disk,
         lock: DirectoryLock,
-        files: RenamableFiles,
+        files: OpenFiles,
         indexes: IndexCache,
         background: Background,
         recovered: Recovered,
@@ -228,7 +228,7 @@ class Storage:
         disk.make_directory(f"{path}/{layout.WAL_DIRECTORY}")
         disk.make_directory(f"{path}/{layout.TRASH_DIRECTORY}")
         lock = DirectoryLock(disk, path)
-        files = RenamableFiles(disk, config.open_files_max, config.descriptors_max)
+        files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
         indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
         background = Background(loop)
         try:

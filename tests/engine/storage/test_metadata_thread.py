@@ -8,7 +8,7 @@ import pytest
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.disk import HostDisk
-from engine.storage.renamable_files import RenamableFiles
+from engine.storage.open_files import OpenFiles
 from tests.engine.storage.helpers import append_durably, open_storage
 
 
@@ -42,7 +42,7 @@ async def test_a_change_during_a_check_is_no_failure(tmp_path, monkeypatch, chan
 
 
 def test_an_evicted_file_stays_readable_during_its_rename(tmp_path):
-    files, swap, final = RenamableFiles(HostDisk(), 1), f"{tmp_path}/swap", f"{tmp_path}/final"
+    files, swap, final = OpenFiles(HostDisk(), 1), f"{tmp_path}/swap", f"{tmp_path}/final"
     Path(swap).write_bytes(b"new")
     Path(final).write_bytes(b"old")
     with files.renaming(files.get(swap), final):
