@@ -472,6 +472,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
     ) -> wire_fetch.FetchedPartition:
         """Return the cached start of a large read, or an empty response while the records are loaded."""
         if limit > UNCACHED_BYTES_MAX:
+            self._min_bytes = 1  # the log may have the minimum, although the shorter read does not
             return self._read_records(partition, entry, result, UNCACHED_BYTES_MAX, offset)
         error = self._loads.take_error(partition, offset)
         if error is not None:

@@ -64,6 +64,22 @@ def test_the_next_records_are_read_ahead(with_engine, disk):
     with_engine(scenario)
 
 
+def test_a_backlog_that_is_partly_cached_does_not_wait_for_min_bytes(with_engine, disk):
+    async def scenario(engine, connect):
+        client, log = await filled(engine, connect, 900_000)
+        disk.evict(log)
+        await asyncio.to_thread(log.context.files.get(log.active.path).load, 2 << 20, 0)
+        body = fetch(
+            [(0, 0, {"partition_max_bytes": 8 << 20})],
+            min_bytes=2_500_000,
+            max_bytes=8 << 20,
+            max_wait_ms=300_000,
+        )
+        assert len(values(fetched(await client.request(ApiKey.FETCH, 12, body))[0])) == 2
+
+    with_engine(scenario)
+
+
 def test_the_only_replica_reports_an_unreadable_batch_and_serves_the_others(with_engine, disk):
     async def scenario(engine, connect):
         client, log = await filled(engine, connect, 100_000)
