@@ -699,14 +699,11 @@ class Partition:
 
     def close_for_shutdown(self) -> None:
         """Like `close`, but leave the producer state for the storage to save, so that the next start replays nothing."""
-        log = self.log
+        log, source = self.log, self.log.take_snapshot
         is_current = not (self.failed or self._replay.is_stale or log.damage)
         self.close()
         if is_current and log.size_bytes >= SNAPSHOT_LOG_BYTES_MIN:
-            log.take_snapshot = self.producers.to_bytes
-            log.on_failure = lambda _log, _error: (
-                self._update_snapshot_source()
-            )  # the last flush may lose appends
+            log.take_snapshot = source
 
     def check_invariants(self) -> None:
         """Raise `InvariantError` unless the state is consistent, as it must be between two callbacks of the loop."""
@@ -745,6 +742,7 @@ class Partition:
         """Roll back the producer state and fail waiting requests after a full or failing disk lost appends."""
         self.failed = self.failed or log.failed is not None
         self.producers.truncate(log.end_offset)
+        self._update_snapshot_source()
         if self.producers.transactions is not None and not self.failed:
             self._reload_after_failure()
         self.waiters.committed.fail(ErrorCode.KAFKA_STORAGE_ERROR)
@@ -841,9 +839,9 @@ class Partition:
         if self.producers.transactions is not None:
             self.producers.transactions.truncate(end_offset)
         self._replay.truncate(end_offset)
-        if len(self.producers) and not self._replay.is_stale:
+        if len(self.producers):
             self._replay.is_stale = True
-            self._update_snapshot_source()
+        self._update_snapshot_source()
 
     def _update_snapshot_source(self) -> None:
         """Decide what the log saves as a snapshot. Call after replacing or invalidating the producer state."""

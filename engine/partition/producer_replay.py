@@ -57,7 +57,7 @@ async def reload(log: "Log", current: "ProducerStates", clock: Clock) -> "Produc
     before = log.generation, log.bases[0], log.durable_offset
     log.snapshot = await log.context.snapshots.newest(log.directory, log.end_offset)
     _keep_deleted_producers(log, current)
-    producers = await load_producers(log, clock)
+    producers = await load_producers(log, clock, skip_damage=False)
     return producers if (log.generation, log.bases[0], log.end_offset) == before else None
 
 

@@ -44,10 +44,10 @@ def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
     return scan.states
 
 
-async def load_producers(log: "Log", clock: Clock) -> ProducerStates:
+async def load_producers(log: "Log", clock: Clock, *, skip_damage: bool = True) -> ProducerStates:
     """Rebuild a partition's producer state from its log, to which nothing is appended meanwhile.
 
-    An invalid snapshot only causes a longer scan. Damage is skipped, up to the end of the segment if its extent is
+    An invalid snapshot only causes a longer scan. By default damage is skipped, up to the end of the segment if its extent is
     unknown. The partition is still served, without the producers and transactions that appear only there. Raises
     `StorageError` or `OSError` if the log cannot be read.
     """
@@ -59,6 +59,8 @@ async def load_producers(log: "Log", clock: Clock) -> ProducerStates:
                     scan.add(header, batch)
             break
         except CorruptFile as error:
+            if not skip_damage:
+                raise
             scan.skip_damage(error)
     return scan.states
 

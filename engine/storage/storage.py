@@ -766,6 +766,7 @@ class Storage:
             return
         self.drop_queued(log)
         self.changes.add(log)
+        log.take_snapshot = None  # the owner's state includes the lost appends, until it sets this again
         try:
             log_end.roll_back(log)
         except (OSError, StorageError) as unreadable:
