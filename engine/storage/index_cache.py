@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from engine.base.os_conditions import report_os_error
 from engine.storage.checked_file import read_whole, replace_file
 from engine.storage.disk import Disk
 from engine.storage.errors import CorruptFile, UnsupportedVersion
@@ -121,7 +122,10 @@ class IndexCache:
             if data is None:
                 return None
             return SegmentIndex.decode_prefix(data, self._interval_bytes, segment.index_path)
-        except (CorruptFile, UnsupportedVersion, OSError):
+        except OSError as error:
+            report_os_error(error, "reading an index")
+            return None
+        except (CorruptFile, UnsupportedVersion):
             return None  # the index can be rebuilt from the segment
 
     def write(self, segment: Segment, index: SegmentIndex, size: int) -> None:

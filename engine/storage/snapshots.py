@@ -1,9 +1,11 @@
 """Producer snapshot files: opaque state as of an offset, stored with a checksum in the log's directory."""
 
+import errno
 import struct
 from itertools import pairwise
 from typing import NamedTuple
 
+from engine.base.os_conditions import report_os_error
 from engine.storage import layout
 from engine.storage.checked_file import read_whole, replace_file, seal, unseal
 from engine.storage.disk import Disk
@@ -48,6 +50,11 @@ def read_newest(disk: Disk, directory: str, end_offset: int) -> Snapshot | None:
                     return Snapshot(offset, bytes(payload[_OFFSET.size :]))
             except CorruptFile:
                 pass
+            except OSError as error:
+                if error.errno != errno.EIO:
+                    raise
+                report_os_error(error, "reading a producer snapshot")
+                continue  # the file stays, because the error may pass
         disk.unlink(path)
         disk.sync_directory(directory)  # see `drop_above`
     return None

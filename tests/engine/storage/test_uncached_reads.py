@@ -150,6 +150,21 @@ async def test_an_unreadable_block_is_damage_until_it_can_be_read_again(tmp_path
     await storage.close()
 
 
+@pytest.mark.parametrize("kind", ["snapshot", "index"])
+async def test_an_unreadable_snapshot_or_index_is_reported_and_does_not_stop_the_start(tmp_path, kind):
+    disk = ColdDisk()
+    storage, log, batches = await filled(tmp_path, disk)
+    log.take_snapshot = lambda: b"state"
+    await storage.close()
+    path = max(tmp_path.glob(f"kafka/*/*/*.{kind}"))
+    disk.break_block(path, 0)
+    storage = await open_storage(tmp_path, disk=disk, topic_config=CONFIG)
+    assert await load(storage.logs[1], 290) == batches[290]
+    assert str(path) in active_conditions()["disk_io_error"].cause
+    assert path.exists()
+    await storage.close()
+
+
 async def test_the_last_close_of_a_deleted_file_leaves_the_loop(tmp_path, monkeypatch):
     threads = []
     monkeypatch.setattr(
