@@ -141,6 +141,7 @@ def serve_admin(
             versions=versions,
             ready=ready,
             disk_usage=lambda: local.storage.space.usage,
+            refresh_disk_usage=local.storage.space.refresh_for_report,
         ),
         Internals(controller, cluster.log, partitions, cluster.groups, gossip, object_storage.last_uploads),
         KafkaClients(kafka.server, kafka.services),

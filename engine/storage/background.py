@@ -35,11 +35,12 @@ class Background:
         """Run `work`, which syncs nothing, on the metadata thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._metadata, work)
 
-    def spawn(self, work: Callable[[], Awaitable[None]]) -> None:
+    def spawn(self, work: Callable[[], Awaitable[None]]) -> "asyncio.Task[None]":
         """Start `work()` as a background task, logging disk errors."""
         task = asyncio.ensure_future(self._guard(work))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
 
     @staticmethod
     async def _guard(work: Callable[[], Awaitable[None]]) -> None:

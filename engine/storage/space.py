@@ -4,6 +4,7 @@ Clients' records are rejected below `storage_min_free_bytes`. The broker's own (
 offsets) are accepted until the disk and the reserve are full; see `reserve`.
 """
 
+import asyncio
 import logging
 import shutil
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protect
 
 _FREE_AFTER_NO_SPACE_BYTES = 4 * MIB
 """After ENOSPC, clients' appends resume once this much is free (or the configured minimum, if larger)."""
+_REPORT_WAIT_S = 0.5
 _RESERVE_LEAVES_BYTES = 64 * MIB
 """The reserve is refilled only if this much stays free (or the configured minimum, if smaller)."""
 
@@ -95,7 +97,7 @@ class Space:
         """The file system's free bytes at the last `refresh`, minus the bytes flushed since."""
         self.usage: Usage | None = None
         """As of the last `refresh`, or None if it could not be read."""
-        self._refreshing = False
+        self._refreshing: asyncio.Task[None] | None = None
         self.read_only = False
         """Whether the file system is mounted read-only, as of the last `refresh`."""
         self._no_space = False
@@ -149,9 +151,17 @@ class Space:
             DISK_OVERLOADED.report(
                 "", f"{self.pending_bytes} bytes are waiting to be written to {context.directory}"
             )
-        if not self._refreshing:
-            self._refreshing = True
-            context.background.spawn(self.refresh)
+        self._start_refresh()
+
+    def _start_refresh(self) -> "asyncio.Task[None]":
+        if self._refreshing is None or self._refreshing.done():
+            self._refreshing = self._context.background.spawn(self.refresh)
+        return self._refreshing
+
+    async def refresh_for_report(self) -> None:
+        """Bring `usage` up to date, unless the disk is too slow to respond."""
+        if not self._context.closed:
+            await asyncio.wait((self._start_refresh(),), timeout=_REPORT_WAIT_S)
 
     async def refresh(self) -> None:
         """Read the free space from the file system."""
@@ -169,8 +179,6 @@ class Space:
             missing, self.usage = 0, None
             if not report_cause(error, f"reading the free space of {context.directory}"):
                 logger.warning("cannot read the free space of %s: %s", context.directory, error)
-        finally:
-            self._refreshing = False
         has_space = self.free_bytes >= max(context.config.min_free_bytes, _FREE_AFTER_NO_SPACE_BYTES)
         if has_space:
             self._no_space = False

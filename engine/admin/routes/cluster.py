@@ -55,6 +55,7 @@ def _entries(brokers: Sequence[BrokerView]) -> dict[str, list[Entry]]:
 @routes.add("GET", "/v1/cluster/health_overview")
 async def health_overview(state: ClusterView, config: ClusterConfig, listings: Listings) -> object:
     """Report whether the cluster is healthy, and the brokers and partitions that are not."""
+    await state.refresh_disk_usage()
     brokers = state.brokers()
     down = [broker.node_id for broker in brokers if not broker.alive]
     recovering = [broker.node_id for broker in brokers if broker.recovery_mode]

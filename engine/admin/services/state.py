@@ -1,6 +1,6 @@
 """The cluster's brokers, partitions and properties as this broker knows them, for the Admin API and the metrics."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 from uuid import UUID
@@ -151,6 +151,7 @@ class ClusterView:
     ready: Callable[[], bool]
     disk_usage: Callable[[], tuple[int, int] | None]
     """Returns the free and total bytes of the data directory's file system, if known."""
+    refresh_disk_usage: Callable[[], Awaitable[None]]
 
     @property
     def node_id(self) -> int:

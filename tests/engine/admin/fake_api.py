@@ -8,6 +8,7 @@ from base64 import b64encode
 from collections import defaultdict
 from functools import partial
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 from uuid import UUID
 
 from engine.admin import app as app_module
@@ -155,6 +156,7 @@ class FakeClusterView:
         self.brokers = lambda: fake.brokers
         self.partitions = lambda: fake.partitions
         self.disk = lambda: DiskView("/d", 2**40, 2**41)
+        self.refresh_disk_usage = AsyncMock()
         self.cluster_uuid = lambda: CLUSTER
         self.cluster_versions = lambda: (fake.version, 14)
         self.single_replica_topics = tuple

@@ -149,9 +149,9 @@ def test_full_disk_is_reported(doctor, tmp_path):
             finding = doctor(*address_flags(process))["disk"]
     finally:
         subprocess.run(["umount", "-l", disk], check=True)
-    assert "the disk of broker 0 is full" in finding["finding"]
+    assert "the disk of broker 0 is full and rejects writes" in finding["effects"]
     assert str(disk) in finding["evidence"]
-    assert "rpk topic trim-prefix" in finding["fix"]
+    assert any("rpk topic trim-prefix" in fix for fix in finding["other_fixes"])
 
 
 def test_missing_and_unauthorized_topics_get_working_fixes(doctor, invoke, monkeypatch, tmp_path):
