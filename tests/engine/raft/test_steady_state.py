@@ -74,6 +74,7 @@ def test_brokers_send_at_most_four_messages_for_a_batch():
     """Keyed traffic through the driver and storage, in virtual time: one batch at a time for each group."""
 
     async def main(loop):
+        loop.io_delay_s = lambda: 0.0001  # a sync that ends in the next tick makes a heartbeat due
         hub = MemoryHub(loop)
         nodes = [VirtualNode(hub, loop, number, SimulatedDisk(number), number) for number in (1, 2, 3)]
         for node in nodes:
