@@ -334,8 +334,9 @@ def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
     page = root / "docs" / "benchmarks.md"
     page.write_text(MARKED + MARKED.replace("comparison", "tails"))
     publish([root / "run.json", root / "tails.json"], root)
-    for text in ("| 5 s, not steady |", "| this broker, fsync | 10 |", "| disk | 5 |", "p99.9 is 0.25 times"):
+    for text in ("| 5 s, not steady |", "| this broker, fsync | 10 |", "| disk | 5 |"):
         assert text in page.read_text()
+    assert "times that of Kafka" not in page.read_text()
     assert page.with_name("tails.svg").read_text() == "<svg/>"
 
 

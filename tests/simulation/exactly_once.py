@@ -35,6 +35,7 @@ from engine.partition.partition import Partition
 from engine.partition.record_log import RecordLog
 from engine.partition.recovery import restore_producers
 from engine.rpc.errors import CallTimeout, PeerUnreachable
+from engine.storage.readers import Readers
 from engine.wire.error_codes import ErrorCode
 from tests.simulation.exactly_once_producers import TRANSACTIONAL_IDS, Producer
 from tests.support.clients.read_committed import readable
@@ -58,6 +59,8 @@ class Log:
     damage = ()
     bases = (0,)
     unread = False
+    segments_version = 0
+    context = SimpleNamespace(files=SimpleNamespace(readers=Readers()))
 
     def __init__(self, topic_partition, log_id):
         self.partition, self.log_id = topic_partition, log_id
@@ -81,7 +84,7 @@ class Log:
     def stored_batches(self, start):
         return self.batches(start, self.end_offset)
 
-    def batches(self, start, upto):
+    def batches(self, start, upto, *, wait=True):
         for _, header, batch in self.entries[bisect_left(self.end_offsets, start + 1) :]:
             if header.base_offset >= upto:
                 break
