@@ -68,6 +68,7 @@ def broker_json(state: ClusterView, broker: BrokerView) -> dict[str, object]:
 @routes.add("GET", "/v1/brokers")
 async def list_brokers(state: ClusterView) -> object:
     """List the brokers with their liveness and version."""
+    await state.refresh_disk_usage()
     return [
         {
             **broker_json(state, broker),
@@ -81,6 +82,7 @@ async def list_brokers(state: ClusterView) -> object:
 @routes.add("GET", "/v1/brokers/{node_id}")
 async def describe_broker(request: Request, state: ClusterView) -> object:
     """Describe a broker."""
+    await state.refresh_disk_usage()
     return broker_json(state, find_broker(state, broker_id(request)))
 
 

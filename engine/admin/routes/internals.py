@@ -16,6 +16,7 @@ routes = Routes()
 @routes.add("GET", "/v1/cluster_view")
 async def cluster_view(state: ClusterView, internals: Internals) -> object:
     """List the brokers with the metadata version that this broker has applied."""
+    await state.refresh_disk_usage()
     brokers = [broker_json(state, each) for each in state.brokers()]
     return {"version": internals.controller_log().last_applied_offset, "brokers": brokers}
 
@@ -56,6 +57,7 @@ async def leaders(state: ClusterView, listings: Listings) -> object:
 @routes.add("GET", "/v1/debug/storage/disk_stat/data")
 async def disk_stat(state: ClusterView) -> object:
     """Report the total and free space of the data directory's file system."""
+    await state.refresh_disk_usage()
     disk = state.disk()
     if disk is None:
         raise ApiError(503, "Cannot read the disk usage of the data directory")
