@@ -122,8 +122,7 @@ class Recovery:
         generation = log.generation
         limit = min(request.upto, log.durable_offset)
         try:
-            locate = partial(read_from, log, request.offset, request.bytes_max, limit)
-            read = await log.context.files.readers.when_cached(self, locate)
+            read = await self._locate(log, request.offset, request.bytes_max, limit)
             data = await self._storage.read_in_background(read.checked) if read.bytes else b""
             # A corrupt header can make a read skip the rest of the log.
             has_more = read.next_offset < limit or await self._has_batch(
@@ -146,12 +145,14 @@ class Recovery:
             return
         self._verify_and_deliver(group, request, read, limit, data, has_more=has_more)
 
+    async def _locate(self, log: "Log", offset: int, bytes_max: int, limit: int) -> LogRead:
+        read = partial(read_from, log, offset, bytes_max, limit)
+        return await log.context.files.readers.when_cached(self, read)
+
     async def _has_batch(self, log: "Log", offset: int, limit: int) -> bool:
         """Return whether the log may have a batch in [offset, limit)."""
         try:
-            read = await log.context.files.readers.when_cached(
-                self, partial(read_from, log, offset, 1, limit)
-            )
+            read = await self._locate(log, offset, 1, limit)
         except (StorageError, OSError):
             return True
         return read.bytes > 0
