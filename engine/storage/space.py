@@ -19,6 +19,7 @@ from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protect
 _FREE_AFTER_NO_SPACE_BYTES = 4 * MIB
 """After ENOSPC, clients' appends resume once this much is free (or the configured minimum, if larger)."""
 _REPORT_WAIT_S = 0.5
+"""How long an Admin API request waits for the current disk usage before it uses the previous value."""
 _RESERVE_LEAVES_BYTES = 64 * MIB
 """The reserve is refilled only if this much stays free (or the configured minimum, if smaller)."""
 

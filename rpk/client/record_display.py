@@ -162,7 +162,7 @@ class Display:
         except RpkError as error:
             reason = f"schema {schema}: {error.message}"
             if self._exact and error is self._schemas.outage:
-                return reason  # an outage says nothing about the data
+                return reason  # the data may be valid despite an outage
             if self._limit_lookups:
                 self._failed[schema] = reason
             if self._limit_lookups or source == _NUMERIC_KEY:

@@ -71,7 +71,7 @@ async def test_a_clean_start_reads_a_few_kib_and_an_idle_log_writes_nothing(tmp_
 
 
 @pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 4))
-async def test_a_crash_scans_only_what_follows_the_saved_index(simulated_disk, seed):
+async def test_recovery_scans_only_the_tail_after_the_saved_index(simulated_disk, seed):
     draw, disk, batches = random.Random(seed), simulated_disk(seed), []
     storage = await open_simulated(disk, SMALL)
     log = storage.create_log(1, PARTITION, TopicConfig())

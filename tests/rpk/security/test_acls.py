@@ -166,7 +166,7 @@ def test_legacy_acl_commands_and_flags_work(invoke, broker, monkeypatch):
     assert "FILTERS\n" in invoke("acl", "list", "--print-filters").stdout
 
 
-def test_a_deny_acl_that_is_not_enforced_says_so_on_a_terminal(invoke, broker, monkeypatch):
+def test_a_deny_acl_that_is_not_enforced_warns_on_a_terminal(invoke, broker, monkeypatch):
     def create(permission):
         result = invoke("acl", "create", f"--{permission}-principal", "x", "--operation", "all", "--cluster")
         assert result.status == 0

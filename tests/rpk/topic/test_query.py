@@ -55,7 +55,7 @@ def test_missing_quotes_or_decode_get_a_hint(invoke, sql, expected_text):
     assert bool(expected_text) == bool(stderr)
 
 
-def test_export_keeps_names_across_chunks_and_says_what_it_changed(invoke, monkeypatch):
+def test_export_keeps_names_across_chunks_and_reports_changed_values(invoke, monkeypatch):
     pytest.importorskip("duckdb")
     pytest.importorskip("pyarrow")
 

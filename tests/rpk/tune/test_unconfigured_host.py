@@ -1,4 +1,4 @@
-"""What `tune --dry-run` and `check` show on a host without redpanda.yaml, in a pipe and on a terminal."""
+"""The output of `tune --dry-run` and `check` on a host without redpanda.yaml, in a pipe and on a terminal."""
 
 import json
 import os
@@ -43,7 +43,7 @@ def test_the_preview_is_the_plan_of_the_commands_that_it_suggests(invoke, machin
     assert configured == preview | {"assumed_mode": None}
 
 
-def test_the_preview_of_a_tuner_outside_production_mode_says_so(invoke, machine):
+def test_the_preview_reports_a_tuner_outside_production_mode(invoke, machine):
     done = invoke("redpanda", "tune", "coredump", "--dry-run", "--root", machine("ec2_ena").root)
     assert done.stdout.startswith("Production mode enables none of these tuners.\n")
 

@@ -104,7 +104,7 @@ EXCEPTIONS = {
     ),
     "saving the cluster secret": lambda call: call.under("engine.controller.members.cluster_secret:_save"),
 }
-"""What may block the loop. ADR 61 gives the reason for each, under the same name."""
+"""The operations that may block the loop. ADR 61 gives the reason for each, under the same name."""
 
 
 class Guard:
@@ -192,7 +192,7 @@ class Guard:
 
 
 def _disk_path(target):
-    """Return the path for a path or descriptor, or None if no disk is behind it."""
+    """Return the path for a path or descriptor, or None if it is not on a disk."""
     if isinstance(target, int):
         try:
             if stat.S_IFMT(os.fstat(target).st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
