@@ -69,6 +69,24 @@ class Faults:
 
     # Disks.
 
+    def stall(self, shard: Shard) -> None:
+        self._world.trace(f"the disk of {shard} stalls")
+        shard.device.stall()
+
+    def resume(self, shard: Shard) -> None:
+        if shard.device.is_stalled:
+            self._world.trace(f"the disk of {shard} resumes")
+            shard.device.resume()
+
+    def slow_syncs(self, shard: Shard, delay_s: float) -> None:
+        self._world.trace(f"the syncs of {shard} are delayed by {delay_s:.3f} s")
+        shard.device.sync_delay_s = delay_s
+
+    def heal_disks(self) -> None:
+        for shard in self._world.shards:
+            shard.device.sync_delay_s = 0.0
+            self.resume(shard)
+
     def lose_log(self, shard: Shard, history: History) -> None:
         """Remove a partition's directory, whether or not the broker runs."""
         self._world.trace(f"{shard} loses the directory of {history}")

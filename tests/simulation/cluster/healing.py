@@ -26,6 +26,7 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
     """End all temporary faults, wait for the `requests` in flight, and run the final checks."""
     world.trace("healing")
     world.faults.heal_network()
+    world.faults.heal_disks()
     for history in world.histories.values():
         history.producers.stopping = True
 

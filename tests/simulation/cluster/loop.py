@@ -24,6 +24,8 @@ class Process:
         self.alive = True
         self.after_step: Callable[[], None] | None = None
         """Called after each loop iteration in which this process ran and survived."""
+        self.run_job: Callable[[Callable[[], None]], None] = lambda job: job()
+        """Runs the work of a thread when it is due; a stalled disk holds it back."""
         self.context = Context()
         self.context.run(CURRENT.set, self)
 
@@ -191,5 +193,5 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         when = self.now + self.io_delay_s()
         if executor is not None:
             when = self._busy_until[executor] = max(when, self._busy_until.get(executor, 0.0))
-        self.call_at(when, work)
+        self.call_at(when, CURRENT.get().run_job, work)
         return future

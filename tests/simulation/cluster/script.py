@@ -163,6 +163,19 @@ class Script:
     def reconnect(self) -> None:
         self.world.faults.heal_network()
 
+    def stall(self, *nodes: int) -> None:
+        """Complete no flush or other disk job of these brokers until `resume`, even across a restart."""
+        for node in nodes:
+            self.world.faults.stall(self.world.shards[node])
+
+    def resume(self, *nodes: int) -> None:
+        for node in nodes:
+            self.world.faults.resume(self.world.shards[node])
+
+    def slow_syncs(self, node: int, delay_s: float) -> None:
+        """Add `delay_s` to each of the broker's flushes; 0 ends the fault."""
+        self.world.faults.slow_syncs(self.world.shards[node], delay_s)
+
     def lose_files(self, node: int, kind: str) -> None:
         """Remove the partition's "log", or kill the broker and remove its "wal", "checkpoint" or "metadata"."""
         if kind == "log":

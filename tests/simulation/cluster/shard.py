@@ -26,8 +26,10 @@ from engine.node.memory import plan_memory
 from engine.node.registration import BrokerIdentity
 from engine.raft.driver import GroupManager
 from engine.rpc.hello import VERSION_MAX, Identity
+from engine.storage.flush import FlushResult
 from engine.storage.storage import Storage
 from tests.engine.storage.conftest import SimulatedDisk
+from tests.simulation.cluster.device import Device
 from tests.simulation.cluster.discovery import address, discover
 from tests.simulation.cluster.disk import HostDisk
 from tests.simulation.cluster.loop import CURRENT, Process
@@ -45,9 +47,40 @@ HOUSEKEEPING_S = 0.7
 
 
 class _Flusher(LoopFlusher):
+    """Flushes when the device allows it, and reports durations in virtual time."""
+
+    def __init__(self, device: Device, *arguments, **options) -> None:
+        super().__init__(*arguments, **options)
+        self._device = device
+        self._woken_at = self._took_s = 0.0
+
     def _end_turn(self) -> None:
         self._thread_only_until = 0.0  # derived from real time, which must not affect a run
         super()._end_turn()
+
+    def _can_flush_on_loop(self) -> bool:
+        return not self._device.is_stalled and super()._can_flush_on_loop()
+
+    def wake(self) -> None:
+        self._woken_at = self._loop.time()
+        super().wake()
+
+    def _work_a_while(self) -> None:
+        device = self._device
+        if not (self.queue or self.puts or self._jobs):
+            self._complete()
+        elif device.sync_delay_s:
+            self._loop.call_later(device.sync_delay_s, device.run, self._complete)
+        else:
+            device.run(self._complete)
+
+    def _complete(self) -> None:
+        self._took_s = self._loop.time() - self._woken_at
+        super()._work_a_while()
+
+    def _deliver(self, flushed: FlushResult) -> None:
+        flushed.took_s = self._took_s
+        super()._deliver(flushed)
 
 
 class _ObservedPartitions(LocalPartitions):
@@ -81,6 +114,7 @@ class Shard:
         self.node = node
         self.host = host
         self.disk = HostDisk(SimulatedDisk(world.random.getrandbits(32)))
+        self.device = Device(world.loop)
         self.process = Process(str(self))
         self.process.alive = False
         self.cluster: Cluster | None = None
@@ -103,6 +137,7 @@ class Shard:
         if not self.process.alive and not self.is_gone:
             self.world.trace(f"{self} starts")
             self.process = Process(str(self))
+            self.process.run_job = self.device.run
             self._stopping = asyncio.Event()
             self.process.run(self.world.loop.create_task, self._run())
 
@@ -152,6 +187,7 @@ class Shard:
         await cluster.close_controller()
         await cluster.close_groups()
         world.hub.disconnect(self.node, resets=True)
+        await self.device.until_resumed()
         self.disk.steps_left = None  # a clean shutdown writes from real threads
         await local.storage.close()
         self.kill()
@@ -176,7 +212,7 @@ class Shard:
             clock=world.clock,
             loop=world.loop,
             disk=self.disk,
-            flusher=_Flusher,
+            flusher=partial(_Flusher, self.device),
         )
         return LocalParts(
             config=config,

@@ -1,0 +1,27 @@
+"""The simulated cluster's stalled and slow disks."""
+
+import asyncio
+
+from tests.simulation.cluster.script import schedule
+
+
+@schedule(seeds=[0])
+async def test_a_stalled_disk_completes_no_flush_until_it_resumes(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce()
+    cluster.stall(0)
+    write = cluster.world.spawn(cluster.produce())
+    await asyncio.sleep(0.8)
+    assert (write.done(), cluster.replica(0).log.durable_offset) == (False, 1)
+    cluster.resume(0)
+    await write
+
+
+@schedule(seeds=[0])
+async def test_a_slow_sync_delays_the_acknowledgement(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce()
+    cluster.slow_syncs(0, 0.4)
+    began = cluster.world.loop.time()
+    await cluster.produce()
+    assert 0.4 <= cluster.world.loop.time() - began < 1
