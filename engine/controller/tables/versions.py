@@ -38,6 +38,7 @@ Until then an upgrade can be rolled back.
 | 24 | the cluster property default_min_insync_replicas | min_insync_default |
 | 24 | ACL hosts in CIDR notation | cidr_acls |
 | 24 | calls relayed around a broken link | relayed_calls |
+| 25 | brokers that report being unfit to lead, and hand over their leaderships | leader_fitness |
 """
 
 from collections.abc import Iterable
@@ -61,7 +62,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=24)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=25)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
@@ -98,6 +99,7 @@ CIDR_ACLS = "cidr_acls"
 RELAYED_CALLS = "relayed_calls"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
 ON_WRITE_BEFORE_TOPIC = "on_write_before_topic"
+LEADER_FITNESS = "leader_fitness"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -133,6 +135,7 @@ FEATURES = {
     RELAYED_CALLS: 24,
     STATIC_STREAMS_MEMBERS: 24,
     ON_WRITE_BEFORE_TOPIC: 24,
+    LEADER_FITNESS: 25,
 }
 """Feature → the version that introduced it."""
 
