@@ -47,6 +47,7 @@ from engine.model.ids import NO_NODE, NodeId, TopicId
 from engine.node.case_folding import ignores_case
 from engine.node.controller_group import ControllerGroup
 from engine.node.find_cluster import DiscoveredCluster
+from engine.node.fitness_monitor import FitnessMonitor
 from engine.node.local_parts import LocalParts
 from engine.node.lost_metadata import (
     UNREPLICATED,
@@ -156,8 +157,15 @@ class Cluster:
             address=rpc_address(local),
             found=partial(set_peer, self.network),
         )
+        self._fitness_monitor = FitnessMonitor(storage, self.controller, self.gossip)
+        self.fitness = self._fitness_monitor.fitness
         self.reconciler = backend.reconciler = ReplicaReconciler(
-            self.controller, self.partitions, self.groups, self.gossip, self._controller_partition
+            self.controller,
+            self.partitions,
+            self.groups,
+            self.gossip,
+            self._controller_partition,
+            self.fitness,
         )
         self.peer_requests = PeerRequests(
             self.network, self.clock, self.controller, self.log, self.partitions, self.reconciler
@@ -172,6 +180,7 @@ class Cluster:
             self.peer_requests.transfer,
             self.autobalancer,
             self._properties,
+            self.fitness,
         )
         self.balancer_requests = BalancerRequests(self.network, self.controller, self.leader_tasks)
         self.unsafe_recovery = UnsafeRecovery(self.network, self.controller, self.log, self.groups)
@@ -290,6 +299,7 @@ class Cluster:
             )  # the metadata was recovered on this broker, and the others replicate it from here
         self.controller.on_records.append(self._metadata_copy.changed)
         self._metadata_copy.start()
+        self._fitness_monitor.start()
         self._tasks.spawn(self._advance_directory_age())
         self._tasks.spawn(handle_missing_files(self._storage, self.partitions, self.controller))
         self._addresses.save()
@@ -429,11 +439,15 @@ class Cluster:
 
     def _health_report(self) -> Report:
         stalled = self.controller.leading and self.autobalancer.stalled
+        monitor = self._fitness_monitor
         return replace(
             with_replication(own_report(self._local), self.groups),
             drain=self.reconciler.drain,
             balancer_stalled=stalled,
             unreached_by=self.gossip.unreached_by,
+            unfit="" if monitor.cause is None else monitor.cause.value,
+            sync_ms=monitor.sync_ms,
+            clean_start_ms=monitor.clean_start_ms,
         )
 
     def _on_peer_health_changed(self) -> None:
@@ -475,6 +489,7 @@ class Cluster:
         """Stop the controller, balancing and gossip."""
         await self.leader_tasks.close()
         await self.reconciler.close()
+        await self._fitness_monitor.stop()
         await self.controller.close()
         await self.gossip.close()
         await self._metadata_copy.close()

@@ -41,23 +41,25 @@ class DiskProbe:
         return None if done or self._began is None else int((time.monotonic() - self._began) * 1000)
 
     def _measure(self) -> None:
-        disk = self._disk
         first = self._began = time.monotonic()
         try:
-            handle = disk.open(self._path)
-            try:
-                data = disk.read(handle, 1, 0)
-                while (
-                    data
-                    and len(self._samples_s) < ATTEMPTS_MAX
-                    and time.monotonic() - first < ATTEMPTS_DEADLINE_S
-                ):
-                    began = time.monotonic()
-                    disk.write_durable(handle, [data], 0)
-                    self._samples_s.append(time.monotonic() - began)
-                    if self._samples_s[-1] * 1000 < SLOW_MS:
-                        return
-            finally:
-                disk.close(handle)
+            while len(self._samples_s) < ATTEMPTS_MAX and time.monotonic() - first < ATTEMPTS_DEADLINE_S:
+                began = time.monotonic()
+                if not self.write():
+                    return
+                self._samples_s.append(time.monotonic() - began)
+                if self._samples_s[-1] * 1000 < SLOW_MS:
+                    return
         except OSError:
             self._samples_s = []  # a failing disk is reported by the logs that write to it
+
+    def write(self) -> bool:
+        """Make one durable write, on a thread. Return False if the lock file is empty. Raises `OSError`."""
+        disk = self._disk
+        handle = disk.open(self._path)
+        try:
+            if data := disk.read(handle, 1, 0):
+                disk.write_durable(handle, [data], 0)
+            return bool(data)
+        finally:
+            disk.close(handle)

@@ -13,6 +13,7 @@ from engine.base.errors import OperatingError
 from engine.base.tasks import BackgroundTask
 from engine.controller.balancer import reconfiguration
 from engine.controller.balancer.autobalancer import Autobalancer
+from engine.controller.balancer.fitness import Fitness
 from engine.controller.balancer.plans import (
     HOSTS_FOR_REPLICATION,
     MovePlan,
@@ -29,7 +30,7 @@ from engine.controller.members.gossip import Gossip
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import BrokerRegistered
 from engine.controller.tables.records import Record
-from engine.controller.tables.versions import next_version
+from engine.controller.tables.versions import LEADER_FITNESS, next_version
 from engine.model.ids import NodeId
 from engine.partition.partition import Partition
 
@@ -75,7 +76,9 @@ class LeaderTasks:
         transfer: Transfer,
         autobalancer: Autobalancer,
         properties: Callable[[], Mapping[str, object]],
+        fitness: Fitness | None = None,
     ) -> None:
+        self._fitness = fitness or Fitness()
         self._controller = controller
         self._gossip = gossip
         self._controller_partition = controller_partition
@@ -318,19 +321,21 @@ class LeaderTasks:
         if len(self._muted) < MUTED_MAX:
             self._muted[log_id] = asyncio.get_running_loop().time() + MUTED_S
 
-    def _is_full(self, node_id: int) -> bool:
-        """Return whether the broker rejects produce requests because its disk is full."""
-        report = self._gossip.report_of(node_id)
-        return report is not None and report.under_pressure
+    def _full_before_fitness(self, alive: frozenset[int]) -> set[int]:
+        """Return the brokers with full disks during an upgrade, while they do not yet hand over by themselves."""
+        if self._controller.state.features.has(LEADER_FITNESS):
+            return set()
+        return {node for node in alive if (report := self._gossip.report_of(node)) and report.under_pressure}
 
     async def _balance_leaders(self, alive: frozenset[int]) -> None:
-        full = {node for node in alive if self._is_full(node)}
+        full = self._full_before_fitness(alive)
         is_enabled = self._properties().get("enable_leader_balancer") is not False
         if not is_enabled and not full:
             return
         now = asyncio.get_running_loop().time()
         self._muted = {log_id: until for log_id, until in self._muted.items() if until > now}
-        inputs = (self._controller.epoch, alive, full, is_enabled, set(self._muted))
+        avoid = {*self._fitness.unfit, *self._fitness.recovering}
+        inputs = (self._controller.epoch, alive, full, avoid, is_enabled, set(self._muted))
         if inputs == self._balanced_inputs:
             return
         leaders = {}
@@ -348,6 +353,7 @@ class LeaderTasks:
             at_most=max(LEADER_TRANSFERS_MAX, int(len(leaders) * LEADER_TRANSFERS_SHARE)),
             full=full,
             only_full=not is_enabled,
+            avoid=avoid,
         )
         self._balanced_inputs = None if plan else inputs
         for move in plan:

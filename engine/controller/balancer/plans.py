@@ -313,12 +313,13 @@ def plan_leaders(
     at_most: int,
     full: Collection[int] = (),
     only_full: bool = False,
+    avoid: Collection[int] = (),
 ) -> list[LeaderMove]:
     """Plan transfers of leadership to each partition's preferred replica, if that is in sync.
 
     The preferred replica is the first one, or the first in a rack of the topic's
     `redpanda.leaders.preference`. The allocator and `plan_preferred_leaders` spread the preferred replicas.
-    `leaders` and `in_sync` are keyed by log id.
+    `leaders` and `in_sync` are keyed by log id. Brokers in `avoid` receive no leadership.
 
     Brokers with a `full` disk reject produce requests, so they give up every user partition that another
     replica can lead. With `only_full`, only those transfers are planned.
@@ -326,7 +327,7 @@ def plan_leaders(
     excluded = {
         broker.node_id for broker in state.brokers.by_id.values() if broker.maintenance or broker.draining
     }
-    excluded.update(map(NodeId, full))
+    excluded.update(map(NodeId, (*full, *avoid)))
     plan: list[LeaderMove] = []
     racks: dict[int, str | None] = {broker.node_id: broker.rack for broker in state.brokers.by_id.values()}
     for topic in state.topics.by_name.values():

@@ -1,7 +1,8 @@
 """Reconciliation of this broker's Raft groups with the controller's replica assignments.
 
 Several times a second, it changes the membership of moving partitions that this broker leads, transfers
-leaderships away during maintenance or decommissioning, and gossips the in-sync replicas of its groups.
+leaderships away during maintenance or decommissioning and while the broker is unfit, and gossips the
+in-sync replicas of its groups.
 """
 
 import asyncio
@@ -12,9 +13,11 @@ from dataclasses import replace
 
 from engine.base.tasks import end_tasks
 from engine.controller.balancer.announcer import Announcer
+from engine.controller.balancer.fitness import Fitness
 from engine.controller.balancer.moves import Moves
 from engine.controller.members.gossip import DrainReport, Gossip
 from engine.controller.runtime import Controller
+from engine.controller.tables.brokers import Broker
 from engine.model.ids import NodeId
 from engine.partition.manager import PartitionManager
 from engine.partition.partition import Partition
@@ -48,7 +51,9 @@ class ReplicaReconciler:
         groups: GroupManager,
         gossip: Gossip,
         controller_partition: Callable[[], Partition],
+        fitness: Fitness | None = None,
     ) -> None:
+        self._fitness = fitness or Fitness()
         self._controller = controller
         self._partitions = partitions
         self._groups = groups
@@ -142,7 +147,7 @@ class ReplicaReconciler:
         if partition.group is not None and topic is not None and index < len(topic.partitions):
             partition.group.given_up = frozenset(NodeId(node) for node in topic.partitions[index].given_up)
 
-    # ---- maintenance
+    # ---- handing over
 
     def _drain(self) -> None:
         broker = self._controller.brokers.get(self._controller.node_id)
@@ -150,6 +155,8 @@ class ReplicaReconciler:
             if self.drain.draining:
                 self.drain = DrainReport()
                 self._gossip.send_soon()
+            if broker is not None and (relief := self._relief(broker)):
+                self._transfer_away(self._partitions.led(), relief)
             return
         led = self._partitions.led()
         report = replace(self._transfer_away(led), partitions=len(led))
@@ -157,17 +164,31 @@ class ReplicaReconciler:
             self.drain = report
             self._gossip.send_soon()
 
-    def _successors(self, group: Group) -> list[NodeId]:
-        """Return the other voters that are in sync, or nearly so, and eligible to lead the group."""
+    def _relief(self, own: Broker) -> set[int]:
+        """Return the brokers on other hosts that should take over from this one; none if it is fit."""
+        if own.node_id not in self._fitness.unfit:
+            return set()
+        return {
+            node
+            for node, broker in self._controller.brokers.items()
+            if broker.host_key != own.host_key and self._fitness.can_relieve(own.node_id, node)
+        }
+
+    def _successors(self, group: Group, among: Collection[int] | None = None) -> list[NodeId]:
+        """Return the fittest of the other voters that are in sync, or nearly so, and eligible to lead the group."""
         voters: Collection[int] = group.configuration.voters
         assignment = self._groups.assignment(group.log)
         if assignment is not None and set(assignment.replicas) < set(voters):
             voters = assignment.replicas  # the others are being removed, and would hand the leadership back
-        return [
+        eligible = [
             node
             for node in group.followers.holding(group.high_watermark - SUCCESSOR_LAG_MAX)
-            if node != group.node and node in voters and self._may_lead(node)
+            if node != group.node
+            and node in voters
+            and self._may_lead(node)
+            and (among is None or node in among)
         ]
+        return self._fitness.fittest(eligible)
 
     def _may_lead(self, node_id: int) -> bool:
         broker = self._controller.brokers.get(NodeId(node_id))
@@ -178,12 +199,14 @@ class ReplicaReconciler:
             and self._gossip.alive(node_id)
         )
 
-    def _transfer_away(self, led: Iterable[Partition]) -> DrainReport:
+    def _transfer_away(self, led: Iterable[Partition], among: Collection[int] | None = None) -> DrainReport:
         """Start up to `TRANSFERS_MAX` leadership transfers, each to the successor that leads the fewest groups."""
         eligible = [
             (partition.group, successors)
             for partition in (self._controller_partition(), *led)
-            if partition.leads and partition.group and (successors := self._successors(partition.group))
+            if partition.leads
+            and partition.group
+            and (successors := self._successors(partition.group, among))
         ]
         counts = self._controller.leaders.counts() if eligible else Counter()
         transferring = failed = 0

@@ -133,6 +133,12 @@ class Report:
     drain: DrainReport = field(default_factory=DrainReport)
     unreached_by: list[int] = field(default_factory=list)
     """Brokers that receive this one's messages but cannot connect to its advertised address."""
+    unfit: str = ""
+    """Why the broker should not lead, as a value of `balancer.fitness.Unfit`; empty if it is fit."""
+    sync_ms: int = -1
+    """The broker's rounded sync latency; -1 from earlier releases."""
+    clean_start_ms: int = 0
+    """When the process started, if it followed a clean shutdown; otherwise 0."""
 
 
 @dataclass(slots=True)
@@ -415,6 +421,8 @@ class Gossip:
                 report.under_pressure,
             ):
                 self._changed()
+                self._forward_soon()
+            elif (before.unfit, before.sync_ms) != (report.unfit, report.sync_ms):
                 self._forward_soon()
         self._changes += origin.forwarded_report.update(
             message.report, self._clock.monotonic(), is_direct=is_direct

@@ -29,6 +29,7 @@ _LOCAL_KINDS = frozenset(
     (
         *("nodes_down", "unreachable_nodes", "disk_failures", "high_disk_usage_nodes", "stalled_disks"),
         *("slow_disks", "lost_records", "open_files_near_limit", UNRESPONSIVE, CUT_OFF),
+        *("disk_sync_overdue", "disk_syncs_slow"),
     )
 )
 """Problems of one broker, which a problem of another broker does not explain."""

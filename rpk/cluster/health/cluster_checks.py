@@ -60,7 +60,7 @@ _ALSO_EXPLAINS = {
     "peer_open_file_limit": _NO_CONNECTIONS,
     "host_file_limit": _NO_CONNECTIONS,
     "injected_network_fault": _NO_CONNECTIONS,
-    "injected_disk_fault": ("slow_disks", "stalled_disks"),
+    "injected_disk_fault": ("slow_disks", "stalled_disks", "disk_sync_overdue", "disk_syncs_slow"),
     "connection_limit": (UNRESPONSIVE,),
     "address_connection_limit": (UNRESPONSIVE,),
 }

@@ -1,0 +1,72 @@
+"""The decision that a broker is unfit to lead, and the choice of its successors (ADR 63). Pure."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from statistics import median_low
+
+from engine.model.ids import NodeId
+from engine.storage.disk_probe import SLOW_MS
+from engine.storage.sync_monitor import SyncTimes
+
+OVERDUE_MS = 2_000
+SLOWER_FACTOR = 8
+"""The ratio of two `rounded_ms` latencies from which one is far slower. The exact ones differ by over half of it."""
+REPORTED_MIN_MS = 25
+
+
+class Unfit(StrEnum):
+    """The reason why a broker should not lead. The values are gossiped."""
+
+    SYNC_OVERDUE = "sync_overdue"
+    DISK_FULL = "disk_full"
+    SYNCS_SLOW = "syncs_slow"
+
+
+def rounded_ms(sync_ms: int) -> int:
+    """Round a latency down to 0, 25, 50, 100 and so on, because hubs forward every report that changes."""
+    return (
+        0 if sync_ms < REPORTED_MIN_MS else REPORTED_MIN_MS << ((sync_ms // REPORTED_MIN_MS).bit_length() - 1)
+    )
+
+
+def judge(times: SyncTimes, peers_ms: Collection[int], *, is_full: bool) -> Unfit | None:
+    """Return why a broker is unfit, or None. `peers_ms` has the latencies that brokers on other hosts report."""
+    if times.waiting_ms >= OVERDUE_MS:
+        return Unfit.SYNC_OVERDUE
+    if is_full:
+        return Unfit.DISK_FULL
+    if peers_ms and times.fastest_ms >= max(SLOW_MS, SLOWER_FACTOR * median_low(peers_ms)):
+        return Unfit.SYNCS_SLOW
+    return None
+
+
+@dataclass(slots=True, kw_only=True)
+class Fitness:
+    """The fitness of the running brokers, as one of them sees it. Empty before `LEADER_FITNESS` is active."""
+
+    unfit: Mapping[int, str] = field(default_factory=dict)
+    """The cause by node id: a value of `Unfit`, or one from a later release."""
+    sync_ms: Mapping[int, int] = field(default_factory=dict)
+    recovering: Collection[int] = ()
+    """Brokers that have not completed their healthy period; see `relapses`."""
+
+    def can_relieve(self, leader: int, successor: int) -> bool:
+        """Return whether an unfit leader gains from handing over to `successor`.
+
+        Disks that stall together are not overdue at the same moment, so the successor must also be far faster.
+        """
+        if successor in self.unfit or successor not in self.sync_ms:
+            return False
+        return (
+            self.unfit[leader] == Unfit.DISK_FULL
+            or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
+        )
+
+    def fittest(self, nodes: Sequence[NodeId]) -> list[NodeId]:
+        """Return the best class of `nodes`: healthy, then recovering, then unfit, then unable to store a vote."""
+        best = min(map(self._rank, nodes), default=None)
+        return [node for node in nodes if self._rank(node) == best]
+
+    def _rank(self, node: int) -> tuple[bool, bool, bool]:
+        return self.unfit.get(node) == Unfit.SYNC_OVERDUE, node in self.unfit, node in self.recovering

@@ -1,0 +1,158 @@
+"""Keeps a broker's `Fitness` up to date from its own disk and its peers' gossip, and reports its condition (ADR 63)."""
+
+import asyncio
+import logging
+from collections import defaultdict
+from collections.abc import Collection, Mapping
+
+from engine.base.conditions import Kind
+from engine.base.tasks import BackgroundTask
+from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
+from engine.controller.balancer.relapses import Relapses
+from engine.controller.members.gossip import OVERDUE_S, Gossip, Report
+from engine.controller.runtime import Controller
+from engine.controller.tables.brokers import count_hosts
+from engine.controller.tables.versions import LEADER_FITNESS
+from engine.model.ids import NodeId
+from engine.storage.storage import Storage
+from engine.storage.sync_monitor import TICK_MS, SyncMonitor, SyncTimes
+
+logger = logging.getLogger(__name__)
+
+_FIX = (
+    "check the disk on its host with iostat -x 1 and dmesg; fit replicas, if there are any, lead its partitions "
+    "until it has recovered"
+)
+_EFFECTS = (
+    "slow_disks",
+    "disk_overloaded",
+    "appends_dropped",
+    "stalled_replicas",
+    "under_replicated_partitions",
+)
+SYNC_OVERDUE = Kind(
+    name="disk_sync_overdue",
+    area="disk",
+    summary="broker {subject} is unfit to lead: its disk does not respond",
+    fix=_FIX,
+    logger=logger,
+    critical=True,
+    explains=("stalled_disks", *_EFFECTS),
+    is_about_broker=True,
+)
+SYNCS_SLOW = Kind(
+    name="disk_syncs_slow",
+    area="disk",
+    summary="broker {subject} is unfit to lead: its disk is far slower than those of other hosts",
+    fix=_FIX,
+    logger=logger,
+    explains=_EFFECTS,
+    is_about_broker=True,
+)
+_CONDITIONS = {Unfit.SYNC_OVERDUE: SYNC_OVERDUE, Unfit.SYNCS_SLOW: SYNCS_SLOW}
+"""The storage reports a full disk itself."""
+
+
+class FitnessMonitor(BackgroundTask):
+    """The task that judges this broker and observes the others. Event loop thread only.
+
+    `cause`, `sync_ms` and `clean_start_ms` go into this broker's `Report`.
+    """
+
+    def __init__(self, storage: Storage, controller: Controller, gossip: Gossip) -> None:
+        super().__init__(self._monitor, "fitness monitor")
+        self._storage = storage
+        self._controller = controller
+        self._gossip = gossip
+        self._relapses: defaultdict[int, Relapses] = defaultdict(Relapses)
+        self.fitness = Fitness()
+        self.cause: Unfit | None = None
+        self.sync_ms = 0
+        self.clean_start_ms = storage.context.clock.wall_ms() if storage.report.clean else 0
+
+    async def _monitor(self) -> None:
+        loop, syncs = asyncio.get_running_loop(), SyncMonitor(self._storage)
+        try:
+            while True:
+                before = loop.time()
+                await asyncio.sleep(TICK_MS / 1000)
+                now, reports = loop.time(), self._current_reports()
+                peers_ms = self._latencies_of_other_hosts(reports)
+                # A comparison needs recent measurements on both sides.
+                self._judge(syncs.tick(is_urgent=self.sync_ms > 0 or any(peers_ms)), peers_ms)
+                if self._controller.state.features.has(LEADER_FITNESS):
+                    self._observe(reports, now, was_paused=now - before > OVERDUE_S)
+                    self._publish(reports, now)
+        finally:
+            syncs.close()
+            self._clear_condition()
+
+    def _current_reports(self) -> dict[int, Report]:
+        """Return the reports of the peers whose gossip is on time. A freeze costs leaderships before `ALIVE_S`."""
+        gossip, own = self._gossip, self._controller.node_id
+        return {
+            node: report
+            for node in self._controller.brokers
+            if node != own
+            and ((gossip.alive(node) and gossip.silent_s(node) <= OVERDUE_S) or gossip.is_relayed(node))
+            and (report := gossip.report_of(node)) is not None
+        }
+
+    def _latencies_of_other_hosts(self, reports: Mapping[int, Report]) -> list[int]:
+        brokers = self._controller.brokers
+        if (own := brokers.get(self._controller.node_id)) is None:
+            return []
+        return [
+            report.sync_ms
+            for node, report in reports.items()
+            if report.sync_ms >= 0 and brokers[NodeId(node)].host_key != own.host_key
+        ]
+
+    def _judge(self, times: SyncTimes, peers_ms: Collection[int]) -> None:
+        cause, sync_ms = judge(times, peers_ms, is_full=self._storage.full), rounded_ms(times.expected_ms)
+        if cause != self.cause:
+            self._clear_condition()
+        if (cause, sync_ms) != (self.cause, self.sync_ms):
+            self.cause, self.sync_ms = cause, sync_ms
+            self._gossip.send_soon()
+        if cause is not None and cause in _CONDITIONS:
+            took_ms = times.waiting_ms if cause is Unfit.SYNC_OVERDUE else times.fastest_ms
+            _CONDITIONS[cause].report(
+                str(self._controller.node_id),
+                f"a sync in {self._storage.directory} takes {took_ms} ms or more",
+            )
+
+    def _clear_condition(self) -> None:
+        for kind in _CONDITIONS.values():
+            kind.clear(str(self._controller.node_id))
+
+    def _observe(self, reports: Mapping[int, Report], now: float, *, was_paused: bool) -> None:
+        """Count failures. A broker that was paused, or is out of contact with a majority, blames no other."""
+        brokers, own = self._controller.state.brokers, self._controller.node_id
+        is_cut_off = was_paused or (
+            len(reports) + 1 < len(brokers.by_id)
+            and 2 * count_hosts(brokers.of([own, *reports])) <= count_hosts(brokers.by_id.values())
+        )
+        for node, broker in brokers.by_id.items():
+            if node == own:
+                self._relapses[node].observe(
+                    now, is_healthy=not (self.cause or was_paused), is_excused=broker.maintenance
+                )
+            elif (report := self._gossip.report_of(node)) is not None:
+                self._relapses[node].observe(
+                    now,
+                    is_healthy=node in reports and not report.unfit,
+                    is_excused=is_cut_off or broker.maintenance,
+                    clean_start_ms=report.clean_start_ms,
+                )
+        for removed in self._relapses.keys() - brokers.by_id.keys():
+            del self._relapses[removed]
+
+    def _publish(self, reports: Mapping[int, Report], now: float) -> None:
+        fitness, own = self.fitness, self._controller.node_id
+        unfit = {node: report.unfit for node, report in reports.items() if report.unfit}
+        if self.cause is not None:
+            unfit[own] = self.cause
+        fitness.unfit = unfit
+        fitness.sync_ms = {node: report.sync_ms for node, report in reports.items()} | {own: self.sync_ms}
+        fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}

@@ -1,0 +1,112 @@
+"""Leadership leaves a broker that is unfit to lead, and returns after a healthy period."""
+
+import asyncio
+
+from engine.base.conditions import TABLE
+from tests.simulation.cluster.script import schedule
+
+BALANCED = {"partition_autobalancing_mode": "off"}
+
+
+async def led_by(cluster, node, configs=None):
+    await cluster.create_topic((node, *(other for other in range(3) if other != node)), configs)
+    await cluster.produce()
+    await cluster.settle()
+    await cluster.transfer(node)
+
+
+def broker(cluster, node):
+    return cluster.world.shards[node].cluster
+
+
+def terms(cluster):
+    return [group.term for node in range(3) for group in broker(cluster, node).groups.groups.values()]
+
+
+def disk_conditions():
+    return {(each.kind.name, each.subject) for each in TABLE.active() if each.kind.area == "disk"}
+
+
+def delay_disk_jobs(cluster, node, delay_s):
+    cluster.world.shards[node].process.run_job = lambda job: cluster.world.loop.call_later(delay_s, job)
+
+
+@schedule(seeds=[0], properties=BALANCED)
+async def test_hung_disk_hands_over_partitions_and_controller_until_it_recovers(cluster):
+    node = broker(cluster, 0).controller.controller_id
+    await led_by(cluster, node)
+    cluster.stall(node)
+    write = cluster.world.spawn(cluster.produce())
+    await asyncio.sleep(4)
+    assert await cluster.leader() != node
+    assert broker(cluster, (node + 1) % 3).controller.controller_id not in {node, -1}
+    assert ("disk_sync_overdue", str(node)) in disk_conditions()
+    await write
+    before = terms(cluster)
+    await asyncio.sleep(12)
+    assert terms(cluster) == before
+    cluster.resume(node)
+    await cluster.until(lambda: cluster.replica(node).leads)
+    assert ("disk_sync_overdue", str(node)) not in disk_conditions()
+
+
+@schedule(seeds=[0], properties=BALANCED)
+async def test_slow_disk_hands_over_while_idle_and_gets_nothing_back(cluster):
+    await led_by(cluster, 1, {"write.caching": "true"})
+    delay_disk_jobs(cluster, 1, 0.3)
+    await cluster.until(lambda: not cluster.replica(1).leads)
+    await asyncio.sleep(1)
+    assert ("disk_syncs_slow", "1") in disk_conditions()
+    before = terms(cluster)
+    await asyncio.sleep(12)
+    assert terms(cluster) == before
+    delay_disk_jobs(cluster, 1, 0)
+
+
+@schedule(seeds=[0, 1])
+async def test_nothing_moves_if_all_disks_hang_or_are_slow(cluster):
+    await led_by(cluster, 1)
+    await asyncio.sleep(3)
+    before = terms(cluster)
+    cluster.stall(0, 1, 2)
+    await asyncio.sleep(15)
+    assert len(broker(cluster, 1).fitness.unfit) == 3
+    cluster.resume(0, 1, 2)
+    for delay_s in (0, 0.3, 0):
+        for node in range(3):
+            delay_disk_jobs(cluster, node, delay_s)
+        await cluster.produce()
+        await asyncio.sleep(8)
+    assert terms(cluster) == before
+
+
+@schedule(seeds=[0], properties=BALANCED)
+async def test_relapses_delay_the_return_even_under_a_new_controller(cluster):
+    await led_by(cluster, 2)
+    await asyncio.sleep(1)
+    for _ in range(3):
+        cluster.cut([2])
+        await asyncio.sleep(4)
+        cluster.reconnect()
+        await asyncio.sleep(6)
+    assert [broker(cluster, node).fitness.recovering for node in range(3)] == [{2}, {2}, set()]
+    old = broker(cluster, 0).controller.controller_id
+    assert broker(cluster, old).reconciler.transfer(0, None) is None
+    await asyncio.sleep(11)
+    assert broker(cluster, 1 - old).controller.leading
+    assert not cluster.replica(2).leads
+    await cluster.until(lambda: cluster.replica(2).leads)
+
+
+@schedule(seeds=[0])
+async def test_a_crash_is_a_relapse_and_a_planned_restart_is_not(cluster):
+    await led_by(cluster, 2)
+    for is_planned in (True, True, False):
+        if is_planned:
+            await cluster.stop(2)
+        else:
+            cluster.kill(2)
+        await asyncio.sleep(2)
+        await cluster.start(2)
+        await asyncio.sleep(3)
+        assert broker(cluster, 0).fitness.recovering == (set() if is_planned else {2})
