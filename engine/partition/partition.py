@@ -36,6 +36,7 @@ from engine.partition.transactions import AbortedTransaction, Transactions
 from engine.raft.errors import RaftRefusal, TooMuchInFlight
 from engine.storage.errors import DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.lookup import recover_timestamps
+from engine.storage.unsynced import with_unsynced
 from engine.wire.batch_header import stamp_append_time
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -550,7 +551,7 @@ class Partition:
                     read.check_headers()
                 if log.unread:
                     log.verify(read, offset)
-                return read
+                return read if upto <= log.durable_offset else with_unsynced(log, read, max_bytes, upto)
             except OffsetOutOfRange as error:
                 raise PartitionError(ErrorCode.OFFSET_OUT_OF_RANGE, str(error)) from error
             except DamagedRecords as error:
@@ -788,6 +789,9 @@ class Partition:
             self.producers.transactions.committed(high_watermark)
         self.waiters.on_high_watermark(self, high_watermark)
 
+    def group_rewound(self, high_watermark: int) -> None:
+        self.high_watermark = min(self.high_watermark, high_watermark)
+
     def group_durable(self, offset: int) -> None:
         if self.waiters.durable.waiting:
             self.waiters.durable.advance(offset)
@@ -889,12 +893,16 @@ class Partition:
         return producers.before(offset)
 
     def group_wants_commits(self) -> bool:
-        """Return whether a consumer (KIP-392) or a state machine reads commits on this replica.
+        """Return whether a consumer (KIP-392), a state machine or a produce request awaits commits on this replica.
 
         A consumer that has read here still counts, because it has no waiting fetch between two requests.
         """
         return bool(
-            self.waiters.fetches or self.waiters.on_commit or self.counters.fetched_from_follower_bytes
+            self.waiters.fetches
+            or self.waiters.on_commit
+            or self.waiters.committed.waiting
+            or self.waiters.durable.waiting
+            or self.counters.fetched_from_follower_bytes
         )
 
     def group_became_leader(self, term: int) -> None:
@@ -926,7 +934,7 @@ class Partition:
         """
         self.leads = False
         self.verifications.clear()
-        if self.waiters.committed.waiting and self.group is not None:
+        if (self.waiters.committed.waiting or self.waiters.durable.waiting) and self.group is not None:
             self.group.call_later(OUTCOME_UNKNOWN_S, self._time_out_pending_appends, self._led_epoch)
         self.waiters.committed_while_leading.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if self.waiters.min_insync is not None:
@@ -938,6 +946,9 @@ class Partition:
     def _time_out_pending_appends(self, led_epoch: int) -> None:
         if not self.leads and self._led_epoch == led_epoch:
             self.waiters.committed.fail(ErrorCode.REQUEST_TIMED_OUT)
+            # This disk may hang. What a majority has committed satisfies acks=1, and a retry would duplicate it.
+            self.waiters.durable.advance(self.high_watermark)
+            self.waiters.durable.fail(ErrorCode.REQUEST_TIMED_OUT)
 
     def group_leader_changed(self, leader: NodeId | None, term: int) -> None:
         """Update the leader epoch and wake follower fetches, which may now be redirected or fenced."""

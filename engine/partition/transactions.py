@@ -83,6 +83,14 @@ class AbortedTransactions:
             for column in self._columns():
                 del column[:count]
 
+    def take_from(self, offset: int) -> list[AbortedTransaction]:
+        """Remove and return the entries whose markers are at or after `offset`."""
+        at = bisect_left(self._markers, offset)
+        taken = list(map(AbortedTransaction, self._producers[at:], self._firsts[at:], self._markers[at:]))
+        for column in self._columns():
+            del column[at:]
+        return taken
+
     def _columns(self) -> "tuple[array[int], ...]":
         return self._producers, self._firsts, self._markers, self._undecided
 
@@ -173,14 +181,21 @@ class Transactions:
         return high_watermark
 
     def truncate(self, end_offset: int) -> None:
-        """Undo the batches and markers at or after `end_offset`, which must be uncommitted."""
+        """Undo the batches and markers at or after `end_offset`.
+
+        Committed ones, which only this disk lost, will be appended again. A transaction that they committed stays
+        decided, since it hides no records.
+        """
         ended = self._ended
         while ended and ended[-1].marker_offset >= end_offset:
             last = ended.pop()
             # Any transaction that the producer started after this marker is truncated too.
             self._open[last.producer_id] = last.first_offset
+        for aborted in reversed(self.aborted.take_from(end_offset)):
+            self._open[aborted.producer_id] = aborted.first_offset
+            self._undecided[aborted.first_offset] = None
         self._open = {producer: first for producer, first in self._open.items() if first < end_offset}
-        self._undecided = {first: None for first in self._undecided if first < end_offset}
+        self._undecided = {first: None for first in sorted(self._undecided) if first < end_offset}
 
     def to_bytes(self) -> bytes:
         return b"".join(

@@ -23,6 +23,7 @@ cdef class Group:
     cdef public long long _reported_durable
     cdef public object _reported_leader
     cdef public long long _reported_term
+    cdef long long _settled
     cdef public object _space
     cdef public object _state
     cdef public long long _trim_to
@@ -79,3 +80,5 @@ cdef class Group:
 
     @cython.locals(core=RaftCore, leading=LeaderState, durable="long long", committed="long long")
     cdef _report_progress(self)
+
+    cdef bint _may_run_ahead(self) except -1

@@ -35,6 +35,7 @@ from engine.raft.messages import (
     TimeoutNow,
     VoteResponse,
 )
+from engine.raft.ports import CONTROLLER_GROUP
 from engine.raft.ready import Ready, Role
 from engine.raft.recent import RecentBatches
 from engine.storage.errors import CorruptFile, OffsetOutOfRange, StorageError
@@ -68,6 +69,7 @@ class Group:
         "_reported_durable",
         "_reported_leader",
         "_reported_term",
+        "_settled",
         "_space",
         "_state",
         "_trim_to",
@@ -108,6 +110,8 @@ class Group:
         self.recent = recent
         self.store = GroupStorage(manager.storage, log, stored, self, manager.loop, core.integrity)
         self.high_watermark = log.local_start_offset
+        """The offset below which records are committed, and on this replica's disk or in its write queue (ADR 62)."""
+        self._settled = log.local_start_offset
         """The offset below which records are both committed and durable on this replica."""
         self.leads = False
         """Whether this replica leads and its high watermark covers everything that earlier leaders committed."""
@@ -625,10 +629,14 @@ class Group:
             self._reported_durable = durable
             self.owner.group_durable(durable)
         committed = min(core.commit.offset, durable)
-        if committed > self.high_watermark:
-            self.high_watermark = self.log.delete_limit = self.log.compaction_limit = committed
+        if committed > self._settled:
+            self._settled = self.log.delete_limit = self.log.compaction_limit = committed
             if self._trim_to:
                 self._maybe_start_trim()
+        if core.commit.offset > max(committed, self.high_watermark) and self._may_run_ahead():
+            committed = core.commit.offset
+        if committed > self.high_watermark:
+            self.high_watermark = committed
             self.owner.group_committed(committed)
         leading = core.leading
         if leading is None:
@@ -638,11 +646,23 @@ class Group:
             if core.commit >= leading.term_start:
                 self._start_leading(leading.term_start.offset)
         else:
-            self.recent.forget_below(leading.replicated_offset())
+            self.recent.forget_below(min(leading.replicated_offset(), durable))
         if core.term != self._reported_term or core.leader != self._reported_leader:
             self._reported_leader, self._reported_term = core.leader, core.term
             self.owner.group_leader_changed(core.leader, core.term)
             self._manager.leader_changed(self)
+
+    def _may_run_ahead(self) -> bool:
+        """Return whether the high watermark may pass the durable offset, and reserve the memory for that."""
+        return (
+            (self.leads or self.core.wants_commits)
+            and self.group_id != CONTROLLER_GROUP
+            # Otherwise the log differs from the core's view of it.
+            and not self.store.busy
+            and self._lost is None
+            and self.error is None
+            and self.log.reserve_ahead()
+        )
 
     def _stop_leading(self) -> None:
         self.leads = False
@@ -651,7 +671,7 @@ class Group:
         self.owner.group_stepped_down()
 
     def _start_leading(self, before: int) -> None:
-        if self.high_watermark >= before and not self.store.busy:
+        if self._settled >= before and not self.store.busy and self._lost is None:
             self.leads = True
             trimmed = self.core.log.trimmed_offset(self.core.commit)
             if trimmed > self.log.start_offset:
@@ -691,6 +711,12 @@ class Group:
         if self._lost is not None:
             offset, marks = min(offset, self._lost[0]), min(marks, self._lost[1])
         self._lost = (offset, marks)
+        if self.high_watermark > self._settled:
+            # At once, or a consumer's committed offset would be out of range.
+            self.high_watermark = self._settled
+            self.owner.group_rewound(self._settled)
+            if self.leads:
+                self._stop_leading()
         self._manager.schedule(self)
 
     def _truncate_lost(self, offset: int, marks: int) -> None:
@@ -749,12 +775,12 @@ class Group:
 
     def _maybe_start_trim(self) -> None:
         busy = self._trimming is not None or self.store.busy or self.leads or self._closed
-        if not busy and min(self._trim_to, self.high_watermark) > self.log.start_offset:
+        if not busy and min(self._trim_to, self._settled) > self.log.start_offset:
             self._trimming = self._manager.loop.create_task(self._trim_prefix())
 
     async def _trim_prefix(self) -> None:
         try:
-            await self.log.trim_prefix(min(self._trim_to, self.high_watermark))
+            await self.log.trim_prefix(min(self._trim_to, self._settled))
         except (OperatingError, OSError) as error:
             logger.warning("%s: cannot delete old segments now: %s", self.log.partition, error)
             return

@@ -15,7 +15,11 @@ class GroupOwner(Protocol):
     """
 
     def group_committed(self, high_watermark: int) -> None:
-        """The high watermark rose: everything below is committed, and durable on this replica."""
+        """The high watermark rose: everything below is committed, and readable on this replica."""
+        ...
+
+    def group_rewound(self, high_watermark: int) -> None:
+        """The high watermark fell, because this disk lost committed records before it synced them."""
         ...
 
     def group_durable(self, offset: int) -> None:

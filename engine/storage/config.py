@@ -11,7 +11,7 @@ class StorageConfig:
     """The limits and intervals of one shard's storage.
 
     `pending_bytes_max` bounds the data that is appended but not yet flushed. `Space.congested` is set at that
-    bound, and appends raise `StorageFull` at twice the bound.
+    bound, and appends raise `StorageFull` at twice the bound plus `Space.ahead_bytes_left`.
     """
 
     min_free_bytes: int = 0

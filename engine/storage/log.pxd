@@ -58,6 +58,8 @@ cdef class Log:
     cdef public object transactions
     cdef public object copies
     cdef public set unread
+    cdef public list unsynced
+    cdef long long _ahead_bytes
 
     @cython.locals(base_offset="long long", next_offset="long long", size="long long", max_timestamp="long long",
                    segment=segment_room.Segment, index=index_room.SegmentIndex)
@@ -65,6 +67,11 @@ cdef class Log:
 
     @cython.locals(chunk=chunk_room.Chunk)
     cdef _enqueue(self, batch, segment_room.Segment segment, long long base_offset, long long next_offset, long long size)
+
+    @cython.locals(size="long long", available="long long", chunk=chunk_room.Chunk)
+    cpdef bint reserve_ahead(self) except -1
+
+    cdef _release_ahead(self, long long size)
 
     @cython.locals(position="long long", segment=segment_room.Segment)
     cpdef flushed(self, chunk_room.Chunk chunk)

@@ -116,6 +116,7 @@ class Log:
     """The segments and offsets of one replica. `check_invariants` states how they relate."""
 
     __slots__ = (
+        "_ahead_bytes",
         "_cursors",
         "_flusher",
         "_interval_bytes",
@@ -166,6 +167,7 @@ class Log:
         "take_snapshot",
         "transactions",
         "unread",
+        "unsynced",
     )
 
     def __init__(
@@ -238,9 +240,9 @@ class Log:
         self.on_start_moved: Callable[[Log], None] | None = None
         """Called on the loop when local_start_offset rose (retention, trimming)."""
         self.delete_limit: int | None = None
-        """Retention stays below this offset (the high watermark); None: durable_offset."""
+        """Retention stays below this offset, which is committed; None: durable_offset."""
         self.compaction_limit: int | None = None
-        """Compaction stays below this offset (the high watermark); None: durable_offset."""
+        """Compaction stays below this offset, which is committed; None: durable_offset."""
         self.transactions: LogTransactions | None = None
         self.copies: LogReplicas | None = None
         """The log's replicas on other brokers, which hold back the removal of tombstones, or None."""
@@ -257,6 +259,9 @@ class Log:
         self.snapshot_bytes = 0
         """The size of the last snapshot that was taken."""
         self.open_chunk: Chunk | None = None
+        self.unsynced: list[Chunk] = []
+        """The chunks from `durable_offset` to `end_offset`."""
+        self._ahead_bytes = 0
         self.cached_paths: set[str] = set()
         """Files with bytes that were written under write caching and may not be synced. The flusher adds."""
 
@@ -268,6 +273,14 @@ class Log:
         segments, active, durable = self.segments, self.active, self.durable_segment
         if not self.start_offset <= self.local_start_offset <= self.durable_offset <= self.end_offset:
             broken = "start ≤ local start ≤ durable ≤ end"
+        elif (
+            self.unsynced
+            and not self.durable_offset
+            <= self.unsynced[0].base_offset
+            < self.unsynced[-1].end_offset
+            == self.end_offset
+        ):
+            broken = "the unsynced chunks lie between the durable offset and the end"
         elif self.recovery_offset > self.durable_offset:
             broken = "the recovery point is durable"
         elif active is not segments[-1] or active.next_offset != self.end_offset:
@@ -347,6 +360,7 @@ class Log:
         if chunk is None or chunk.segment is not segment:
             chunk = Chunk(self, segment, segment.size, base_offset)
             self.open_chunk = chunk
+            self.unsynced.append(chunk)
             self._flusher.queue.append(chunk)
         chunk.buffers.append(batch)
         chunk.size += size
@@ -397,8 +411,31 @@ class Log:
         settled = self.recovery_offset if self.cached_paths else self.durable_offset
         return settled if self.delete_limit is None else min(settled, self.delete_limit)
 
+    def reserve_ahead(self) -> bool:
+        """Return whether all unsynced batches may be acknowledged, and if so charge them to the shard's bound (ADR 62)."""
+        size = 0
+        for chunk in self.unsynced:
+            size += chunk.size
+        available = self._space.ahead_bytes_left + self._ahead_bytes
+        if size > self._ahead_bytes and 2 * size > available:
+            return False
+        self._space.ahead_bytes_left, self._ahead_bytes = available - size, size
+        return True
+
+    def _release_ahead(self, size: int) -> None:
+        self._ahead_bytes -= size
+        self._space.ahead_bytes_left += size
+
+    def forget_unsynced(self) -> None:
+        """Drop the chunks that will never be reported as flushed."""
+        self.unsynced = []
+        self._release_ahead(self._ahead_bytes)
+
     def flushed(self, chunk: Chunk) -> None:
         """Advance the durable position past a flushed `chunk`. Called in append order."""
+        del self.unsynced[:1]
+        if self._ahead_bytes:
+            self._release_ahead(min(chunk.size, self._ahead_bytes))
         segment = chunk.segment
         position = chunk.position + chunk.size
         self.durable_offset = chunk.end_offset

@@ -13,6 +13,7 @@ from engine.storage.log import Log
 from engine.storage.open_files import OpenFile
 from engine.storage.scan import scan_batches, scan_headers
 from engine.storage.segment import Segment
+from engine.storage.unsynced import unsynced_batches
 from engine.wire.batch_header import BatchHeader
 from engine.wire.errors import DecodeError
 from engine.wire.records import first_record_at_timestamp, iter_records, newest_timestamp
@@ -43,7 +44,23 @@ async def recover_timestamps(log: Log) -> None:
 
 async def find_timestamp(log: Log, timestamp: int, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) whose timestamp is at least `timestamp` ms."""
-    limit = min(upto, log.durable_offset)
+    queued = list(unsynced_batches(log, 0, upto))
+    match = await _find_durable_timestamp(log, timestamp, min(upto, log.durable_offset), run)
+    return match or await _first_queued_match(log, queued, timestamp, run)
+
+
+async def _first_queued_match(
+    log: Log, queued: list[tuple[BatchHeader, memoryview]], timestamp: int, run: Run
+) -> Found:
+    for header, batch in queued:
+        if may_match(header, timestamp, log.local_start_offset):
+            search = partial(search_batch, header, batch, timestamp, log.local_start_offset)
+            if match := await run(search) if run and header.codec else search():
+                return match
+    return None
+
+
+async def _find_durable_timestamp(log: Log, timestamp: int, limit: int, run: Run) -> Found:
     if limit <= log.local_start_offset:
         return None
     searched = 0
@@ -71,7 +88,15 @@ async def find_timestamp(log: Log, timestamp: int, upto: int, run: Run = None) -
 
 async def find_max_timestamp(log: Log, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) with the largest timestamp (KIP-734)."""
-    limit = min(upto, log.durable_offset)
+    queued = list(unsynced_batches(log, 0, upto))
+    best = await _find_durable_max_timestamp(log, min(upto, log.durable_offset), run)
+    newest = max(
+        (newest_timestamp(batch, header) for header, batch in queued if header.record_count), default=-1
+    )
+    return max(best, await _first_queued_match(log, queued, newest, run), key=_rank)
+
+
+async def _find_durable_max_timestamp(log: Log, limit: int, run: Run) -> Found:
     if limit <= log.local_start_offset:
         return None
     best: Found = None

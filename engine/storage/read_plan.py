@@ -108,7 +108,7 @@ class LogRead:
         data: builtins.bytes | None = None,
     ) -> None:
         self.slices: tuple[Any, ...] = slices
-        """`FileSlice`s, or just `data` if the read is a copy."""
+        """`FileSlice`s, and bytes for what was copied or is not on the disk yet."""
         self.bytes = size
         self.first_base_offset = first_base_offset
         self.next_offset = next_offset
@@ -121,12 +121,17 @@ class LogRead:
         """All bytes, copied into memory. On the event loop, only after `copy_cached`."""
         if self.data is not None:
             return self.data
-        return b"".join([part.read() for part in self.slices])
+        return b"".join([part.read() if isinstance(part, FileSlice) else part for part in self.slices])
 
     def copy_cached(self) -> None:
         """Copy the bytes to `data`. Raises `NotCached`, `OSError`, or `CorruptFile` if a file is too short."""
         if self.data is None:
-            self.data = b"".join([part.file.read_cached(part.length, part.position) for part in self.slices])
+            self.data = b"".join(
+                [
+                    part.file.read_cached(part.length, part.position) if isinstance(part, FileSlice) else part
+                    for part in self.slices
+                ]
+            )
         if len(self.data) != self.bytes:
             raise self._unexpected_data(len(self.data))
 

@@ -76,6 +76,7 @@ class Space:
         "_refreshing",
         "_reported_full",
         "_was_out_of_bytes",
+        "ahead_bytes_left",
         "failure",
         "free_bytes",
         "pending_bytes",
@@ -93,7 +94,9 @@ class Space:
         """The error with which all appends fail until the next start, if any."""
         self.pending_bytes = 0
         """Appended but not yet flushed."""
-        self.pending_bytes_hard_max = 2 * context.config.pending_bytes_max
+        self.ahead_bytes_left = context.config.pending_bytes_max // 4
+        """How many more pending bytes may be acknowledged because other replicas have them."""
+        self.pending_bytes_hard_max = 2 * context.config.pending_bytes_max + self.ahead_bytes_left
         self.free_bytes = 0
         """The file system's free bytes at the last `refresh`, minus the bytes flushed since."""
         self.usage: Usage | None = None

@@ -759,6 +759,7 @@ class Storage:
                     kept.append(chunk)
             self.flusher.queue = kept
             log.open_chunk = None
+        log.forget_unsynced()
 
     def fail(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end after lost appends, and notify its owner."""

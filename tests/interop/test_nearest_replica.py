@@ -149,7 +149,9 @@ def test_follower_serves_only_fetches_with_a_rack(topic):
     assert (end.error_code, end.records) == (0, b"")
     assert topic.fetch(follower).error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER, "it named no rack"
     beyond = topic.fetch(follower, rack=rack, offset=topic.count + 1)
-    assert beyond.error_code == ErrorCode.OFFSET_OUT_OF_RANGE
+    assert beyond.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER, (
+        "without an epoch, it might reset its position"
+    )
     assert topic.fetch(follower, rack=rack, epoch=1000).error_code == ErrorCode.UNKNOWN_LEADER_EPOCH
     assert topic.fetch(follower, rack=rack, epoch=0).error_code in {0, ErrorCode.FENCED_LEADER_EPOCH}
     partition = {"partition_index": 0, "current_leader_epoch": -1, "timestamp": -1}

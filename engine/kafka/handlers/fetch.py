@@ -565,9 +565,13 @@ class _Fetch(delayed_fetch.DelayedFetch):
             return result.preferred_read_replica >= 0
         if self._is_timed_out and partition.high_watermark < offset <= partition.end_offset:
             result.error_code = ErrorCode.OFFSET_NOT_AVAILABLE
-            result.high_watermark = result.last_stable_offset = result.log_start_offset = -1
-            return True
-        return False
+        elif offset > partition.end_offset and entry.current_leader_epoch < 0:
+            # The consumer may take this replica for the leader, and would reset its position (ADR 62).
+            result.error_code = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        else:
+            return False
+        result.high_watermark = result.last_stable_offset = result.log_start_offset = -1
+        return True
 
     def _send_response(self) -> None:
         call, session = self.call, self._session

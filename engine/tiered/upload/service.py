@@ -183,7 +183,7 @@ class UploadService:
                 partition=remote.partition(partition_metadata.index),
                 log=log,
                 term=partition.leader_epoch,
-                stable_offset=partition.last_stable_offset,
+                stable_offset=min(partition.last_stable_offset, log.durable_offset),
                 aborted=partition.aborted_transactions,
                 topic=topic_manifest(remote, topic) if partition_metadata.index == 0 else None,
                 shared_folder=shared_folder(self._controller.cluster_uuid) if log.config.in_cloud else "",

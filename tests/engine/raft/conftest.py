@@ -16,6 +16,7 @@ from engine.rpc.hello import Identity
 from engine.rpc.network import RpcNetwork
 from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
+from engine.storage.unsynced import all_batches
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch, iter_records
 from tests.support.fakes.memory_network import MemoryHub
@@ -45,6 +46,9 @@ class Owner:
 
     def group_committed(self, high_watermark):
         assert high_watermark > self.high_watermark
+        self.high_watermark = high_watermark
+
+    def group_rewound(self, high_watermark):
         self.high_watermark = high_watermark
 
     def group_durable(self, offset):
@@ -167,8 +171,10 @@ class Node:
         records = []
         if start > log.end_offset:  # the log was emptied for a reset to a later offset
             return records
-        for _, batch in log.batches(
-            max(start, log.start_offset), group.high_watermark if upto is None else upto
+        for _, batch in all_batches(
+            log,
+            max(start, log.start_offset),
+            min(log.end_offset, group.high_watermark if upto is None else upto),
         ):
             records.extend(
                 (record.offset, record.value) for record in iter_records(batch) if record.offset >= start
