@@ -88,14 +88,17 @@ class ConditionHistory:
 
     async def _run(self) -> None:
         saved_kinds, saved_s = set[str](), 0.0
+        saving: asyncio.Future[None] | None = None
         while True:
             await asyncio.sleep(SAMPLE_INTERVAL_S)
             await self._sample_outages()
             self._sample_conditions()
+            if saving is not None and not saving.done():
+                continue  # sampling goes on while the disk hangs, so that the hang is recorded
             kinds, now = {kind for kind, _ in self._active | self._outages}, self._clock.monotonic()
             if self._has_new_events or kinds != saved_kinds or (kinds and now - saved_s >= SAVE_INTERVAL_S):
                 saved_kinds, saved_s, self._has_new_events = kinds, now, False
-                await asyncio.to_thread(self._save, self._all())
+                saving = asyncio.get_running_loop().run_in_executor(None, self._save, self._all())
 
     def _all(self) -> list[ConditionPeriod]:
         return [*self._ended, *self._active.values(), *self._outages.values()]
