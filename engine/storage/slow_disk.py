@@ -5,6 +5,9 @@ from collections.abc import Sequence
 
 from engine.storage.disk import Buffer, HostDisk
 
+RECHECK_S = 0.25
+"""How soon a waiting sync notices that the fault has ended."""
+
 
 class SlowableDisk(HostDisk):
     """The host's file system, with every sync delayed by `sync_delay_s`."""
@@ -27,5 +30,7 @@ class SlowableDisk(HostDisk):
         super().sync_directory(path)
 
     def _wait(self) -> None:
-        if self.sync_delay_s:
-            time.sleep(self.sync_delay_s)
+        waited_s = 0.0
+        while (remaining_s := self.sync_delay_s - waited_s) > 0:
+            time.sleep(min(remaining_s, RECHECK_S))
+            waited_s += RECHECK_S

@@ -2,7 +2,7 @@
 
 import time
 
-from engine.storage.slow_disk import SlowableDisk
+from engine.storage.slow_disk import RECHECK_S, SlowableDisk
 
 
 def test_syncs_are_delayed_and_buffered_writes_are_not(tmp_path, monkeypatch):
@@ -23,3 +23,16 @@ def test_syncs_are_delayed_and_buffered_writes_are_not(tmp_path, monkeypatch):
         assert disk.read(handle, 7, 0) == b"durable"
     finally:
         disk.close(handle)
+
+
+def test_a_waiting_sync_ends_with_the_fault(tmp_path, monkeypatch):
+    disk, slept = SlowableDisk(), []
+    disk.sync_delay_s = 60.0
+
+    def heal(seconds):
+        slept.append(seconds)
+        disk.sync_delay_s = 0.0
+
+    monkeypatch.setattr(time, "sleep", heal)
+    disk.sync_directory(str(tmp_path))
+    assert slept == [RECHECK_S]
