@@ -207,7 +207,7 @@ class LeaderTasks:
         # A new voter must have the record that changed the target: its host may have failed just before.
         target = frozenset(voters)
         committed, self._committed = self._committed.get(target), {target: group.high_watermark}
-        reconfiguration.step(group, voters, learners, committed=committed)
+        reconfiguration.step(group, voters, learners, committed=committed, fitness=self._fitness)
 
     async def _raise_version(self, alive: frozenset[int]) -> None:
         """Activate the next cluster version once every broker is up and supports it."""

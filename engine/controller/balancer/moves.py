@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from engine.base.tasks import BackgroundTask, TaskSet
 from engine.controller.balancer import reconfiguration
+from engine.controller.balancer.fitness import Fitness
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import PartitionMetadata, TopicMetadata
@@ -35,7 +36,14 @@ TIMEOUT_MS = 5_000
 class Moves:
     """The moving partitions that have a replica on this broker. Event loop thread only."""
 
-    def __init__(self, controller: Controller, partitions: PartitionManager, groups: GroupManager) -> None:
+    def __init__(
+        self,
+        controller: Controller,
+        partitions: PartitionManager,
+        groups: GroupManager,
+        fitness: Fitness | None = None,
+    ) -> None:
+        self._fitness = fitness or Fitness()
         self._controller = controller
         self._partitions = partitions
         self._groups = groups
@@ -101,7 +109,7 @@ class Moves:
             with suppress(RaftRefusal):
                 group.transfer_leadership(successor)
         elif (
-            reconfiguration.step(group, assignment.replicas, committed=committed)
+            reconfiguration.step(group, assignment.replicas, committed=committed, fitness=self._fitness)
             and group not in self._reporting
             and len(self._reporting) < REPORTS_MAX
         ):
@@ -125,7 +133,8 @@ class Moves:
         eligible = (
             each for each in brokers.of(assignment.replicas) if not (each.maintenance or each.draining)
         )
-        return next((each.node_id for each in eligible if each.node_id in in_sync), None)
+        fittest = self._fitness.fittest([each.node_id for each in eligible if each.node_id in in_sync])
+        return fittest[0] if fittest else None
 
     def _adds_outdated_replica(self, assignment: PartitionMetadata, group: Group) -> bool:
         """Return whether the move adds a replica that was removed in this term, before tombstones were purged.

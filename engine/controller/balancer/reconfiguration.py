@@ -11,6 +11,7 @@ date.
 
 from collections.abc import Collection
 
+from engine.controller.balancer.fitness import Fitness
 from engine.model.ids import NodeId
 from engine.raft.errors import RaftRefusal
 from engine.raft.group import Group
@@ -58,7 +59,12 @@ def reached(current: Configuration, voters: Collection[int], learners: Collectio
 
 
 def step(
-    group: Group, voters: Collection[int], learners: Collection[int] = (), *, committed: int | None = None
+    group: Group,
+    voters: Collection[int],
+    learners: Collection[int] = (),
+    *,
+    committed: int | None = None,
+    fitness: Fitness | None = None,
 ) -> bool:
     """Take the next step towards the target members, if this replica leads and can. Return True once the
     group has them.
@@ -79,9 +85,9 @@ def step(
     try:
         if group.node not in next_config.voters:
             successors = [node for node in caught_up if node in next_config.voters]
-            successor = max(successors, key=lambda node: node in voters, default=None)
-            if successor is not None:
-                group.transfer_leadership(NodeId(successor))
+            staying = [node for node in successors if node in voters]
+            if fittest := (fitness or Fitness()).fittest(staying or successors):
+                group.transfer_leadership(fittest[0])
             return False
         if len(next_config.members) < len(current.members) and group.log.damage and not group.unrecoverable:
             return False  # a removed replica deletes its log, which may be the last intact copy of our corrupt range

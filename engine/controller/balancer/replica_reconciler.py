@@ -61,7 +61,7 @@ class ReplicaReconciler:
         self._announcer = Announcer(controller, partitions, gossip)
         self._controller_partition = controller_partition
         self._task: asyncio.Task[None] | None = None
-        self._moves = Moves(controller, partitions, groups)
+        self._moves = Moves(controller, partitions, groups, fitness)
         self._campaign_deadlines: dict[int, float] = {}
         self.drain = DrainReport()
         """Progress of the leadership transfers while this broker is in maintenance."""
