@@ -208,7 +208,13 @@ def test_slow_and_stalled_disks_are_reported(cluster, without_history):
     cluster.rpk("container", "slow-disk", "2", "--delay", "8s")
     assert "stalled_disks" in get_reports(cluster).health["unhealthy_reasons"]
     cluster.rpk("container", "heal")
-    assert cluster_findings(wait_for_reports(cluster, lambda health: not health["slow_disks"])) == []
+    reports = wait_for_reports(
+        cluster,
+        lambda health: (
+            not health["slow_disks"] and all(each["area"] != "disk" for each in health["conditions"])
+        ),
+    )
+    assert cluster_findings(reports) == []
 
 
 def test_full_disks_are_reported(cluster):

@@ -1,0 +1,48 @@
+"""The decision that a broker is unfit to lead, its successors, and its healthy period."""
+
+import pytest
+
+from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
+from engine.controller.balancer.relapses import ENDED_S, FORGET_ONE_S, Relapses
+from engine.storage.sync_monitor import SyncTimes
+
+
+@pytest.mark.parametrize(
+    ("times", "peers_ms", "is_full", "cause"),
+    [
+        (SyncTimes(), [1, 1], False, None),
+        (SyncTimes(), [1, 1], True, Unfit.DISK_FULL),
+        (SyncTimes(waiting_ms=1500, expected_ms=1500), [1, 1], False, None),
+        (SyncTimes(waiting_ms=2000), [], True, Unfit.SYNC_OVERDUE),
+        (SyncTimes(fastest_ms=99), [1, 1], False, None),
+        (SyncTimes(fastest_ms=100), [1, 1], False, Unfit.SYNCS_SLOW),
+        (SyncTimes(fastest_ms=390), [99, 99], False, None),
+        (SyncTimes(fastest_ms=390), [], False, None),
+    ],
+)
+def test_judgement(times, peers_ms, is_full, cause):
+    assert judge(times, list(map(rounded_ms, peers_ms)), is_full=is_full) is cause
+
+
+def test_successors_are_ranked_by_fitness():
+    fitness = Fitness(unfit={0: "sync_overdue", 1: "a later cause"}, recovering={0, 1, 2})
+    assert [fitness.fittest(range(count)) for count in range(6)] == [[], [0], [1], [2], [3], [3, 4]]
+
+
+@pytest.mark.parametrize(("cause", "relief"), [(Unfit.SYNC_OVERDUE, [3]), (Unfit.DISK_FULL, [2, 3])])
+def test_only_a_better_broker_relieves_an_unfit_one(cause, relief):
+    fitness = Fitness(unfit={0: cause, 1: Unfit.DISK_FULL}, sync_ms={0: 1600, 1: 0, 2: 800, 3: 25})
+    assert [node for node in range(5) if fitness.can_relieve(0, node)] == relief
+
+
+def test_healthy_period_doubles_up_to_a_limit_and_decays():
+    relapses = Relapses()
+
+    def period_after_failure(now):
+        relapses.observe(now, is_healthy=False)
+        relapses.observe(now + ENDED_S, is_healthy=True)
+        return next(seconds for seconds in range(1000) if not relapses.is_recovering(now + seconds))
+
+    assert [period_after_failure(10 * turn) for turn in range(8)] == [5, 10, 20, 40, 80, 160, 320, 320]
+    assert period_after_failure(70 + 3 * FORGET_ONE_S) == 80
+    assert period_after_failure(100 * FORGET_ONE_S) == 5
