@@ -6,15 +6,16 @@ here.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Protocol
 
 from engine.controller.applier import Applier
-from engine.controller.decisions.commands import Command, RegisterBroker
+from engine.controller.decisions.commands import Command, RegisterBroker, SetMaintenance
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
 from engine.controller.record_log import RecordLog
 from engine.controller.retries import Retry, retry_for
+from engine.controller.tables.brokers import Broker
 from engine.controller.tables.state import ClusterState
 from engine.controller.writer import Writer
 from engine.model.ids import NO_NODE, NodeId
@@ -63,6 +64,13 @@ class LeaderRoute:
         self.is_unreachable: Callable[[int], bool] = lambda _node_id: False
         """Whether connections to a broker have failed for `LEADERLESS_S`."""
         self._leaderless_since: float | None = None
+        self.gossiped_maintenance: Collection[int] | None = None
+        """The brokers in maintenance mode according to the leader, while a hung disk keeps this one from applying records."""
+
+    def in_maintenance(self, broker: Broker) -> bool:
+        """Return whether a broker is in maintenance mode, even if this broker's disk hangs."""
+        gossiped = self.gossiped_maintenance
+        return broker.maintenance if gossiped is None else broker.node_id in gossiped
 
     @property
     def is_leaderless(self) -> bool:
@@ -109,7 +117,7 @@ class LeaderRoute:
                     return attempt.reinterpret(await self.remote.relay(attempt.command, left_ms))
                 decision = await self.remote.submit(leader, attempt.command, left_ms)
                 async with asyncio.timeout_at(deadline):
-                    await self._applier.wait(decision.offset + 1)
+                    await self._until_visible(command, decision.offset + 1)
                 return attempt.reinterpret(decision)
             except NotController as error:
                 if loop.time() >= deadline or self._writer.broken is not None:
@@ -125,3 +133,12 @@ class LeaderRoute:
                     f"the controller did not answer within {milliseconds / 1000:g} s"
                 ) from None
             await asyncio.sleep(RETRY_S)
+
+    async def _until_visible(self, command: Command, offset: int) -> None:
+        """Wait until this broker shows the effect of a command. The caller sets the deadline."""
+        while isinstance(command, SetMaintenance) and self._applier.applied < offset:
+            gossiped = self.gossiped_maintenance
+            if gossiped is not None and (command.node_id in gossiped) == command.enabled:
+                return
+            await asyncio.sleep(RETRY_S)
+        await self._applier.wait(offset)

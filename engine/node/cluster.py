@@ -440,6 +440,7 @@ class Cluster:
     def _health_report(self) -> Report:
         stalled = self.controller.leading and self.autobalancer.stalled
         monitor = self._fitness_monitor
+        brokers = self.controller.brokers.values() if self.controller.leading else ()
         return replace(
             with_replication(own_report(self._local), self.groups),
             drain=self.reconciler.drain,
@@ -448,6 +449,7 @@ class Cluster:
             unfit="" if monitor.cause is None else monitor.cause.value,
             sync_ms=monitor.sync_ms,
             clean_start_ms=monitor.clean_start_ms,
+            maintenance=[each.node_id for each in brokers if each.maintenance],
         )
 
     def _on_peer_health_changed(self) -> None:

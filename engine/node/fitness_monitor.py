@@ -156,3 +156,5 @@ class FitnessMonitor(BackgroundTask):
         fitness.unfit = unfit
         fitness.sync_ms = {node: report.sync_ms for node, report in reports.items()} | {own: self.sync_ms}
         fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
+        leader = reports.get(self._controller.controller_id) if self.cause is Unfit.SYNC_OVERDUE else None
+        self._controller.route.gossiped_maintenance = None if leader is None else leader.maintenance

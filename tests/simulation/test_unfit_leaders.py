@@ -110,3 +110,16 @@ async def test_a_crash_is_a_relapse_and_a_planned_restart_is_not(cluster):
         await cluster.start(2)
         await asyncio.sleep(3)
         assert broker(cluster, 0).fitness.recovering == (set() if is_planned else {2})
+
+
+@schedule(seeds=[0])
+async def test_maintenance_mode_is_switched_through_a_broker_with_a_hung_disk(cluster):
+    await led_by(cluster, 2)
+    cluster.stall(2)
+    shard = cluster.world.shards[2]
+    for enabled in (True, False):
+        request = shard.operations.set_maintenance(2, enabled=enabled)
+        await shard.process.run(cluster.world.loop.create_task, request)
+        await asyncio.sleep(1)
+        assert broker(cluster, 0).gossip.report_of(2).drain.finished == enabled
+    cluster.resume(2)

@@ -151,7 +151,8 @@ class ReplicaReconciler:
 
     def _drain(self) -> None:
         broker = self._controller.brokers.get(self._controller.node_id)
-        if broker is None or not (broker.maintenance or broker.draining):
+        in_maintenance = broker is not None and self._controller.route.in_maintenance(broker)
+        if broker is None or not (in_maintenance or broker.draining):
             if self.drain.draining:
                 self.drain = DrainReport()
                 self._gossip.send_soon()
@@ -160,7 +161,7 @@ class ReplicaReconciler:
             return
         led = self._partitions.led()
         report = replace(self._transfer_away(led), partitions=len(led))
-        if broker.maintenance and report != self.drain:
+        if in_maintenance and report != self.drain:
             self.drain = report
             self._gossip.send_soon()
 
@@ -194,7 +195,7 @@ class ReplicaReconciler:
         broker = self._controller.brokers.get(NodeId(node_id))
         return (
             broker is not None
-            and not broker.maintenance
+            and not self._controller.route.in_maintenance(broker)
             and not broker.draining
             and self._gossip.alive(node_id)
         )

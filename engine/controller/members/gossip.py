@@ -139,6 +139,8 @@ class Report:
     """The broker's rounded sync latency; -1 from earlier releases."""
     clean_start_ms: int = 0
     """When the process started, if it followed a clean shutdown; otherwise 0."""
+    maintenance: list[int] = field(default_factory=list)
+    """The brokers in maintenance mode, for those whose disks hang. Only the controller leader sets it."""
 
 
 @dataclass(slots=True)
