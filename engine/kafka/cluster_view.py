@@ -47,18 +47,6 @@ def live_brokers(services: "Services", listener: str) -> list[BrokerAddress]:
     return live if 2 * len(live) > len(all_brokers) else all_brokers
 
 
-def has_lost_quorum(services: "Services") -> bool:
-    """Whether this broker reaches no majority of the brokers and leads no partition: its metadata is probably stale."""
-    controller: Controller = services.controller
-    if 2 * sum(map(controller.alive, controller.brokers)) > len(controller.brokers):
-        return False
-    return all(
-        controller.leader_of(partition).node_id != services.node_id
-        for topic in controller.topics.values()
-        for partition in topic.partitions
-    )
-
-
 def controller_of(services: "Services") -> int:
     """Return the controller id for clients: the controller leader if it is alive, otherwise this broker.
 

@@ -62,6 +62,8 @@ class KafkaConnection(net_connection.FrameConnection):
         "permissions",
         "services",
         "session",
+        "stale_coordinator_lookups",
+        "stale_metadata_lookups",
         "throttle_ms",
     )
 
@@ -92,7 +94,11 @@ class KafkaConnection(net_connection.FrameConnection):
         self._busy_since = 0.0
         """Start of the processing time not yet charged to the request quota; 0 if idle or without such a quota."""
         self.metadata_requests_while_isolated = 0
-        """Metadata requests since this broker lost contact with the other brokers."""
+        """Metadata requests with topic errors since this broker lost contact with the controller leader."""
+        self.stale_metadata_lookups = 0
+        """Metadata requests for topics that this broker cannot serve since it was cut off (`stranded_clients`)."""
+        self.stale_coordinator_lookups = 0
+        """FindCoordinator requests for other brokers since then, or since the last Fetch."""
         self.on_lost: dict[object, Callable[[], None]] = {}
         """Callbacks to run when the connection closes, keyed by the waiting operation."""
 

@@ -1,6 +1,6 @@
 """Builds the body of a Metadata response from the request and the cluster state, without I/O."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 from uuid import UUID
 
@@ -97,7 +97,7 @@ class MetadataBuilder:
         controller: Controller = self._services.controller
         permissions, topics = self._permissions, self._topics
         for item in list(controller.topics.values()) if self._requested is None else self._requested:
-            topic = _find(controller, item)
+            topic = find_topic(controller, item)
             name = item if isinstance(item, str) else None if topic is None else topic.name
             if name is not None and not permissions.may(Operation.DESCRIBE, Resource.TOPIC, name):
                 if isinstance(item, (str, UUID)):
@@ -138,22 +138,26 @@ class MetadataBuilder:
         self._parts.append(self._topics.encoder.topic_end(operations))
         self._topic_count += 1
 
-    def body(self) -> bytes:
+    def body(self, omitted_brokers: Container[int] = ()) -> bytes:
         """Return the encoded response body. Call this after `steps` is exhausted."""
         services, encoder = self._services, self._topics.encoder
         operations = OPERATIONS_NOT_REQUESTED
         if self._request.include_cluster_authorized_operations:
             operations = self._permissions.operations(CLUSTER_OPERATIONS, Resource.CLUSTER)
+        brokers = [
+            each for each in live_brokers(services, self._listener) if each.node_id not in omitted_brokers
+        ]
+        controller_id = controller_of(services)
         start = encoder.response_start(
-            live_brokers(services, self._listener),
+            brokers,
             services.controller.cluster_id,
-            controller_of(services),
+            services.node_id if controller_id in omitted_brokers else controller_id,
             self._topic_count,
         )
         return b"".join([start, *self._parts, encoder.response_end(operations)])
 
 
-def _find(controller: "Controller", item: "str | UUID | TopicMetadata") -> "TopicMetadata | None":
+def find_topic(controller: "Controller", item: "str | UUID | TopicMetadata") -> "TopicMetadata | None":
     """Return the topic for a name or id, or None if it does not exist. A topic is returned as it is."""
     if isinstance(item, str):
         return controller.topics.get(item)

@@ -634,6 +634,7 @@ def _respond(call: "Call", response: wire_fetch.FetchResponse) -> None:
 
 def handle(call: "Call") -> None:
     """Respond immediately, or delay the fetch until there is enough data."""
+    call.connection.stale_coordinator_lookups = 0  # a consumer can read without its coordinator
     request = wire_fetch.decode_fetch(call.api_version, call.frame, call.body_at)
     if request.replica_id >= 0:
         if call.api_version < 7:

@@ -11,11 +11,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from engine.coordinator.errors import CoordinatorError
+from engine.kafka import stranded_clients
 from engine.kafka.cluster_view import BrokerAddress, brokers_of
 from engine.kafka.conditions.features import TRANSACTIONS_UNAVAILABLE
 from engine.kafka.conditions.rejection import describe_client
 from engine.kafka.context import RequestContext
-from engine.kafka.dispatch import ColdApi
+from engine.kafka.dispatch import CloseConnection, ColdApi
 from engine.model.topic_name import CONSUMER_OFFSETS, TRANSACTION_STATE
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -124,16 +125,31 @@ async def _current_leader(
     return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
 
 
+def _close_if_stranded(context: RequestContext, results: list[dict[str, object]]) -> None:
+    """Raise `CloseConnection` if the client keeps asking a cut-off broker for coordinators on other brokers."""
+    connection, services = context.connection, context.services
+    if connection is None:
+        return
+    if not stranded_clients.is_cut_off(services.controller):
+        connection.stale_coordinator_lookups = 0
+    elif any(result["node_id"] != services.node_id for result in results):
+        connection.stale_coordinator_lookups += 1
+        if connection.stale_coordinator_lookups > stranded_clients.COORDINATOR_LOOKUPS_MAX:
+            raise CloseConnection(stranded_clients.CLOSE_REASON)
+
+
 async def handle(request: "FindCoordinatorRequest", context: RequestContext) -> Mapping[str, object]:
     """Return the coordinator of each distinct key, in request order."""
     body: dict[str, Any] = {"throttle_time_ms": 0}
     deadline = asyncio.get_running_loop().time() + LEADER_WAIT_S_MAX
     if context.api_version < BATCH_FROM:
         result = await _find(request.key, request.key_type, context, deadline)
+        _close_if_stranded(context, [result])
         del result["key"]
         return body | result
     keys = dict.fromkeys(request.coordinator_keys)
     body["coordinators"] = [await _find(key, request.key_type, context, deadline) for key in keys]
+    _close_if_stranded(context, body["coordinators"])
     return body
 
 

@@ -11,8 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from engine.base.conditions import SUBJECTS_MAX
-from engine.kafka import auto_create
-from engine.kafka.cluster_view import has_lost_quorum
+from engine.kafka import auto_create, stranded_clients
 from engine.kafka.conditions.rejection import describe_client
 from engine.kafka.conditions.topics import topic_unknown
 from engine.kafka.dispatch import HotApi
@@ -43,10 +42,8 @@ REQUEST_BYTES_MAX = 4_096
 """Responses to larger requests are not cached."""
 VIEWS_MAX = 16
 """Maximum number of views whose encoded topics are cached. Each takes about 50 bytes per partition."""
-ISOLATED_REQUESTS_MAX = 8
-"""Metadata requests that an isolated broker serves on one connection before closing it."""
 ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX = 1
-"""The corresponding limit for requests that list topics unknown to this broker."""
+"""Requests for unknown topics that an isolated broker serves on one connection before closing it."""
 
 logger = logging.getLogger(__name__)
 
@@ -134,16 +131,29 @@ _responses = ResponseCache()
 
 
 def _should_try_another_broker(call: "Call") -> bool:
-    """Whether to close the connection so that the client connects to another broker.
-
-    librdkafka repeats metadata requests on the same connection until there is a leader, which an isolated broker never learns.
-    """
-    connection = call.connection
-    if has_lost_quorum(call.services):
-        connection.metadata_requests_while_isolated += 1
-    elif not call.services.controller.is_isolated:
+    """Count the request if this broker is cut off and cannot serve it. Return whether to close the connection."""
+    connection, controller = call.connection, call.services.controller
+    if not controller.is_isolated:
         connection.metadata_requests_while_isolated = 0
-    return connection.metadata_requests_while_isolated > ISOLATED_REQUESTS_MAX
+    if not stranded_clients.is_cut_off(controller):
+        connection.stale_metadata_lookups = 0
+        return False
+    request = cold.decode_request(ApiKey.METADATA, call.api_version, call.frame, call.body_at)
+    if not stranded_clients.can_serve(controller, requested_topics(call.api_version, request)):
+        connection.stale_metadata_lookups += 1
+    return connection.stale_metadata_lookups > stranded_clients.METADATA_LOOKUPS_MAX
+
+
+def _omitted_brokers(call: "Call", requested: "list[str | UUID] | None") -> set[int]:
+    """Return the brokers to hide from a client that is about to be disconnected."""
+    lookups = call.connection.stale_metadata_lookups
+    if (
+        requested
+        and lookups
+        and lookups + call.connection.stale_coordinator_lookups > stranded_clients.LOOKUPS_WITH_SIBLINGS_MAX
+    ):
+        return stranded_clients.useless_siblings(call.services.controller, requested)
+    return set()
 
 
 def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
@@ -173,12 +183,13 @@ def handle(call: "Call") -> None:
     """Respond from the cache or immediately. Large responses and topic auto-creation run in a task."""
     services = call.services
     if _should_try_another_broker(call):
-        call.close("this broker is isolated from the cluster: request metadata from another broker")
+        call.close(stranded_clients.CLOSE_REASON)
         return
     listener = call.session.listener
     permissions = call.connection.permissions
     key = None
-    if len(call.frame) - call.body_at <= REQUEST_BYTES_MAX and not services.controller.is_isolated:
+    is_shareable = not services.controller.is_isolated and not call.connection.stale_metadata_lookups
+    if is_shareable and len(call.frame) - call.body_at <= REQUEST_BYTES_MAX:
         # A client that is subject to ACLs gets its own cache entry.
         cache_scope = f"{listener}\n{permissions.client}" if permissions.limited else listener
         key = (call.api_version, cache_scope, bytes(memoryview(call.frame)[call.body_at :]))
@@ -241,9 +252,10 @@ def _build_and_respond(
         permissions = UNRESTRICTED
     topics = _responses.topics(services, View.of(services, call.api_version, listener))
     builder = MetadataBuilder(services, listener, request, requested, refused, permissions, topics)
+    omitted_brokers = _omitted_brokers(call, requested)
 
     def finish() -> BuiltResponse:
-        body = builder.body()
+        body = builder.body(omitted_brokers)
         is_current = state == (services.controller.epoch, services.advertised)
         if builder.error_free and key is not None and is_current:
             _responses.keep(services, key, body)

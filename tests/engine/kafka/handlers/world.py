@@ -134,7 +134,12 @@ class HandlerBroker:
             done = asyncio.get_running_loop().create_future()
             call = SimpleNamespace(
                 services=self.services,
-                connection=SimpleNamespace(permissions=self.permissions, metadata_requests_while_isolated=0),
+                connection=SimpleNamespace(
+                    permissions=self.permissions,
+                    metadata_requests_while_isolated=0,
+                    stale_metadata_lookups=0,
+                    stale_coordinator_lookups=0,
+                ),
                 session=session,
                 api_key=key,
                 frame=bytearray(b"head" + body),
