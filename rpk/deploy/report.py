@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from rpk.client.failover import LIBRDKAFKA_FAILOVER
 from rpk.config.run import Run
 from rpk.config.settings import Settings
 from rpk.deploy.deployment import Deployment
@@ -133,4 +134,4 @@ def _client_properties(settings: Settings) -> dict[str, str]:
         properties["sasl.mechanism"] = "SCRAM-SHA-256"  # the default for new users
     if tls is not None and tls.ca_file:
         properties["ssl.ca.location"] = tls.ca_file
-    return properties
+    return properties | {name: str(value) for name, value in LIBRDKAFKA_FAILOVER.items()}

@@ -7,6 +7,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
+from rpk.client.failover import JAVA_FAILOVER, LIBRDKAFKA_FAILOVER
 from rpk.config.settings import Sasl, Tls
 from rpk.out.errors import UsageError
 
@@ -357,6 +358,7 @@ def _librdkafka(brokers: Sequence[str], tls: Tls | None, sasl: Sasl | None) -> d
     config: dict[str, object] = {
         "bootstrap.servers": ",".join(brokers),
         "security.protocol": _protocol(tls, sasl),
+        **LIBRDKAFKA_FAILOVER,
     }
     if tls is not None:
         files = {
@@ -409,6 +411,7 @@ def _go(brokers: Sequence[str], tls: Tls | None, sasl: Sasl | None) -> dict[str,
 
 def _java(brokers: Sequence[str], tls: Tls | None, sasl: Sasl | None) -> dict[str, str]:
     config = {"bootstrap.servers": ",".join(brokers), "security.protocol": _protocol(tls, sasl)}
+    config |= JAVA_FAILOVER
     if tls is not None:
         if tls.insecure_skip_verify:
             raise UsageError(

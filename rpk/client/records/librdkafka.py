@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from rpk import __version__
+from rpk.client.failover import LIBRDKAFKA_FAILOVER
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, RequiredAcls, broker_error
 from rpk.client.kafka.model import TopicPartition
 from rpk.config.settings import GSSAPI, OAUTHBEARER, Settings
@@ -71,7 +72,7 @@ def librdkafka_settings(settings: Settings) -> dict[str, Any]:
         "socket.timeout.ms": SOCKET_TIMEOUT_MS
         if settings.is_default("globals.request_timeout_overhead")
         else max(round(settings.request_timeout_overhead_s * 1000), 10),
-        "topic.metadata.refresh.interval.ms": 5000,
+        **LIBRDKAFKA_FAILOVER,
         # Failures are reported as errors; librdkafka's log lines would be interleaved with the records.
         "log_level": 0,
         "log.queue": True,  # a fatal error is logged at any level; nothing reads this queue

@@ -80,7 +80,12 @@ def test_python_app_produces_and_consumes_as_a_new_user(secure, tmp_path):
     user = ("--new-sasl-credentials", "shop:pass:word")
     assert str(project) in secure.rpk("generate", "app", "-l", "python", "-o", str(project), *user).stdout
     assert stat.S_IMODE((project / "kafka.json").stat().st_mode) == 0o600
-    assert json.loads((project / "kafka.json").read_text())["sasl.username"] == "shop"
+    settings = json.loads((project / "kafka.json").read_text())
+    assert settings["sasl.username"] == "shop"
+    assert (settings["topic.metadata.refresh.interval.ms"], settings["metadata.max.age.ms"]) == (
+        5000,
+        300_000,
+    )
     assert len((project / "README.md").read_text().splitlines()) == 3
     produce_and_consume([sys.executable, "app.py"], project)
     refused = secure.rpk("generate", "app", "-l", "python", "-o", str(project), expected=1)
