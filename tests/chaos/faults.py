@@ -94,6 +94,7 @@ def kill_repeatedly(world: World, rng: Random) -> Iterator[str]:
 def restart(world: World, rng: Random) -> Iterator[str]:
     """Stop one broker with SIGTERM and restart it."""
     host = rng.choice(world.running())
+    host.shim.end_hang()  # a clean shutdown needs the disk
     host.broker.stop(60)
     yield _names([host])
     world.start_missing()
@@ -336,6 +337,27 @@ def stalled_disk(world: World, rng: Random) -> Iterator[str]:
     host.shim.set_disk(sync_delay_us=int(seconds * 1e6))
     yield f"{host.number}: syncs + {seconds:.1f} s"
     host.shim.set_disk()
+
+
+@_fault(5, 30, minority=True)
+def hung_disk(world: World, rng: Random) -> Iterator[str]:
+    """Block all writes and syncs of one broker."""
+    host = rng.choice(world.hosts)
+    host.shim.hang_disk()
+    yield _names([host])
+    host.shim.set_disk()
+
+
+@_fault(0, 5, minority=True)
+def kill_on_a_hung_disk(world: World, rng: Random) -> Iterator[str]:
+    """Kill a broker whose disk hangs, so that it loses records that its followers have committed."""
+    host = rng.choice(world.hosts)
+    host.shim.hang_disk()
+    time.sleep(rng.uniform(0.2, rng.choice((1, 6))))
+    host.broker.kill()
+    host.shim.set_disk()
+    yield _names([host])
+    world.start_missing()
 
 
 # Files.

@@ -1,7 +1,8 @@
 /* Loaded before libc into a broker under chaos: moves its wall clock, slows its disk and lets it fail, as a shared page says.
  *
  * CHAOS_CONTROL names a file of four 64-bit integers: wall clock offset in ms, delay of each sync in us, delay of
- * each positioned write in us, and the errno that each of both fails with (0: none). The monotonic clock stays true: that is what a jump of the wall clock is.
+ * each positioned write in us, and the errno that each of both fails with (0: none). A negative delay blocks
+ * until it is changed. The monotonic clock stays true: that is what a jump of the wall clock is.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -36,7 +37,9 @@ __attribute__((constructor)) static void begin(void) {
 
 #define REAL(name) ({ static __typeof__(name) *real; if (!real) real = dlsym(RTLD_NEXT, #name); real; })
 
-static void delay(int64_t us) {
+static void delay(const volatile int64_t *setting) {
+    int64_t us;
+    while ((us = *setting) < 0) usleep(10000);
     struct timespec rest = {us / 1000000, us % 1000000 * 1000};
     if (us > 0) nanosleep(&rest, NULL);
 }
@@ -76,37 +79,37 @@ time_t time(time_t *at) {
 }
 
 int fdatasync(int file) {
-    if (control) delay(control->sync_delay_us);
+    if (control) delay(&control->sync_delay_us);
     if (fails()) return -1;
     return REAL(fdatasync)(file);
 }
 
 int fsync(int file) {
-    if (control) delay(control->sync_delay_us);
+    if (control) delay(&control->sync_delay_us);
     if (fails()) return -1;
     return REAL(fsync)(file);
 }
 
 ssize_t pwritev(int file, const struct iovec *parts, int count, off_t at) {
-    if (control) delay(control->write_delay_us);
+    if (control) delay(&control->write_delay_us);
     if (fails()) return -1;
     return REAL(pwritev)(file, parts, count, at);
 }
 
 ssize_t pwritev64(int file, const struct iovec *parts, int count, off64_t at) {
-    if (control) delay(control->write_delay_us);
+    if (control) delay(&control->write_delay_us);
     if (fails()) return -1;
     return REAL(pwritev64)(file, parts, count, at);
 }
 
 ssize_t pwritev2(int file, const struct iovec *parts, int count, off_t at, int flags) {
-    if (control) delay(control->write_delay_us);
+    if (control) delay(&control->write_delay_us);
     if (fails()) return -1;
     return REAL(pwritev2)(file, parts, count, at, flags);
 }
 
 ssize_t pwritev64v2(int file, const struct iovec *parts, int count, off64_t at, int flags) {
-    if (control) delay(control->write_delay_us);
+    if (control) delay(&control->write_delay_us);
     if (fails()) return -1;
     return REAL(pwritev64v2)(file, parts, count, at, flags);
 }

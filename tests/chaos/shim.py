@@ -42,6 +42,15 @@ class Shim:
         """Add a delay to every sync and every write."""
         self._page[8:24] = struct.pack("qq", sync_delay_us, write_delay_us)
 
+    def hang_disk(self) -> None:
+        """Block every sync and every write until `set_disk`."""
+        self.set_disk(sync_delay_us=-1, write_delay_us=-1)
+
+    def end_hang(self) -> None:
+        """Undo `hang_disk`, but keep finite delays."""
+        if _PAGE.unpack(self._page)[1] < 0:
+            self.set_disk()
+
     def fail_writes(self, error: int) -> None:
         """Make every write and sync fail with errno `error`, or succeed again if it is 0."""
         self._page[24:32] = struct.pack("q", error)

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
@@ -69,3 +70,14 @@ def test_disk_delay_applies_to_writes_and_syncs(shimmed_process, line):
     began = time.monotonic()
     measure(line)
     assert time.monotonic() - began < 20
+
+
+def test_a_hung_disk_blocks_until_it_is_released(shimmed_process):
+    shim, measure = shimmed_process
+    shim.hang_disk()
+    with ThreadPoolExecutor(1) as pool:
+        write = pool.submit(measure)
+        done, _ = wait([write], timeout=0.2)
+        shim.end_hang()
+        assert not done
+        assert write.result(20)
