@@ -4,7 +4,6 @@ import asyncio
 import logging
 import os
 import resource
-import time
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -14,11 +13,13 @@ from engine.base.os_conditions import OPEN_FILE_LIMIT, report_os_error
 from engine.base.tasks import BackgroundTask
 from engine.config.host_limits import cpu_quota, cpu_throttling
 from engine.metrics.process import resident_bytes
+from engine.node.thread_times import ThreadTimes, thread_times
 
 logger = logging.getLogger(__name__)
 
 INTERVAL_S = 0.25
 SAMPLES_PER_CHECK = 8
+QUOTA_PERIOD_MAX_S = 1.0
 NEARLY_FULL = 0.9
 PAUSE_S = 3.0
 """After a pause of this length, the other brokers consider this one down."""
@@ -49,14 +50,41 @@ MEMORY_LOW = Kind(
     expires_s=10.0,
     log_level=logging.INFO,
 )
-PAUSED = Kind(
-    name="broker_paused",
-    area="cpu",
-    summary="a broker's process was paused, and served nothing meanwhile",
-    fix="check its host for swapping (vmstat 1), a suspended process or virtual machine, and a disk that blocks",
-    logger=logger,
-    expires_s=RECENT_S / 2,
-    log_level=logging.INFO,
+_QUOTA_FIX = "raise or remove the CPU limit of its container or unit (CPUQuota in systemd)"
+_CPU_FIX = "run top on its host: move other programs off its cores, and check for swapping and steal time"
+_LOAD_FIX = "let producers send larger batches (linger.ms), add brokers, or start more shards: rpk redpanda start --smp N"
+
+
+def _stall(name: str, area: str, what: str, fix: str) -> Kind:
+    return Kind(
+        name=name,
+        area=area,
+        summary=f"{what}, and served nothing meanwhile",
+        fix=fix,
+        logger=logger,
+        expires_s=RECENT_S / 2,
+        log_level=logging.INFO,
+    )
+
+
+PAUSED = _stall(
+    "broker_paused",
+    "cpu",
+    "a broker's process was paused",
+    "check its host for swapping (vmstat 1), a suspended process or virtual machine, and a disk that blocks",
+)
+STALLED_BY_CPU = _stall("stalled_by_cpu", "cpu", "a broker waited for CPU time", _CPU_FIX)
+STALLED_BY_DISK = _stall(
+    "stalled_by_disk",
+    "disk",
+    "a broker waited for a disk",
+    "check its host for swapping (vmstat 1) and for a slow or overloaded disk (iostat -x 1)",
+)
+STALLED_BY_WORK = _stall(
+    "stalled_by_work",
+    "cpu",
+    "a broker was busy with a burst of work",
+    "look for clients that send many or large requests at once (rpk cluster connections list), or add brokers",
 )
 
 
@@ -69,7 +97,7 @@ def _short_of_cpu(name: str, summary: str, fix: str) -> Kind:
         logger=logger,
         after_s=15.0,
         expires_s=8.0,
-        explains=(PAUSED.name,),
+        explains=(PAUSED.name, STALLED_BY_CPU.name, STALLED_BY_WORK.name),
         log_level=logging.INFO,
     )
 
@@ -77,17 +105,17 @@ def _short_of_cpu(name: str, summary: str, fix: str) -> Kind:
 CPU_THROTTLED = _short_of_cpu(
     "cpu_throttled",
     "a broker is slowed by its CPU quota",
-    "raise or remove the CPU limit of its container or unit (CPUQuota in systemd)",
+    _QUOTA_FIX,
 )
 CPU_STARVED = _short_of_cpu(
     "cpu_starved",
     "a broker is slow because it gets too little CPU time",
-    "run top on its host: move other programs off its cores, and check for swapping and steal time",
+    _CPU_FIX,
 )
 OVERLOADED = _short_of_cpu(
     "broker_overloaded",
     "a broker is overloaded: it uses its whole CPU core",
-    "let producers send larger batches (linger.ms), add brokers, or start more shards: rpk redpanda start --smp N",
+    _LOAD_FIX,
 )
 
 
@@ -102,24 +130,53 @@ class LoopUse(NamedTuple):
     """The share of CPU quota periods in which the quota ran out."""
     quota: float | None
     """The CPU quota in cores."""
+    stall: ThreadTimes | None = None
+    """The thread's times over the longest delay."""
+
+    @property
+    def exhausted_quota(self) -> str | None:
+        """A description of the CPU quota, if it keeps running out."""
+        if self.quota is None or self.throttled_share < THROTTLED_SHARE:
+            return None
+        return f"its cgroup's quota of {self.quota:g} CPUs ran out in {self.throttled_share:.0%} of periods"
+
+
+def _report_stall(use: LoopUse, stall_s: float) -> Kind:
+    """Report a stall by what took most of its time, and return that kind."""
+    times = use.stall or ThreadTimes(stall_s, stall_s * use.cpu_share)
+    spent = {
+        STALLED_BY_WORK: times.working_s,
+        STALLED_BY_CPU: times.runnable_s or 0.0,
+        STALLED_BY_DISK: times.disk_s,
+    }
+    rest_s = max(times.elapsed_s - sum(spent.values()), 0.0)
+    if use.exhausted_quota:  # a throttled thread is not always counted as runnable
+        spent[STALLED_BY_CPU] += rest_s
+    else:
+        spent[PAUSED] = rest_s
+    kind = max(spent, key=spent.__getitem__)
+    cause = (
+        f"its event loop did not run for {stall_s:.0f} s: it worked for {times.working_s:.1f} s, and waited "
+        f"{spent[STALLED_BY_CPU]:.1f} s for a CPU and {times.disk_s:.1f} s for a disk"
+    )
+    if kind is STALLED_BY_CPU and use.exhausted_quota:
+        kind.report("", f"{use.exhausted_quota}; {cause}", fix=_QUOTA_FIX)
+    else:
+        kind.report("", cause)
+    return kind
 
 
 def check_loop(use: LoopUse) -> None:
-    """Report a pause or a lasting delay of the event loop, by its cause."""
+    """Report a stall or a lasting delay of the event loop, by its cause."""
     delays = sorted(use.delays_s)
-    if delays[-1] >= PAUSE_S:
-        if use.cpu_share < BUSY_SHARE:
-            PAUSED.report("", f"its event loop did not run for {delays[-1]:.0f} s")
-        delays.pop()  # one pause is no lasting delay
+    if delays[-1] >= PAUSE_S and _report_stall(use, delays[-1]) in (PAUSED, STALLED_BY_DISK):
+        return
     delay_s = sum(delays) / len(delays)
     cause = (
         f"its event loop runs {delay_s * 1000:.0f} ms late on average, and uses {use.cpu_share:.0%} of a core"
     )
-    if use.quota is not None and use.throttled_share >= THROTTLED_SHARE and delay_s >= THROTTLED_DELAY_S:
-        CPU_THROTTLED.report(
-            "",
-            f"its cgroup's quota of {use.quota:g} CPUs ran out in {use.throttled_share:.0%} of periods; {cause}",
-        )
+    if use.exhausted_quota and delay_s >= THROTTLED_DELAY_S:
+        CPU_THROTTLED.report("", f"{use.exhausted_quota}; {cause}")
     elif delay_s >= SLOW_DELAY_S:
         (OVERLOADED if use.cpu_share >= BUSY_SHARE else CPU_STARVED).report("", cause)
 
@@ -159,20 +216,32 @@ class HostMonitor(BackgroundTask):
         self._throttling = (0, 0)
 
     async def _monitor(self) -> None:
+        self._throttling = cpu_throttling()
+        last = thread_times()
         while True:
-            started_s, cpu_s, delays_s = time.monotonic(), time.thread_time(), []
-            for _ in range(SAMPLES_PER_CHECK):
-                due_s = time.monotonic() + INTERVAL_S
+            first, samples = last, []
+            # Bounded by time, or the conditions of a slow loop would expire between two checks.
+            while last.elapsed_s - first.elapsed_s < INTERVAL_S * SAMPLES_PER_CHECK:
                 await asyncio.sleep(INTERVAL_S)
-                delays_s.append(max(time.monotonic() - due_s, 0.0))
-            cpu_share = (time.thread_time() - cpu_s) / (time.monotonic() - started_s)
-            if sum(delays_s) >= THROTTLED_DELAY_S * SAMPLES_PER_CHECK:
-                check_loop(LoopUse(delays_s, cpu_share, self._throttled_share(), cpu_quota()))
+                before, last = last, thread_times()
+                samples.append(last.since(before))
+            self._check_loop(samples, last.since(first))
             check_open_files(self._describe_connections())
             check_memory(resident_bytes(), self._memory_limit_bytes)
 
-    def _throttled_share(self) -> float:
-        """Return the share of quota periods since the last call in which the quota ran out."""
+    def _check_loop(self, samples: list[ThreadTimes], total: ThreadTimes) -> None:
+        delays_s = [max(each.elapsed_s - INTERVAL_S, 0.0) for each in samples]
+        if sum(delays_s) >= THROTTLED_DELAY_S * len(samples):
+            longest = max(samples, key=lambda each: each.elapsed_s)
+            throttled_share = self._throttled_share(total.elapsed_s)
+            check_loop(
+                LoopUse(delays_s, total.working_s / total.elapsed_s, throttled_share, cpu_quota(), longest)
+            )
+        elif any(self._throttling):  # without a quota, the counters stay at zero
+            self._throttling = cpu_throttling()
+
+    def _throttled_share(self, elapsed_s: float) -> float:
+        """Return the share of quota periods since the last check in which the quota ran out."""
         before, self._throttling = self._throttling, cpu_throttling()
         periods, throttled = self._throttling[0] - before[0], self._throttling[1] - before[1]
-        return throttled / periods if periods > 0 else 0.0
+        return throttled / max(periods, elapsed_s / QUOTA_PERIOD_MAX_S)  # a paused cgroup counts no periods

@@ -10,7 +10,7 @@ from rpk.cluster.health.causes import FAILED_SEED, UNRESPONSIVE
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
 from rpk.cluster.health.outages import down_finding, down_state, permanent_loss_hint
 from rpk.config.settings import is_on_this_host, split_address
-from rpk.doctor.probes import REFUSED, TIMEOUTS, Probes, has_timed_out
+from rpk.doctor.probes import REFUSED, RESPONSE_TIMEOUTS, TIMEOUTS, Probes, has_timed_out
 from rpk.out.fix import Fix, setting_fix
 
 if TYPE_CHECKING:
@@ -19,6 +19,10 @@ if TYPE_CHECKING:
     from rpk.out.errors import RpkError
 
 _NO_RESPONSE = (REFUSED, *TIMEOUTS, "CONNECTION_FAILED", "CONNECTION_CLOSED", "DNS_FAILED")
+_SLOW_PROCESS_FIX = (
+    "its port accepts connections, so the process is probably stalled: check its host for a CPU limit, other load "
+    "and swapping (top); its log names the cause of each stall"
+)
 _RESTART = "sudo systemctl reset-failed redpanda; sudo systemctl restart redpanda"
 
 
@@ -263,10 +267,13 @@ class BrokerChecks:
             if self._local and self._processes
             else ""
         )
+        fix = f"check the firewall between the hosts, the broker's {listener} settings, and its log"
+        if failure.error.name in RESPONSE_TIMEOUTS:
+            fix = _SLOW_PROCESS_FIX
         return finding._replace(
             finding=f"broker {failure.node} is up, but does not respond to this host at {failure.address}",
             evidence=f"{failure.error.message}, while the other brokers reach it",
-            fix=f"check the firewall between the hosts, the broker's {listener} settings, and its log{heal}",
+            fix=fix + heal,
         )
 
     def _explain(self, failure: _Failure) -> Finding | None:

@@ -21,7 +21,7 @@ from rpk.cluster.health.views import most_reliable_view
 from rpk.config.settings import Settings, Value, is_on_this_host
 from rpk.doctor import client_side
 from rpk.doctor.broker_checks import BrokerChecks
-from rpk.doctor.probes import Probes, probe
+from rpk.doctor.probes import SLOW_BROKER_TIMEOUT_S, Probes, probe
 from rpk.doctor.topic_checks import topic_findings
 from rpk.out.errors import RpkError
 from rpk.out.fix import setting_fix
@@ -156,12 +156,17 @@ def _kafka_findings(
 def _admin_findings(clients: Clients, probes: Probes, overview: Json, namer: PartitionNamer) -> list[Finding]:
     """Report cluster health, the brokers' conditions, stopped transforms and clock skew."""
     host = most_reliable_view(probes.views).address
+    slow = probes.slow_admins
+
+    def connect(address: str) -> AdminClient:
+        return clients.admin(address, SLOW_BROKER_TIMEOUT_S if address in slow else ADDRESS_TIMEOUT_S)
+
     with (
         clients.admin(host, STORAGE_TIMEOUT_S) as for_details,
         clients.admin(host, STORAGE_TIMEOUT_S) as for_transforms,
         ThreadPoolExecutor(2) as pool,
     ):
-        conditions = pool.submit(query_conditions, clients.admin, probes.views)
+        conditions = pool.submit(query_conditions, connect, probes.views, slow)
         transforms = pool.submit(_transforms, for_transforms)
         add_details(for_details, overview)
     overview["conditions"], not_checked = conditions.result()

@@ -21,13 +21,16 @@ if TYPE_CHECKING:
 
 PROBE_TIMEOUT_S = 3.0
 """Timeout of the first request to an address."""
+SLOW_BROKER_TIMEOUT_S = 20.0
+"""Timeout for the conditions of a starved broker, whose response takes several loop iterations of seconds each."""
 SETTLE_S = 2.0
 """How long after the first probes a cluster in transition is probed again."""
 CERTIFICATE_DAYS = 30
 """A certificate that expires within this many days is reported."""
 DAY_S = 86400
 REFUSED = "CONNECTION_REFUSED"
-TIMEOUTS = ("DIAL_TIMED_OUT", "NO_ANSWER", "TIMED_OUT")
+RESPONSE_TIMEOUTS = ("NO_ANSWER", "TIMED_OUT")
+TIMEOUTS = ("DIAL_TIMED_OUT", *RESPONSE_TIMEOUTS)
 _TRANSIENT_REASONS = {"no_elected_controller", "leaderless_partitions", "under_replicated_partitions"}
 
 
@@ -67,6 +70,14 @@ class Probes(NamedTuple):
     def brokers(self) -> Sequence[Json]:
         """The Admin API's broker list, from the most reliable broker."""
         return self.admins[most_reliable_view(self.views).address].brokers if self.views else ()
+
+    @property
+    def slow_admins(self) -> list[str]:
+        """The Admin API addresses that accepted a connection, but sent no health overview in time."""
+        errors = {host: each.error for host, each in self.admins.items() if each.view is None}
+        return [
+            host for host, error in errors.items() if error is not None and error.name in RESPONSE_TIMEOUTS
+        ]
 
     def overview(self) -> Json:
         """Return the combined health overview, or None if no Admin API responded."""

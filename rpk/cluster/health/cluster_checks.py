@@ -16,7 +16,7 @@ from rpk.cluster.health.causes import (
     UNDER_REPLICATED,
     UNRESPONSIVE,
 )
-from rpk.cluster.health.conditions import describe_condition, one_per_host, subject_brokers
+from rpk.cluster.health.conditions import RECENT_S, describe_condition, one_per_host, subject_brokers
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding
 from rpk.cluster.health.outages import NETWORK_FIX, lost_logs_hint
 from rpk.cluster.health.problems import (
@@ -65,6 +65,8 @@ _ALSO_EXPLAINS = {
     "address_connection_limit": (UNRESPONSIVE,),
 }
 """Kind of condition → further effects, which rpk observes and the brokers do not."""
+_SLOW_LOOP_KINDS = ("cpu_throttled", "cpu_starved", "stalled_by_cpu", "stalled_by_disk", "stalled_by_work")
+"""While one of these lasts, the broker misses timeouts as if the network had failed."""
 _FREE_SPACE = (
     "free disk space: rpk cluster logdirs describe --aggregate-into topic --sort-by-size shows usage by topic, and "
     "rpk topic trim-prefix deletes the oldest records; a shorter retention.ms keeps it free"
@@ -295,9 +297,11 @@ def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
 
 def _condition(condition: Json, hosts: Hosts) -> Finding:
     kind = condition["kind"]
+    is_slow = kind in _SLOW_LOOP_KINDS and condition["idle_s"] <= RECENT_S
+    effects = (*_NO_CONNECTIONS, CUT_OFF, "unreachable_nodes") if is_slow else _ALSO_EXPLAINS.get(kind, ())
     return describe_condition(condition, hosts)._replace(
         kinds=(kind, CUT_OFF) if kind in _CUT_OFF_KINDS else (kind,),
-        explains=(*condition["explains"], *_ALSO_EXPLAINS.get(kind, ())),
+        explains=(*condition["explains"], *effects),
         nodes=subject_brokers(condition) or tuple(condition["nodes"]),
     )
 

@@ -31,10 +31,13 @@ class Conditions(NamedTuple):
     """Items of {check, reason}."""
 
 
-def query_conditions(connect: Callable[[str], AdminClient], views: Sequence[BrokerView]) -> Conditions:
+def query_conditions(
+    connect: Callable[[str], AdminClient], views: Sequence[BrokerView], slow: Sequence[str] = ()
+) -> Conditions:
     """Collect the conditions through the most reliable broker, and directly from those that it cannot query.
 
-    connect: returns a client for one Admin API address.
+    connect: returns a client for one Admin API address. slow: addresses that accept connections but timed out. They
+    are queried only if a missing broker shows signs of life, because it alone knows what slows it.
     """
 
     def query(address: str) -> Json:
@@ -53,6 +56,9 @@ def query_conditions(connect: Callable[[str], AdminClient], views: Sequence[Brok
     listed, hidden = list(response["conditions"]), response["hidden_count"]
     unchecked = set(response["unchecked_nodes"])
     others = [view.address for view in views if view is not best and view.node_id in (None, *unchecked)]
+    unstable = {each.get("subject_node") for each in listed if each["kind"] == "unstable_peer"}
+    if any(node in unstable or node not in best.down for node in unchecked):
+        others += slow
     if best.overview.get("hosts"):  # each request reaches all shards, so one per host is enough
         others = list({split_address(address)[0]: address for address in others}.values())
     if unchecked:

@@ -1,5 +1,6 @@
 """The host monitor reports file descriptors, memory and CPU time that run short."""
 
+import asyncio
 import os
 import resource
 import subprocess
@@ -9,7 +10,10 @@ import pytest
 
 from engine.base.conditions import TABLE
 from engine.config.host_limits import cpu_throttling
+from engine.node import host_monitor
 from engine.node.host_monitor import LoopUse, check_loop, check_memory, check_open_files
+from engine.node.thread_times import ThreadTimes, thread_times
+from tests.support.virtual_time import run_virtually
 
 
 @pytest.fixture
@@ -41,6 +45,52 @@ def test_event_loop_delay_is_reported_by_its_cause_until_it_ends(clock, use, exp
     assert kinds() == expected
     clock[0] += 61
     assert kinds() == []
+
+
+@pytest.mark.parametrize(
+    ("stall", "throttled_share", "kind", "fix"),
+    [
+        (ThreadTimes(4, 3.5, 0.4, 4.0, 9), 0.0, "stalled_by_work", "clients"),
+        (ThreadTimes(4, 0.1, 3.7), 0.0, "stalled_by_cpu", "other programs"),
+        (ThreadTimes(4, 0.1, 0.2), 1.0, "stalled_by_cpu", "CPU limit"),
+        (ThreadTimes(4, 0.1, 0.0, 3.6, 9), 0.0, "stalled_by_disk", "iostat"),
+        (ThreadTimes(4, 0.1, 0.0, 3.6, 0), 0.0, "broker_paused", "suspended"),
+        (ThreadTimes(4), 0.0, "broker_paused", "suspended"),
+    ],
+)
+def test_a_stall_is_attributed_by_its_own_times(stall, throttled_share, kind, fix):
+    check_loop(LoopUse([0.0] * 7 + [3.75], 0.6, throttled_share, 0.5, stall))
+    (condition,) = TABLE.active()
+    assert condition.kind.name == kind
+    assert fix in condition.fix
+
+
+def test_starvation_is_reported_when_every_timer_is_seconds_late(clock, monkeypatch):
+    def starved_times():
+        clock[0] += 2.5
+        return ThreadTimes(clock[0], clock[0] * 0.02, clock[0] * 0.9)
+
+    async def main(_loop):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(host_monitor.HostMonitor(1 << 50, str)._monitor(), 5)
+
+    monkeypatch.setattr(host_monitor, "thread_times", starved_times)
+    monkeypatch.setattr(host_monitor, "cpu_quota", lambda: None)
+    run_virtually(main)
+    assert kinds() == ["cpu_starved"]
+
+
+def test_a_counter_that_was_unreadable_has_no_growth(tmp_path):
+    before = thread_times(tmp_path)
+    for name, text in (
+        ("thread-self/schedstat", "7 2000000000 3"),
+        ("pressure/io", "some avg10=0.00 avg60=0.00 avg300=0.00 total=5000000"),
+    ):
+        (tmp_path / name).parent.mkdir()
+        (tmp_path / name).write_text(text)
+    after = thread_times(tmp_path)
+    assert (after.runnable_s, after.host_io_s) == pytest.approx((2, 5))
+    assert after.since(before).runnable_s is None
 
 
 def test_memory_is_reported_only_near_the_limit(clock):

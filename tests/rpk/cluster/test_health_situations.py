@@ -66,7 +66,7 @@ def directory(cluster, node, topic):
 
 def cluster_findings(reports):
     """Return the doctor's findings, except those that depend on the machine."""
-    ignored = ("nearly full", "process was paused")
+    ignored = ("nearly full", "served nothing meanwhile")
     return [each for each in reports.findings if not any(text in each["finding"] for text in ignored)]
 
 

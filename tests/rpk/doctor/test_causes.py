@@ -1,13 +1,19 @@
 """Folding of health findings and conditions under their causes."""
 
+from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
 
 import engine
 from rpk.client.hosts import Hosts
 from rpk.cluster.health import cluster_checks
 from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import cluster_findings
+from rpk.cluster.health.conditions import query_conditions
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, merge_shards
+from rpk.cluster.health.views import BrokerView
 from rpk.out.fix import Fix
 
 
@@ -51,6 +57,29 @@ def test_a_condition_does_not_explain_the_disk_of_another_broker():
         ("1 storage failure on broker 1: t/0: Too many open files",),
     )
     assert ("broker 2" in disk.finding, "repair or replace" in disk.fix) == (True, True)
+
+
+def test_a_stall_explains_broken_links_only_while_it_lasts():
+    stall, links = condition("stalled_by_cpu"), ["broker 0 cannot reach broker 1"]
+    (cause,) = diagnosis(stall, broken_links=links)
+    assert (cause.finding, cause.severity) == ("stalled_by_cpu", FATAL)
+    assert len(diagnosis(stall | {"idle_s": 40}, broken_links=links)) == 2
+
+
+@pytest.mark.parametrize(("down", "unstable", "is_queried"), [([], 1, True), ([2], 2, True), ([2], 1, False)])
+def test_a_slow_broker_is_queried_only_if_it_shows_signs_of_life(down, unstable, is_queried):
+    def response(kind, node, unchecked, **fields):
+        row = condition(kind) | {"node_id": node, "resource": "cluster", "since_ms": 0, **fields}
+        return {"conditions": [row], "hidden_count": 0, "unchecked_nodes": unchecked}
+
+    responses = {
+        "a:9644": response("unstable_peer", 0, [2], subject_node=unstable),
+        "c:9644": response("cpu_throttled", 2, [0, 1]),
+    }
+    client = SimpleNamespace(cluster=SimpleNamespace(conditions=responses.get))
+    view = BrokerView("a:9644", {"all_nodes": [0, 1, 2], "nodes_down": down})
+    active, _ = query_conditions(lambda _: nullcontext(client), [view], ["c:9644"])
+    assert ("cpu_throttled" in [each["kind"] for each in active]) == is_queried
 
 
 def test_indirect_effects_are_listed_under_the_first_cause():
