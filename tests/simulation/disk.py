@@ -65,6 +65,13 @@ class Image:
     def copy(self) -> "Image":
         return replace(self, marks=list(self.marks), batches=list(self.batches))
 
+    def has_stored(self, batch: Batch) -> bool:
+        """Return whether the log has the batch, or already starts after it."""
+        return batch.next_offset <= self.start.offset or any(
+            (each.base_offset, each.term) == (batch.base_offset, batch.term)
+            for each in reversed(self.batches)
+        )
+
     @property
     def end_offset(self) -> int:
         return self.batches[-1].next_offset if self.batches else self.start.offset

@@ -1,7 +1,7 @@
 """A deterministic simulation of transactions on three brokers, in virtual time.
 
 The brokers run the engine's `TransactionCoordinator`, `GroupCoordinator`, `MarkerWriter` and `Partition`.
-Logs are modelled as lists and replication as delayed copies. The faults are broker crashes, stale leaders,
+Logs are modelled as lists and replication as delayed copies. The faults are broker crashes, stalled disks, stale leaders,
 lost responses, late or duplicate requests, clock jumps of an hour, and a new partition that brokers discover
 at different times. Producers use both transaction protocols, upgrade from the first to the second, give up,
 and fence each other.
@@ -67,12 +67,22 @@ class Log:
         self.entries = []
         """The (term, header, batch) of each batch."""
         self.end_offsets = []
+        self.synced_entries = None
+        """The number of durable entries while the disk is stalled; otherwise all are durable."""
 
     @property
     def end_offset(self):
         return self.end_offsets[-1] if self.end_offsets else 0
 
-    durable_offset = end_offset
+    @property
+    def durable_offset(self):
+        synced = len(self.entries) if self.synced_entries is None else self.synced_entries
+        return self.end_offsets[synced - 1] if synced else 0
+
+    @property
+    def unsynced(self):
+        queued = () if self.synced_entries is None else self.entries[self.synced_entries :]
+        return [SimpleNamespace(buffers=[batch for _, _, batch in queued])]
 
     def put(self, term, header, batch):
         self.entries.append((term, header, batch))
@@ -127,6 +137,8 @@ class Replica:
             replicated=True,
         )
         self.high_watermark = 0
+        self.committed_headers = []
+        """The batches below the high watermark before it last fell back; their markers stay in effect."""
         self.partition.join(self)
         self.partition.on_leadership = lambda _partition: world.nodes[self.node].leadership_changed(
             self.quorum.topic_partition
@@ -147,6 +159,23 @@ class Replica:
         if offset > self.high_watermark:
             self.high_watermark = offset
             self.partition.group_committed(offset)
+        self.partition.check_invariants()
+
+    def known_committed(self):
+        """Return the headers of all batches that this process has seen committed."""
+        headers = [header for header, _ in self.log.batches(0, self.partition.high_watermark)]
+        return max(headers, self.committed_headers, key=len)
+
+    def lose_unsynced(self):
+        """Step down and roll back to the durable offset, as after a write to a full disk."""
+        if self.quorum.leader == self.node:
+            self.quorum.leader = None
+        self.committed_headers = self.known_committed()
+        self.log.truncate_entries(self.log.synced_entries)
+        self.high_watermark = min(self.high_watermark, self.log.end_offset)
+        self.partition.group_rewound(self.high_watermark)
+        self.partition.group_data_lost(self.log.end_offset)
+        self.partition.group_stepped_down()
         self.partition.check_invariants()
 
     def follow(self, leader):
@@ -176,10 +205,10 @@ class Quorum:
         self.leader, self.term = None, 0
         self.replicas = {node: Replica(self, node) for node in NODES}
         self.end_offsets = {}
-        """The log end offset of each replica, as known to the leader."""
+        """The durable offset of each replica, as known to the leader."""
 
     def alive(self):
-        return [self.replicas[node] for node in NODES if self.world.nodes[node].is_up]
+        return [self.replicas[node] for node in NODES if self.world.nodes[node].can_sync]
 
     def elect(self):
         """Elect a replica that is at least as up to date as a majority. The old leader may learn of it only later."""
@@ -220,10 +249,11 @@ class Quorum:
         nodes = self.world.nodes
         if term != self.term or leader.node != self.leader:
             return  # deposed
-        if not nodes[leader.node].is_up or not nodes[follower.node].is_up:
+        if not nodes[leader.node].is_up or not nodes[follower.node].can_sync:
             return
         follower.follow(leader)
-        self.end_offsets[leader.node] = self.end_offsets[follower.node] = leader.log.end_offset
+        self.end_offsets[leader.node] = leader.log.durable_offset
+        self.end_offsets[follower.node] = follower.log.durable_offset
         committed = sorted(self.end_offsets.values())[-2]
         if committed > leader.high_watermark:
             leader.commit(committed)
@@ -300,8 +330,13 @@ class Node:
 
     def __init__(self, world, node_id):
         self.world, self.node_id = world, node_id
-        self.is_up = False
+        self.is_up = self.is_stalled = False
         self.listeners = []
+
+    @property
+    def can_sync(self):
+        """Whether the broker can vote and acknowledge appends."""
+        return self.is_up and not self.is_stalled
 
     def start(self):
         world, self.is_up, self.listeners = self.world, True, []
@@ -390,8 +425,11 @@ class Faults:
 class World:
     """The simulated cluster, fully determined by its seed."""
 
-    def __init__(self, loop, seed):
+    def __init__(self, loop, seed, *, stalls=True):
         self.loop, self.random = loop, Random(seed)
+        self.disk_random = Random(f"disks {seed}")
+        self.stall = self.disk_random.choice((0.0, 0.4)) if stalls else 0.0
+        """The probability of a stalled disk. Its separate generator leaves runs without stalls unchanged."""
         self.clock = VirtualClock(loop)
         self.faults = Faults(self.random)
         added_at = self.random.choice((0, self.random.uniform(5, 14)))
@@ -452,13 +490,40 @@ class World:
             await asyncio.sleep(random.uniform(0, 1))
             if faults.happens(faults.elections):
                 random.choice(list(self.quorums.values())).elect()
-            if faults.happens(faults.deaths) and all(node.is_up for node in self.nodes.values()):
+            is_whole = all(node.can_sync for node in self.nodes.values())
+            if is_whole and not faults.disabled and self.disk_random.random() < self.stall:
+                self.spawn(self._stall_disk(self.nodes[self.disk_random.choice(NODES)]))
+            elif faults.happens(faults.deaths) and is_whole:
                 self.spawn(self._crash_and_restart(random.choice(list(self.nodes.values()))))
             if faults.happens(faults.rival_producers):
                 self.spawn(Producer(self, random.choice(TRANSACTIONAL_IDS)).run())
             if faults.happens(faults.clock_jumps):
                 self.clock.jump(random.choice((-3600, 3600)))  # an operator sets the clock
             self.check_random_read()
+
+    async def _stall_disk(self, node):
+        """Let a broker lead without syncing, until its writes succeed, fail for lack of space, or it crashes."""
+        replicas = [quorum.replicas[node.node_id] for quorum in self.quorums.values()]
+        self.counts["stalls"] += 1
+        node.is_stalled = True
+        for replica in replicas:
+            replica.log.synced_entries = len(replica.log.entries)
+        await asyncio.sleep(self.disk_random.uniform(0.05, 3))
+        ending = self.disk_random.choice(("resumed", "full", "crashed"))
+        ahead = [replica for replica in replicas if replica.high_watermark > replica.log.durable_offset]
+        self.counts[f"{ending} while ahead of its disk"] += bool(ahead)
+        for replica in replicas:
+            log = replica.log
+            if ending == "crashed":
+                log.truncate_entries(self.disk_random.randint(log.synced_entries, len(log.entries)))
+            elif ending == "full" and log.durable_offset < log.end_offset:
+                replica.lose_unsynced()
+            log.synced_entries = None
+        node.is_stalled = False
+        if ending == "crashed":
+            await self._crash_and_restart(node)
+        else:
+            self._elect_missing_leaders()
 
     async def _crash_and_restart(self, node):
         self.counts["deaths"] += 1
@@ -508,13 +573,14 @@ class World:
         """Check that the last stable offset does not pass a transaction whose marker is above this replica's
         high watermark.
         """
-        partition, first = self.quorums[topic_partition].replicas[node].partition, {}
-        for header, _ in partition.log.batches(0, partition.high_watermark):
+        replica = self.quorums[topic_partition].replicas[node]
+        partition, first = replica.partition, {}
+        for header in replica.known_committed():
             if header.is_control:
                 first.pop(header.producer_id, None)
             elif header.is_transactional:
                 first.setdefault(header.producer_id, header.base_offset)
-        upto = min(first.values(), default=partition.high_watermark)
+        upto = min((*first.values(), partition.high_watermark))
         assert partition.last_stable_offset <= upto, (
             f"{topic_partition}: the last stable offset passed an open transaction"
         )
@@ -555,7 +621,7 @@ class World:
         queried for them.
         """
         return (
-            all(node.is_up for node in self.nodes.values())
+            all(node.can_sync for node in self.nodes.values())
             and all(
                 replica.partition.last_stable_offset
                 == replica.partition.high_watermark
@@ -631,11 +697,11 @@ class World:
                 )
 
 
-def simulate(seed, seconds=15):
+def simulate(seed, seconds=15, *, stalls=True):
     """Run the simulation for one seed and return its event counts."""
 
     async def main(loop):
-        world = World(loop, seed)
+        world = World(loop, seed, stalls=stalls)
         try:
             await world.run(seconds)
         finally:

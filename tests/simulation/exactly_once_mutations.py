@@ -179,7 +179,7 @@ def detecting_seed(plant):
     with patch.object(exactly_once, "Faults", _OnlyDelays) if needs_delays else nullcontext():
         for seed in range(DETECTION_SEEDS_MAX):
             if _fails(plant, seed):
-                exactly_once.simulate(seed)
+                exactly_once.simulate(seed, stalls=False)
                 return seed
     return None
 
@@ -187,7 +187,7 @@ def detecting_seed(plant):
 def _fails(plant, seed):
     with plant():
         try:
-            exactly_once.simulate(seed)
+            exactly_once.simulate(seed, stalls=False)
         except Exception:  # any failure counts as detection
             return True
     return False

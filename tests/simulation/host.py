@@ -74,6 +74,16 @@ class Host:
         self.written_ms: dict[int, int] = {}
         """The write time of each batch according to this host's clock, by base offset."""
 
+    @property
+    def leads_ahead_of_disk(self) -> bool:
+        """Whether this is a leader that has committed records which its own disk lacks."""
+        core = self.core
+        return (
+            core is not None
+            and core.role is Role.LEADER
+            and core.commit.offset > self.disk.durable.end_offset
+        )
+
     # --- start and crash ---
 
     def start(self) -> None:
@@ -552,6 +562,7 @@ class Host:
             if proposal.batch.next_offset <= commit.offset:
                 batch = proposal.batch
                 world.acknowledged.acknowledge(batch.base_offset, batch.next_offset, batch.payload)
+                world.check_durable(self, batch)
                 world.count("acknowledged")
             else:
                 waiting.append(proposal)

@@ -12,11 +12,12 @@ import engine.raft.core
 from engine.base.errors import InvariantError
 from tests.simulation.checkers import Violation
 from tests.simulation.mutations import MUTATIONS
-from tests.simulation.world import simulate
+from tests.simulation.world import NO_HANGS, simulate
 
 
 def detects(mutation, fault_settings):
     """Return whether any of the mutation's seeds detects it with the fault settings `fault_settings`."""
+    fault_settings = {**NO_HANGS, **(fault_settings or {})}
     for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         try:
             with mutation.plant():

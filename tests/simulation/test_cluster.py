@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.simulation.cluster.seeded import KINDS, SeededRun, simulate
+from tests.simulation.cluster.seeded import WEIGHTS, SeededRun, simulate
 from tests.support.seeds import chunks
 
 SEEDS = range(100)
@@ -23,6 +23,7 @@ EFFECTS = (
     "brokers removed",
     "compacted",
     "controller snapshots",
+    "crashed while ahead of its disk",
     "delayed wake-ups",
     "dropped",
     "lost majorities",
@@ -57,13 +58,15 @@ def replay(seed, hash_seed):
 
 @pytest.mark.timeout(600)
 def test_the_first_seeds_pass():
-    assert run(SEEDS[:30])["acknowledged"]
+    counts = run(SEEDS[:30])
+    assert counts["acknowledged"]
+    assert counts["crashed while ahead of its disk"]
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(1800)
 def test_the_first_seeds_pass_and_draw_every_event():
-    missing = {*KINDS, *EFFECTS} - run(SEEDS).keys()
+    missing = {*WEIGHTS, *EFFECTS} - run(SEEDS).keys()
     for seed in FURTHER_SEEDS:
         if missing and RAREST.issubset(SeededRun(seed).kinds):
             missing -= run([seed]).keys()

@@ -31,7 +31,7 @@ def run(seed):
 
 def test_transactions_are_atomic_under_faults():
     counts = sum((run(seed) for seed in range(SEEDS)), start=Counter())
-    for event in ("committed", "acknowledged", "fenced", "deaths"):
+    for event in ("committed", "acknowledged", "fenced", "deaths", "crashed while ahead of its disk"):
         assert counts[event] > 0, event
 
 

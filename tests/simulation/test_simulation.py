@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.simulation.mutations import MUTATIONS
-from tests.simulation.world import simulate
+from tests.simulation.world import NO_HANGS, simulate
 from tests.support.seeds import chunks, seeds
 
 SEEDS = 60
@@ -25,9 +25,14 @@ SOAK_SEEDS = 5_000
 SOAK_CHUNK = 250
 
 
-@pytest.mark.parametrize("seed", [*seeds(SEEDS), *REGRESSION_SEEDS])
+@pytest.mark.parametrize("seed", seeds(SEEDS))
 def test_raft_invariants_hold_for_fixed_seed(seed):
     simulate(seed)
+
+
+@pytest.mark.parametrize("seed", REGRESSION_SEEDS)
+def test_raft_invariants_hold_for_regression_seed(seed):
+    simulate(seed, fault_settings=NO_HANGS)
 
 
 def test_same_seed_gives_same_event_counts():
@@ -38,6 +43,7 @@ def test_simulation_exercises_faults_and_membership_changes():
     counts = sum((simulate(seed).counts for seed in range(10)), start=type(simulate(0).counts)())
     for event in ("crash", "change", "transfer", "reads", "acknowledged", "ResetRequest"):
         assert counts[event] > 0, event
+    assert counts["crashed while ahead of its disk"] > 0
 
 
 @pytest.mark.soak

@@ -51,6 +51,8 @@ FAULT_FREE_TICKS = 60
 """The fault-free time allowed for electing a leader that is in contact with all nodes."""
 CONVERGE_TICKS = 3000
 """The deadline for all replicas to catch up at the end of a run."""
+NO_HANGS = {"hang": 0.0}
+"""The fault settings of pinned seeds, whose schedules a hung disk would change."""
 
 
 class World:
@@ -139,6 +141,10 @@ class World:
         if self.sync_loss:
             self.change = self.early_change = 0.0
             self.voter_count = max(self.voter_count, 3)
+        self.hangs = Random(seed + (1 << 47))
+        self.hang = self.hangs.choice((0.0, 0.02)) if not self.sync_loss else 0.0
+        """The probability that a disk, usually the leader's, completes no sync for up to several election timeouts."""
+        self.hung: set[NodeId] = set()
         self.faults_paused_for: NodeId | None = None
         """The node whose disk is losing synced data. Other faults are suspended while this is set."""
         for name, value in (fault_settings or {}).items():
@@ -314,8 +320,45 @@ class World:
             self.later(delay, self._synced, host, disk.epoch)
 
     def _synced(self, host: Host, epoch: int) -> None:
-        if host.core is not None and host.disk.epoch == epoch:
+        if host.core is None or host.disk.epoch != epoch:
+            return
+        if host.node in self.hung:
+            self.later(TICK, self._synced, host, epoch)
+        else:
             host.synced()
+
+    def _hang_disk(self) -> None:
+        other = self.hangs.choice(list(self.hosts.values()))
+        host = (self._leader() or other) if self.hangs.random() < 0.8 else other
+        if host.node not in self.hung:
+            self.trace("disk hangs", host.node)
+            self.count("hung disk")
+            self.hung.add(host.node)
+            if host.core is not None:
+                host.propose(f"d{self._sequence}", 1)
+                host.drain()
+            self.later(
+                self.hangs.randint(TICK, self.hangs.choice((4, 30)) * TICK),
+                self._end_hang,
+                host,
+                host.incarnation,
+            )
+
+    def _end_hang(self, host: Host, incarnation: int) -> None:
+        """Let the pending writes succeed, fail for lack of space, or end in a crash."""
+        self.trace("disk resumes", host.node)
+        self.hung.discard(host.node)
+        ending = self.hangs.choice((None, self._fill_disk, self._crash_now))
+        if ending is not None and not self.is_healing:
+            ending(host, incarnation)
+
+    def check_durable(self, leader: Host, batch: Batch) -> None:
+        """Check that an acknowledged batch is on a majority of disks, if the voters are fixed and keep synced data."""
+        if self.change or self.early_change or self.lose or self.sync_loss:
+            return
+        voters = leader.core.configuration.voters
+        holders = [node for node in voters if self.hosts[node].disk.durable.has_stored(batch)]
+        require(2 * len(holders) > len(voters), f"{batch} is acknowledged, but durable only on {holders}")
 
     # --- faults and workload ---
 
@@ -330,6 +373,8 @@ class World:
         if self.sync_loss and self.sync_loss_random.random() < self.sync_loss:
             self._prepare_synced_data_loss()
             return
+        if self.hangs.random() < self.hang:
+            self._hang_disk()
         host = random.choice(list(self.hosts.values()))
         if random.random() < self.cut:
             self._cut_network()
@@ -422,6 +467,8 @@ class World:
         if host.core is not None and host.incarnation == incarnation:
             self.trace("tail lost", host.node)
             self.count("tail lost")
+            if host.leads_ahead_of_disk:
+                self.count("full while ahead of its disk")
             host.lose_tail()
 
     def _crash_now(self, host: Host, incarnation: int) -> None:
@@ -458,6 +505,8 @@ class World:
     def _crash_only(self, host: Host) -> None:
         self.trace("crash", host.node)
         self.count("crash")
+        if host.leads_ahead_of_disk:
+            self.count("crashed while ahead of its disk")
         host.crash()
 
     def _crash(self, host: Host) -> None:
@@ -561,6 +610,7 @@ class World:
     def _heal(self) -> None:
         self.trace("heal")
         self.is_healing = True
+        self.hung.clear()
         self.blocked.clear()
         self.drop = self.repeat = self.slow = self.stall = 0.0
         for host in self.hosts.values():

@@ -3,9 +3,9 @@
 from collections import defaultdict
 from typing import TYPE_CHECKING
 
-from engine.partition.partition import Partition
+from engine.partition.partition import ACKS_ALL, Partition
 from engine.raft.group import Group
-from tests.simulation.cluster.consumer import check_complete, check_served, consume
+from tests.simulation.cluster.consumer import check_complete, check_readable, check_served, consume
 from tests.simulation.cluster.history import History
 from tests.simulation.cluster.loop import CURRENT
 from tests.simulation.cluster.model import Entry, Violation
@@ -115,6 +115,37 @@ class Checks:
                     raise Violation(
                         f"acknowledged: a leader of {history} lacks {entry}, which {shard} still has"
                     )
+
+    # Acknowledgements.
+
+    @staticmethod
+    def copies_required(leader: Partition, acks: int) -> int:
+        """Return the number of disks that an acknowledged commit promises."""
+        voters = 1 if leader.group is None else len(leader.group.configuration.voters)
+        return max(voters // 2 + 1, min(leader.config.min_insync_replicas, voters) if acks == ACKS_ALL else 0)
+
+    def check_acknowledged(
+        self, history: History, shard: Shard, leader: Partition, entry: Entry, copies: int
+    ) -> None:
+        """An entry with acks=all is readable, and has reached `copies` disks, whose brokers may have ended since."""
+        if history.has_ended or history.lost_logs or history.lost_page_cache or history.is_lossy:
+            return
+        holders = {
+            each.node
+            for each in self._world.shards
+            for group in self._groups[history.log_id, each.node]
+            if group.log.durable_offset >= entry.next_offset
+        }
+        if leader.log.durable_offset >= entry.next_offset:
+            holders.add(shard.node)
+        else:
+            self._world.counts["acknowledged while ahead of its disk"] += 1
+        if len(holders) < copies:
+            raise Violation(
+                f"not durable: {entry} of {history} is on {sorted(holders)}, not on {copies} disks"
+            )
+        if leader.leads:
+            check_readable(f"{history} on {shard}", leader, entry)
 
     # Reads.
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Collection, Sequence
 
-from engine.partition.partition import Partition
+from engine.partition.partition import READ_UNCOMMITTED, Partition
 from engine.wire.batch_header import iter_headers
 from tests.simulation.cluster.model import Entry, KeyValue, Violation, committed_records, open_transactions
-from tests.support.clients.read_committed import read_committed, readable
+from tests.support.clients.read_committed import read_committed, read_now, readable
 
 
 def consume(partition: Partition, max_bytes: int) -> tuple[dict[int, KeyValue], int]:
@@ -22,6 +22,18 @@ def consume(partition: Partition, max_bytes: int) -> tuple[dict[int, KeyValue], 
             break
         position = next_position
     return records, position
+
+
+def check_readable(name: str, leader: Partition, entry: Entry) -> None:
+    """A leader lists and serves an entry as soon as it acknowledges it."""
+    if leader.high_watermark < entry.next_offset:
+        raise Violation(f"not listed: {name} acknowledges {entry}, but ends at {leader.high_watermark}")
+    if entry.offset < max(leader.log_start_offset, leader.log.cleaned_offset):
+        return
+    read = read_now(leader, entry.offset, 1, READ_UNCOMMITTED)
+    headers = () if read is None else iter_headers(read.read())
+    if (entry.offset, entry.next_offset) not in ((each.base_offset, each.next_offset) for _, each in headers):
+        raise Violation(f"not readable: {name} acknowledges {entry}, but does not serve it")
 
 
 def check_served(name: str, records: dict[int, KeyValue], log: Sequence[Entry]) -> None:

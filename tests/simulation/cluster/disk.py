@@ -5,6 +5,8 @@ from collections.abc import Callable
 
 from tests.engine.storage.conftest import PowerCut, SimulatedDisk
 
+FREE_BYTES = 1 << 40
+
 
 class HostDisk(SimulatedDisk):
     """A `SimulatedDisk` that never sleeps, and calls `on_last_step` before the write that `steps_left` counts down to."""
@@ -28,6 +30,13 @@ class HostDisk(SimulatedDisk):
             raise FileNotFoundError(errno.ENOENT, path)
         return super().open(path, create=create)
 
+    def fill(self) -> None:
+        """Fail every write with ENOSPC until `free`."""
+        self.space = 0
+
+    def free(self) -> None:
+        self.space = self.space or FREE_BYTES
+
     def after_power_cut(self, *, lose_all: bool) -> "HostDisk":
         """Return the disk after a power cut. A rename that was not synced happened either entirely or not at all."""
         paths = {file: path for path, file in self.tree.items()}
@@ -47,8 +56,12 @@ class HostDisk(SimulatedDisk):
         return HostDisk(self.crash(lose_all=lose_all))
 
     def after_kill(self) -> "HostDisk":
-        """Return the disk for the next process; what was not synced stays in the page cache."""
+        """Return the disk for the next process; what was not synced stays in the page cache.
+
+        A full disk is freed, because a broker needs space to start.
+        """
         after = HostDisk(self)
+        after.free()
         after.steps_left, after.handles = None, {}
         self.off = True
         return after

@@ -82,9 +82,15 @@ class Faults:
         self._world.trace(f"the syncs of {shard} are delayed by {delay_s:.3f} s")
         shard.device.sync_delay_s = delay_s
 
+    def fill_disk(self, shard: Shard) -> None:
+        self._world.trace(f"the disk of {shard} is full")
+        self._world.counts["full while ahead of its disk"] += shard.leads_ahead_of_disk()
+        shard.disk.fill()
+
     def heal_disks(self) -> None:
         for shard in self._world.shards:
             shard.device.sync_delay_s = 0.0
+            shard.disk.free()
             self.resume(shard)
 
     def lose_log(self, shard: Shard, history: History) -> None:

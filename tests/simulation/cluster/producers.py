@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from engine.partition.partition import Partition
+from engine.partition.partition import ACKS_ALL, Partition
 from engine.partition.verification import Verification
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode
@@ -88,6 +88,14 @@ class Producers:
             await self.send(Batch(self._records()))
             await self._pause()
 
+    async def burst(self) -> None:
+        """Send a few batches with acks=all or acks=1, without waiting for the responses."""
+        for _ in range(self._random.randint(1, 4)):
+            if not self.stopping:
+                request = self.send(Batch(self._records()), self._random.choice((ACKS_ALL, ACKS_ALL, 1)))
+                self.tasks.append(self._world.spawn(request))
+                await asyncio.sleep(self._random.uniform(0, 0.1))
+
     async def run_idempotent(self, *, transactional: bool) -> None:
         producer_id, sequence = next(self._numbers), 0
         while not self.stopping:
@@ -119,8 +127,8 @@ class Producers:
             await asyncio.sleep(RETRY_S)
         return True
 
-    async def send(self, batch: Batch) -> ErrorCode:
-        """Send one request with acks=all."""
+    async def send(self, batch: Batch, acks: int = ACKS_ALL) -> ErrorCode:
+        """Send one request."""
         world = self._world
         leaders = self._history.leaders()
         if not leaders:
@@ -133,10 +141,10 @@ class Producers:
                 response.set_result(code)
 
         world.loop.call_later(REQUEST_TIMEOUT_S, respond, ErrorCode.REQUEST_TIMED_OUT)
-        shard.process.run(world.loop.call_soon, self._handle, shard, batch, respond)
+        shard.process.run(world.loop.call_soon, self._handle, shard, batch, acks, respond)
         return await response
 
-    def _handle(self, shard: "Shard", batch: Batch, respond) -> None:
+    def _handle(self, shard: "Shard", batch: Batch, acks: int, respond) -> None:
         world, partition, process = self._world, self._history.replica(shard), shard.process
         if partition is None or not partition.leads or self._history.has_ended:
             respond(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -161,11 +169,28 @@ class Producers:
         elif entry is None:
             raise Violation(f"false duplicate: {shard} took a new batch for the one at {offset}")
 
+        # A retry may have been committed under other voters or settings.
+        promised = world.checks.copies_required(partition, acks) if offset >= end else 1
+
+        def record(entry: Entry) -> None:
+            is_synced = partition.log.durable_offset >= next_offset
+            if acks == ACKS_ALL or not (
+                is_synced or partition.leads
+            ):  # a deposed leader may rely on a commit
+                self._history.model.acknowledged.setdefault(entry, max(term, partition.leader_epoch))
+                world.counts["acknowledged"] += 1
+                copies = min(promised, world.checks.copies_required(partition, acks))
+                world.checks.check_acknowledged(self._history, shard, partition, entry, copies)
+            elif not is_synced:
+                raise Violation(f"not durable: {shard} acknowledges {entry} with acks=1 before its sync")
+
         def acknowledge(entry: Entry, code: ErrorCode) -> None:
             if process.alive:
-                if code is ErrorCode.NONE:
-                    self._history.model.acknowledged.setdefault(entry, max(term, partition.leader_epoch))
-                    world.counts["acknowledged"] += 1
+                try:
+                    if code is ErrorCode.NONE:
+                        record(entry)
+                except Violation as violation:
+                    world.loop.fail(violation)
                 respond(code)
 
-        partition.when_acknowledged(next_offset, -1, partial(acknowledge, entry))
+        partition.when_acknowledged(next_offset, acks, partial(acknowledge, entry))

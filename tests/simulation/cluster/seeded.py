@@ -44,6 +44,16 @@ KINDS = {
     "controller_snapshot": (0.25, 1),
 }
 """The `SeededRun` methods, each with the share of seeds that enable it and its weight in their schedules."""
+SICK_DISK_KINDS = {
+    "stalled_disk": (0.6, 3),
+    "slow_syncs": (0.4, 2),
+    "crash_in_stall": (0.8, 4),
+    "full_after_stall": (0.5, 3),
+    "all_in_sync": (0.3, 2),
+}
+"""Further kinds for `SICK_DISK_SHARE` of the seeds. Their separate generator leaves the other seeds unchanged."""
+SICK_DISK_SHARE = 0.5
+WEIGHTS = {kind: weight for kind, (_, weight) in (KINDS | SICK_DISK_KINDS).items()}
 
 
 def _draw_settings(draw: random.Random) -> Settings:
@@ -73,6 +83,9 @@ class SeededRun:
         self._random = draw = random.Random(f"schedule {seed}")
         self.world = world = World(seed, _draw_settings(draw), traced=traced)
         self.kinds = [kind for kind, (share, _) in KINDS.items() if draw.random() < share] or ["kill"]
+        disks = random.Random(f"disks {seed}")
+        if disks.random() < SICK_DISK_SHARE:
+            self.kinds += [kind for kind, (share, _) in SICK_DISK_KINDS.items() if disks.random() < share]
         self._admin, self._faults = world.admin, world.faults
         self._hosts = range(len(world.settings.shards))
         self._loses_majorities = draw.random() < 0.15
@@ -99,7 +112,7 @@ class SeededRun:
         end, pause_s = world.loop.time() + FAULTS_S, draw.choice((0.5, 1.0, 2.0))
         await asyncio.sleep(draw.uniform(0, 1.5))
         while world.loop.time() < end:
-            self._begin(draw.choices(self.kinds, [KINDS[kind][1] for kind in self.kinds])[0])
+            self._begin(draw.choices(self.kinds, [WEIGHTS[kind] for kind in self.kinds])[0])
             await asyncio.sleep(draw.uniform(0, pause_s))
             for history in world.histories.values():
                 world.checks.check_replica(history, world.random.choice(world.shards))
@@ -267,6 +280,46 @@ class SeededRun:
 
     # Disks.
 
+    async def _stall_leader(self, history: History) -> Shard:
+        """Stall a disk, the leader's if there is one, and write to the partition."""
+        shard = self._random.choice(history.leaders() or [self._victim(history)])
+        self._faults.stall(shard)
+        await history.producers.burst()
+        await asyncio.sleep(self._random.uniform(0, self._random.choice((0.2, 0.2, 3.0))))
+        self.world.checks.check_replica(history, shard)
+        return shard
+
+    async def stalled_disk(self, history: History) -> bool:
+        shard = self._victim(history)
+        self._faults.stall(shard)
+        self._after_outage(partial(self._faults.resume, shard))
+        await history.producers.burst()
+        return True
+
+    async def slow_syncs(self, history: History) -> bool:
+        shard = self._victim(history)
+        self._faults.slow_syncs(shard, self._random.choice((0.05, 0.3, 1.0)))
+        self._after_outage(partial(self._faults.slow_syncs, shard, 0.0))
+        await history.producers.burst()
+        return True
+
+    async def crash_in_stall(self, history: History) -> bool:
+        shard = await self._stall_leader(history)
+        if self._is_healing:
+            self._faults.resume(shard)
+            return False
+        self._random.choice((partial(self._kill, shard), partial(self._cut_power, shard.host)))()
+        self._faults.resume(shard)
+        return True
+
+    async def full_after_stall(self, history: History) -> bool:
+        shard = await self._stall_leader(history)
+        if fills := shard.cluster is not None and not self._is_healing:
+            self._faults.fill_disk(shard)
+            self._after_outage(shard.disk.free)
+        self._faults.resume(shard)
+        return fills
+
     async def older_copy(self, history: History) -> bool:
         restorable = [shard for shard in self._faults.restorable() if self._may_lose_disk(shard)]
         if not restorable or self._random.random() < 0.3:
@@ -320,6 +373,16 @@ class SeededRun:
 
     async def policy_change(self, _history: History) -> bool:
         return await self._admin.set_config("cleanup.policy", self._random.choice(POLICIES))
+
+    async def all_in_sync(self, history: History) -> bool:
+        """Require three copies during a stall. The setting must not stay, because hosts may be lost."""
+        if is_set := await self._admin.set_config("min.insync.replicas", 3):
+            self._faults.resume(await self._stall_leader(history))
+        while self.world.histories:
+            if await self._admin.set_config("min.insync.replicas", 1):
+                break
+            await asyncio.sleep(0.5)
+        return is_set
 
     async def replication_factor(self, _history: History) -> bool:
         return await self._admin.set_config("replication.factor", self._random.randint(1, len(self._hosts)))

@@ -133,6 +133,15 @@ class Shard:
     def __str__(self) -> str:
         return f"node {self.node}"
 
+    def leads_ahead_of_disk(self) -> bool:
+        """Return whether it leads a partition with committed records that its own disk lacks."""
+        replicas = (history.replica(self) for history in self.world.histories.values())
+        return any(
+            each.leads and each.group.core.commit.offset > each.log.durable_offset
+            for each in replicas
+            if each is not None and each.group is not None
+        )
+
     def start(self) -> None:
         if not self.process.alive and not self.is_gone:
             self.world.trace(f"{self} starts")
@@ -152,6 +161,7 @@ class Shard:
     def kill(self, *, power_cut: bool = False, lose_all: bool = True) -> None:
         """End the process at once. A power cut also loses the page cache, or a random part of it."""
         self.world.trace(f"{self} {'loses power' if power_cut else 'ends'}")
+        self.world.counts["crashed while ahead of its disk"] += self.leads_ahead_of_disk()
         self.world.hub.disconnect(self.node, resets=not power_cut)
         self.process.alive = False
         self.cluster = self.storage = self.operations = None
@@ -285,6 +295,8 @@ class Shard:
 def _check_invariants(storage: Storage) -> None:
     for log in storage.logs.values():
         log.check_invariants()
+        if log.failed is None and max(log.start_offset, log.cleaned_offset) > log.durable_offset:
+            raise Violation(f"ahead of the disk: {log!r} is trimmed or compacted beyond {log.durable_offset}")
         if (partition := log.transactions) is not None:
             partition.check_invariants()
 

@@ -7,10 +7,14 @@ from engine.wire.records import ABORT, iter_records, read_marker
 
 
 def read_committed(partition, offset, max_bytes):
+    return read_now(partition, offset, max_bytes, READ_COMMITTED)
+
+
+def read_now(partition, offset, max_bytes, isolation):
     """Call `Partition.read`, and load what it misses on this thread."""
     while True:
         try:
-            return partition.read(offset, max_bytes, READ_COMMITTED)
+            return partition.read(offset, max_bytes, isolation)
         except NotCached as miss:
             miss.install(miss.load())
 
