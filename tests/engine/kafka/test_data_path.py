@@ -141,7 +141,10 @@ def test_fetch_from_a_follower(with_engine):
         assert await fetch_from(1, wait_ms=30) == (0, []), "a fetch at the high watermark is empty"
         assert await fetch_from(2, wait_ms=30) == (ErrorCode.OFFSET_NOT_AVAILABLE, [])
         assert await fetch_from(3, wait_ms=30) == (ErrorCode.OFFSET_NOT_AVAILABLE, [])
-        assert await fetch_from(4) == (ErrorCode.OFFSET_OUT_OF_RANGE, [])
+        assert await fetch_from(4, epoch=0) == (ErrorCode.OFFSET_OUT_OF_RANGE, [])
+        assert await fetch_from(4) == (ErrorCode.NOT_LEADER_OR_FOLLOWER, []), (
+            "it may have led, ahead of its disk"
+        )
         assert await fetch_from(0, epoch=7) == (ErrorCode.UNKNOWN_LEADER_EPOCH, [])
         waiting = asyncio.ensure_future(fetch_from(2, wait_ms=50_000))
         await until(lambda: partition.waiters.fetches)
