@@ -9,7 +9,7 @@ cdef class Flusher:
     cdef object _config
     cdef object _disk
     cdef object _files
-    cdef list _jobs
+    cdef public list _jobs
     cdef public object _loop
     cdef object _on_crash
     cdef object _on_flushed
@@ -31,7 +31,7 @@ cdef class Flusher:
     cpdef _end_turn(self)
 
     @cython.locals(chunk=chunk_room.Chunk, size="long long")
-    cdef bint _can_flush_on_loop(self) except -1
+    cpdef bint _can_flush_on_loop(self) except -1
 
     cpdef _wake_now(self)
 
