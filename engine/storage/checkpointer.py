@@ -9,6 +9,7 @@ write-ahead files. Runs never overlap: a call during a run waits for a later one
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
+from functools import partial
 from typing import NamedTuple
 
 from engine.base.pace import Pacer, paced
@@ -116,6 +117,8 @@ class Checkpointer:
         self.wal_floor = wal.lsn
         self.before_write: Callable[[], Awaitable[None]] | None = None
         """A hook that raises `StorageError` if the checkpoint file must not be written."""
+        self.swap_markers: list[str] = []
+        """The `.swapped` files that the next checkpoint makes obsolete."""
         self.parallel: Executor | None = None
         """A thread pool that syncs even a few logs in parallel, set only while the storage is closing."""
 
@@ -143,8 +146,12 @@ class Checkpointer:
         async with self._lock:
             if self._started == started:
                 self._started += 1
+                markers = list(self.swap_markers)
                 try:
                     await self._run()
+                    for path in markers:
+                        await self._context.background.run(partial(self._context.disk.unlink, path))
+                        self.swap_markers.remove(path)
                     self.error = None
                 except (OSError, StorageError) as error:
                     self.error = error

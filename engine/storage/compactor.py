@@ -411,6 +411,9 @@ class Compactor:
         if swapped:
             try:
                 await self._checkpointer.run()
+            except (OSError, StorageError):
+                await self._mark_swapped(log, swapped)
+                raise
             finally:
                 await self._rename_swapped(log, swapped)
         elif result.groups:
@@ -455,6 +458,19 @@ class Compactor:
 
         await context.background.run(remove)
         return segment
+
+    async def _mark_swapped(self, log: Log, swapped: list[Segment]) -> None:
+        """Tell recovery that the last checkpoint lists the replaced segments, which it would report as damaged."""
+        disk = self._context.disk
+        markers = [f"{segment.path.removesuffix('.swap')}.swapped" for segment in swapped]
+
+        def create() -> None:
+            for path in markers:
+                disk.close(disk.open(path, create=True))
+            disk.sync_directory(log.directory)
+
+        await self._context.background.run(create)
+        self._checkpointer.swap_markers += markers
 
     async def _rename_swapped(self, log: Log, swapped: list[Segment]) -> None:
         """Rename the `.swap` files to segment names. Readers keep their open descriptors."""

@@ -17,7 +17,7 @@
         <offset, 20 digits>.compacted       empty; compaction may have rewritten the segments below that offset
         <base>-<next base>.cleaned          a compaction's output, not yet valid
         <base>-<next base>.swap             the same, complete: replaces all segments in [base, next base)
-        <base>-<next base>.swapped          empty; recovery finished that swap, and no checkpoint knows it yet
+        <base>-<next base>.swapped          empty; that swap is finished, and no checkpoint knows it yet
 
 A topic named "namespace/name" lives in that namespace; others in `kafka`.
 """

@@ -1,6 +1,7 @@
 """Scripted schedules with compacted topics. Where one ends without an assertion, the final checks find the fault."""
 
 import asyncio
+import errno
 from dataclasses import replace
 
 import pytest
@@ -168,3 +169,32 @@ async def test_a_write_cached_marker_is_synced_before_compaction_acts_on_it(clus
     await cluster.until(lambda: shard.cluster is None)
     await cluster.start(0)
     assert cluster.replica(0).end_offset == 4
+
+
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_a_failed_checkpoint_after_a_swap_causes_no_damage(is_killed):
+    async def script(cluster):
+        await cluster.create_topic((0,), {"cleanup.policy": "delete", "segment.bytes": 200})
+        await write(cluster, *((b"key%d" % max(number, 1), b"value") for number in range(10)))
+        await cluster.admin.set_config("segment.bytes", 4_000)
+        await asyncio.sleep(12)  # a checkpoint seals the segments
+        disk = cluster.world.shards[0].disk
+        rename, suffixes = disk.rename, set()
+
+        def fail_checkpoints_after_a_swap(source, target):
+            if "cleaned" in suffixes and "checkpoint" in target:
+                raise OSError(errno.ENOSPC, "no space")
+            rename(source, target)
+            suffixes.add(source.rpartition(".")[2])
+
+        disk.rename = fail_checkpoints_after_a_swap
+        await cluster.admin.set_config("cleanup.policy", "compact")
+        await cluster.until(lambda: "swap" in suffixes)
+        del disk.rename
+        if is_killed:
+            cluster.kill(0)
+            await cluster.start(0)
+        await write(cluster, (b"key", b"last"))
+        await cluster.until(lambda: not any(path.endswith(".swapped") for path in disk.tree))
+
+    run_script(script)
