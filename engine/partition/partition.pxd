@@ -20,7 +20,7 @@ cdef class Appended:
 cdef class Partition:
     cdef public object _clock
     cdef public int _led_epoch
-    cdef producer_replay.ProducerReplay _replay
+    cdef bint _is_stale
     cdef object _gaps
     cdef append_checks.BatchRules _rules
     cdef public object config

@@ -96,8 +96,8 @@ class Partition:
     __slots__ = (
         "_clock",
         "_gaps",
+        "_is_stale",
         "_led_epoch",
-        "_replay",
         "_rules",
         "config",
         "counters",
@@ -151,7 +151,8 @@ class Partition:
         self.counters = PartitionCounters()
         self._clock = clock
         self._led_epoch = leader_epoch
-        self._replay = producer_replay.ProducerReplay()
+        self._is_stale = False
+        """Whether the producer state must be rebuilt before this replica leads or takes a snapshot."""
         self._gaps: sequence_gaps.SequenceGaps | None = None
         """Created by the first rejected batch."""
         self.configure(config)
@@ -162,7 +163,7 @@ class Partition:
             self.producers.transactions.committed(self.high_watermark)
         log.transactions = self
         if replicated and log.damage:  # producers after the damage are unknown until it is repaired
-            self._replay.is_stale = True
+            self._is_stale = True
             self.producers.transactions = self.producers.transactions or Transactions()
             self.producers.transactions.unreadable(log.damage[0].start)
         self._update_snapshot_source()
@@ -701,7 +702,7 @@ class Partition:
     def close_for_shutdown(self) -> None:
         """Like `close`, but leave the producer state for the storage to save, so that the next start replays nothing."""
         log, source = self.log, self.log.take_snapshot
-        is_current = not (self.failed or self._replay.is_stale or log.damage)
+        is_current = not (self.failed or self._is_stale or log.damage)
         self.close()
         if is_current and log.size_bytes >= SNAPSHOT_LOG_BYTES_MIN:
             log.take_snapshot = source
@@ -710,7 +711,7 @@ class Partition:
         """Raise `InvariantError` unless the state is consistent, as it must be between two callbacks of the loop."""
         if self.failed:
             return
-        log, group, replay = self.log, self.group, self._replay
+        log, group = self.log, self.group
         # A follower's reset empties the log and moves its start before the high watermark follows.
         if self.high_watermark > log.end_offset and (group is None or not group.store.busy):
             broken = "high watermark ≤ log end"
@@ -722,17 +723,13 @@ class Partition:
             self.leads and group is not None and (group.leader, group.term) != (group.node, self.leader_epoch)
         ):
             broken = "a leader leads its Raft group, and its epoch is the term"
-        elif self.leads and replay.is_stale:
+        elif self.leads and self._is_stale:
             broken = "a leader's producer state is current"
         elif self.verifications and not self.leads:
             broken = "only a leader verifies transactions"
-        elif replay.unsynced and not (
-            replay.is_stale and replay.unsynced[-1][0].next_offset <= log.end_offset
-        ):
-            broken = "batches are kept for a replay only while the state is stale and the log has them"
         elif log.take_snapshot not in (
             None,
-            self._rebuild_and_snapshot if replay.is_stale else self.producers.to_bytes,
+            self._rebuild_and_snapshot if self._is_stale else self.producers.to_bytes,
         ):
             broken = "snapshots are taken of the current producer state"
         else:
@@ -795,19 +792,14 @@ class Partition:
     def group_durable(self, offset: int) -> None:
         if self.waiters.durable.waiting:
             self.waiters.durable.advance(offset)
-        if self._replay.unsynced:
-            self._replay.forget_durable(offset)
 
     def group_appended(self, header: batch_header.BatchHeader, batch: "Buffer") -> None:
         """Update the producer state for a batch that this replica appended as a follower."""
         if self.waiters.committed.waiting and header.leader_epoch > self._led_epoch:
             self.waiters.committed.fail_beyond(header.base_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if header.producer_id >= 0:
-            if self._replay.is_stale:
-                self._replay.unsynced.append((header, batch))
-            else:
-                append_time_ms = header.max_timestamp if header.log_append_time else -1
-                self.producers.record(header, append_time_ms, self._clock.wall_ms() + self._clock.behind_ms)
+        if header.producer_id >= 0 and not self._is_stale:
+            append_time_ms = header.max_timestamp if header.log_append_time else -1
+            self.producers.record(header, append_time_ms, self._clock.wall_ms() + self._clock.behind_ms)
         if (
             header.attributes & batch_header.TRANSACTIONAL
         ):  # transactions are tracked even while the producer state is stale
@@ -832,7 +824,7 @@ class Partition:
 
     async def group_refresh(self) -> None:
         """Rebuild stale producer state after a truncation, without blocking the event loop."""
-        if self._replay.is_stale and not self.log.damage:
+        if self._is_stale and not self.log.damage:
             with suppress(StorageError, OSError):  # the state stays stale, and its next use reports the error
                 producers = await producer_replay.reload(self.log, self.producers, self._clock)
                 if producers is not None and not self.log.damage:
@@ -842,18 +834,17 @@ class Partition:
         self.waiters.durable.fail_beyond(end_offset, ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if self.producers.transactions is not None:
             self.producers.transactions.truncate(end_offset)
-        self._replay.truncate(end_offset)
         if len(self.producers):
-            self._replay.is_stale = True
+            self._is_stale = True
         self._update_snapshot_source()
 
     def _update_snapshot_source(self) -> None:
         """Decide what the log saves as a snapshot. Call after replacing or invalidating the producer state."""
         is_closed = self.log.transactions is not self
         source: Callable[[], bytes] | None
-        if is_closed or (self._replay.is_stale and producer_replay.has_unknown_transactions(self.producers)):
+        if is_closed or (self._is_stale and producer_replay.has_unknown_transactions(self.producers)):
             source = None
-        elif self._replay.is_stale:
+        elif self._is_stale:
             source = self._rebuild_and_snapshot
         else:
             source = self.producers.to_bytes
@@ -875,7 +866,7 @@ class Partition:
 
     def reload_producers(self) -> None:
         """Rebuild the producer state from the newest snapshot and the log. Raises `StorageError` or `OSError`."""
-        self._set_producer_state(self._replay.rebuild(self.log, self.producers, self._clock))
+        self._set_producer_state(producer_replay.rebuild(self.log, self.producers, self._clock))
 
     def group_reset(self, start_offset: int, state: bytes) -> None:
         """Adopt the leader's producer state as of `start_offset`, where the emptied log continues."""
@@ -885,9 +876,9 @@ class Partition:
     def group_state(self, offset: int) -> bytes:
         """Return the serialized producer state before `offset`. May be called before a new leader serves clients."""
         producers = self.producers
-        if self._replay.is_stale:
+        if self._is_stale:
             try:
-                producers = self._replay.rebuild(self.log, self.producers, self._clock)
+                producers = producer_replay.rebuild(self.log, self.producers, self._clock)
             except (StorageError, OSError):
                 return b""
         return producers.before(offset)
@@ -906,7 +897,7 @@ class Partition:
         )
 
     def group_became_leader(self, term: int) -> None:
-        if self._replay.is_stale:
+        if self._is_stale:
             self.reload_producers()
         self.leader_epoch = self._led_epoch = LeaderEpoch(term)
         # Requests that still wait since this replica led earlier: the elected log ends before their batches, and other
@@ -921,7 +912,7 @@ class Partition:
         self.producers = producers
         if producers.transactions is not None:
             producers.transactions.committed(self.high_watermark)
-        self._replay.reset()
+        self._is_stale = False
         self._update_snapshot_source()
 
     def group_stepped_down(self) -> None:

@@ -2,56 +2,24 @@
 
 from typing import TYPE_CHECKING
 
-from engine.base.clock import Clock, stamp_ms
-from engine.partition.recovery import load_producers, record_batch, restore_producers
+from engine.base.clock import Clock
+from engine.partition.recovery import load_producers, restore_producers
 from engine.storage.snapshots import Snapshot
 
 if TYPE_CHECKING:
     from engine.partition.producer_state import ProducerStates
     from engine.storage.log import Log
-    from engine.wire.batch_header import BatchHeader, Buffer
 
 
-class ProducerReplay:
-    """Tracks whether a partition's producer state is stale, and keeps the batches that a rebuild cannot read."""
-
-    __slots__ = ("is_stale", "unsynced")
-
-    def __init__(self) -> None:
-        self.is_stale = False
-        """Whether the state must be rebuilt before the replica leads or takes a snapshot."""
-        self.unsynced: list[tuple[BatchHeader, Buffer]] = []
-        """While the state is stale: the producers' batches that cannot be read from the log yet."""
-
-    def forget_durable(self, durable_offset: int) -> None:
-        """Drop the batches that can now be read from the log."""
-        self.unsynced = [entry for entry in self.unsynced if entry[0].next_offset > durable_offset]
-
-    def truncate(self, end_offset: int) -> None:
-        """Drop the batches that end after `end_offset`."""
-        self.unsynced = [entry for entry in self.unsynced if entry[0].next_offset <= end_offset]
-
-    def reset(self) -> None:
-        """Note that the partition's producer state matches its log again."""
-        self.is_stale = False
-        self.unsynced = []
-
-    def rebuild(self, log: "Log", current: "ProducerStates", clock: Clock) -> "ProducerStates":
-        """Return a new state from the newest snapshot, the log and the unsynced batches.
-
-        Raises `StorageError` or `OSError`.
-        """
-        log.reload_snapshot()
-        _keep_deleted_producers(log, current)
-        producers = restore_producers(log, clock)
-        for header, batch in self.unsynced:
-            if header.next_offset > log.durable_offset:
-                record_batch(producers, header, batch, stamp_ms(clock))
-        return producers
+def rebuild(log: "Log", current: "ProducerStates", clock: Clock) -> "ProducerStates":
+    """Return a new state from the newest snapshot and the log. Raises `StorageError` or `OSError`."""
+    log.reload_snapshot()
+    _keep_deleted_producers(log, current)
+    return restore_producers(log, clock)
 
 
 async def reload(log: "Log", current: "ProducerStates", clock: Clock) -> "ProducerStates | None":
-    """Like `ProducerReplay.rebuild`, but awaits the disk. Return None if the log's start or end moved meanwhile."""
+    """Like `rebuild`, but awaits the disk. Return None if the log's start or end moved meanwhile."""
     if log.durable_offset < log.end_offset:
         await log.context.flusher.run(lambda: None)
     before = log.generation, log.bases[0], log.durable_offset

@@ -8,6 +8,7 @@ from engine.base.clock import Clock, stamp_ms
 from engine.partition.producer_state import ProducerStates, SnapshotError
 from engine.storage.errors import CorruptFile, UnreadableFile
 from engine.storage.replay import replay
+from engine.storage.unsynced import unsynced_batches
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -32,15 +33,17 @@ def record_batch(states: ProducerStates, header: "BatchHeader", batch: "Buffer",
 
 
 def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
-    """Like `load_producers`, but blocks on the disk."""
+    """Like `load_producers`, but blocks on the disk, and includes the write queue."""
     scan = _ProducerScan(log, clock)
-    while scan.offset < log.end_offset:
+    while scan.offset < log.durable_offset:
         try:
             for header, batch in log.stored_batches(scan.offset):
                 scan.add(header, batch)
             break
         except CorruptFile as error:
             scan.skip_damage(error)
+    for header, batch in unsynced_batches(log, scan.offset, log.end_offset):
+        scan.add(header, batch)
     return scan.states
 
 
@@ -52,7 +55,7 @@ async def load_producers(log: "Log", clock: Clock, *, skip_damage: bool = True) 
     `StorageError` or `OSError` if the log cannot be read.
     """
     scan = _ProducerScan(log, clock)
-    while scan.offset < log.end_offset:
+    while scan.offset < log.durable_offset:
         try:
             async with log.context.files.readers.scans:
                 async for header, batch in replay(log, scan.offset, partial(log.stored_batches, wait=False)):
@@ -114,4 +117,4 @@ def _next_readable_offset(log: "Log", offset: int) -> int:
     for damage in log.damage:
         if damage.start <= offset < damage.end:
             return damage.end
-    return next((base for base in log.bases if base > offset), log.end_offset)
+    return next((base for base in log.bases if base > offset), log.durable_offset)

@@ -167,6 +167,17 @@ def test_a_leader_that_loses_acknowledged_writes_stops_serving_and_copies_them_a
     with_cluster(scenario)
 
 
+def test_rebuilt_producer_state_includes_the_write_queue(with_cluster):
+    async def scenario(cluster):
+        leader, *_ = await start(cluster)
+        async with stalled(leader):
+            Producer(7).send(leader.partition, [(None, b"open")])
+            leader.partition.reload_producers()
+            assert leader.partition.has_open_transaction(7, 0)
+
+    with_cluster(scenario)
+
+
 def test_an_abort_that_is_lost_and_appended_again_is_indexed_once():
     transactions = Transactions()
     transactions.began(7, 0)
