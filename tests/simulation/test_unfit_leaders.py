@@ -123,3 +123,16 @@ async def test_maintenance_mode_is_switched_through_a_broker_with_a_hung_disk(cl
         await asyncio.sleep(1)
         assert broker(cluster, 0).gossip.report_of(2).drain.finished == enabled
     cluster.resume(2)
+
+
+@schedule(seeds=[0])
+async def test_a_hung_leader_stays_if_its_successor_would_need_its_vote(cluster):
+    await led_by(cluster, 1)
+    cluster.kill(2)
+    await asyncio.sleep(4)
+    cluster.stall(1)
+    await asyncio.sleep(15)
+    assert broker(cluster, 1).fitness.unfit == {1: "sync_overdue"}
+    assert cluster.replica(1).leads
+    cluster.resume(1)
+    await cluster.start(2)

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from statistics import median_low
+from statistics import median_high
 
 from engine.model.ids import NodeId
 from engine.storage.disk_probe import SLOW_MS
@@ -36,7 +36,7 @@ def judge(times: SyncTimes, peers_ms: Collection[int], *, is_full: bool) -> Unfi
         return Unfit.SYNC_OVERDUE
     if is_full:
         return Unfit.DISK_FULL
-    if peers_ms and times.fastest_ms >= max(SLOW_MS, SLOWER_FACTOR * median_low(peers_ms)):
+    if peers_ms and times.fastest_ms >= max(SLOW_MS, SLOWER_FACTOR * median_high(peers_ms)):
         return Unfit.SYNCS_SLOW
     return None
 
@@ -56,12 +56,14 @@ class Fitness:
 
         Disks that stall together are not overdue at the same moment, so the successor must also be far faster.
         """
-        if successor in self.unfit or successor not in self.sync_ms:
+        cause, theirs = self.unfit[leader], self.unfit.get(successor)
+        if theirs not in {None, Unfit.SYNCS_SLOW} or theirs == cause or successor not in self.sync_ms:
             return False
-        return (
-            self.unfit[leader] == Unfit.DISK_FULL
-            or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
-        )
+        return cause == Unfit.DISK_FULL or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
+
+    def can_vote(self, node: int) -> bool:
+        """Return whether the broker's disk would store a vote."""
+        return self.unfit.get(node) != Unfit.SYNC_OVERDUE
 
     def fittest(self, nodes: Sequence[NodeId]) -> list[NodeId]:
         """Return the best class of `nodes`: healthy, then recovering, then unfit, then unable to store a vote."""
@@ -69,4 +71,4 @@ class Fitness:
         return [node for node in nodes if self._rank(node) == best]
 
     def _rank(self, node: int) -> tuple[bool, bool, bool]:
-        return self.unfit.get(node) == Unfit.SYNC_OVERDUE, node in self.unfit, node in self.recovering
+        return not self.can_vote(node), node in self.unfit, node in self.recovering

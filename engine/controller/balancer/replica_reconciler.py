@@ -24,6 +24,7 @@ from engine.partition.partition import Partition
 from engine.raft.driver import GroupManager
 from engine.raft.errors import RaftRefusal
 from engine.raft.group import Group
+from engine.raft.quorum import is_quorum
 from engine.raft.ready import Role
 
 logger = logging.getLogger(__name__)
@@ -178,6 +179,10 @@ class ReplicaReconciler:
     def _successors(self, group: Group, among: Collection[int] | None = None) -> list[NodeId]:
         """Return the fittest of the other voters that are in sync, or nearly so, and eligible to lead the group."""
         voters: Collection[int] = group.configuration.voters
+        if not is_quorum(
+            group.configuration.voters, set(filter(self._fitness.can_vote, group.followers.holding(0)))
+        ):
+            return []  # no successor could be elected, and this leader still serves reads
         assignment = self._groups.assignment(group.log)
         if assignment is not None and set(assignment.replicas) < set(voters):
             voters = assignment.replicas  # the others are being removed, and would hand the leadership back

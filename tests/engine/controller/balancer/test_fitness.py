@@ -17,6 +17,7 @@ from engine.storage.sync_monitor import SyncTimes
         (SyncTimes(fastest_ms=99), [1, 1], False, None),
         (SyncTimes(fastest_ms=100), [1, 1], False, Unfit.SYNCS_SLOW),
         (SyncTimes(fastest_ms=390), [99, 99], False, None),
+        (SyncTimes(fastest_ms=110), [20, 110], False, None),
         (SyncTimes(fastest_ms=390), [], False, None),
     ],
 )
@@ -29,10 +30,15 @@ def test_successors_are_ranked_by_fitness():
     assert [fitness.fittest(range(count)) for count in range(6)] == [[], [0], [1], [2], [3], [3, 4]]
 
 
-@pytest.mark.parametrize(("cause", "relief"), [(Unfit.SYNC_OVERDUE, [3]), (Unfit.DISK_FULL, [2, 3])])
+@pytest.mark.parametrize(
+    ("cause", "relief"), [(Unfit.SYNC_OVERDUE, [3, 4]), (Unfit.DISK_FULL, [2, 3, 4]), (Unfit.SYNCS_SLOW, [3])]
+)
 def test_only_a_better_broker_relieves_an_unfit_one(cause, relief):
-    fitness = Fitness(unfit={0: cause, 1: Unfit.DISK_FULL}, sync_ms={0: 1600, 1: 0, 2: 800, 3: 25})
-    assert [node for node in range(5) if fitness.can_relieve(0, node)] == relief
+    fitness = Fitness(
+        unfit={0: cause, 1: Unfit.DISK_FULL, 4: Unfit.SYNCS_SLOW},
+        sync_ms={0: 1600, 1: 0, 2: 800, 3: 25, 4: 100},
+    )
+    assert [node for node in range(6) if fitness.can_relieve(0, node)] == relief
 
 
 def test_healthy_period_doubles_up_to_a_limit_and_decays():
