@@ -67,6 +67,11 @@ class LeaderRoute:
         self.gossiped_maintenance: Collection[int] | None = None
         """The brokers in maintenance mode according to the leader, while a hung disk keeps this one from applying records."""
 
+    @property
+    def is_stalled(self) -> bool:
+        """Whether a hung disk keeps this broker from applying the records of a leader on another broker."""
+        return self.gossiped_maintenance is not None
+
     def in_maintenance(self, broker: Broker) -> bool:
         """Return whether a broker is in maintenance mode, even if this broker's disk hangs."""
         gossiped = self.gossiped_maintenance
@@ -135,10 +140,16 @@ class LeaderRoute:
             await asyncio.sleep(RETRY_S)
 
     async def _until_visible(self, command: Command, offset: int) -> None:
-        """Wait until this broker shows the effect of a command. The caller sets the deadline."""
-        while isinstance(command, SetMaintenance) and self._applier.applied < offset:
-            gossiped = self.gossiped_maintenance
-            if gossiped is not None and (command.node_id in gossiped) == command.enabled:
-                return
-            await asyncio.sleep(RETRY_S)
-        await self._applier.wait(offset)
+        """Wait until this broker shows the effect of a command, if its disk lets it. The caller sets the deadline."""
+        applied = asyncio.ensure_future(self._applier.wait(offset))
+        try:
+            while not applied.done():
+                if (gossiped := self.gossiped_maintenance) is not None and (
+                    not isinstance(command, SetMaintenance)
+                    or (command.node_id in gossiped) == command.enabled
+                ):
+                    return
+                await asyncio.wait((applied,), timeout=RETRY_S)
+            applied.result()
+        finally:
+            applied.cancel()

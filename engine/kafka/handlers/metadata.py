@@ -130,10 +130,16 @@ class ResponseCache:
 _responses = ResponseCache()
 
 
+def _misses_new_topics(call: "Call") -> bool:
+    """Return whether this broker applies no controller records, because it is isolated or its disk hangs."""
+    controller = call.services.controller
+    return controller.is_isolated or controller.route.is_stalled
+
+
 def _should_try_another_broker(call: "Call") -> bool:
     """Count the request if this broker is cut off and cannot serve it. Return whether to close the connection."""
     connection, controller = call.connection, call.services.controller
-    if not controller.is_isolated:
+    if connection.metadata_requests_while_isolated and not _misses_new_topics(call):
         connection.metadata_requests_while_isolated = 0
     if not stranded_clients.is_cut_off(controller):
         connection.stale_metadata_lookups = 0
@@ -157,18 +163,15 @@ def _omitted_brokers(call: "Call", requested: "list[str | UUID] | None") -> set[
 
 
 def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
-    """Close the connection if an isolated broker repeatedly returns topic errors. Return whether it was
-    closed.
-
-    An isolated broker misses newly created topics, so the client should try another broker. `error_free` is true
-    if no topic has an error.
+    """Close the connection after repeated topic errors if this broker misses new topics, so that the client tries
+    another. Return whether it was closed.
     """
-    connection, isolated = call.connection, call.services.controller.is_isolated
-    if isolated and not error_free:
+    connection = call.connection
+    if not error_free and _misses_new_topics(call):
         connection.metadata_requests_while_isolated += 1
         if connection.metadata_requests_while_isolated > ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX:
             call.close(
-                "this broker cannot reach the controller: request the topic's metadata from another broker"
+                "this broker cannot follow the controller: request the topic's metadata from another broker"
             )
             return True
     return False
