@@ -66,6 +66,7 @@ class FitnessMonitor(BackgroundTask):
         self._gossip = gossip
         self._relapses: defaultdict[int, Relapses] = defaultdict(Relapses)
         self.fitness = Fitness()
+        self._reported_peers: set[int] = set()
         self.cause: Unfit | None = None
         self.sync_ms = 0
         self.clean_start_ms = storage.context.clock.wall_ms() if storage.report.clean else 0
@@ -83,8 +84,10 @@ class FitnessMonitor(BackgroundTask):
                 if self._controller.state.features.has(LEADER_FITNESS):
                     self._observe(reports, now, was_paused=now - before > OVERDUE_S)
                     self._publish(reports, now)
+                    self._report_hung_peers(reports if self._controller.leading else {})
         finally:
             syncs.close()
+            self._report_hung_peers({})
             self._clear_condition()
 
     def _current_reports(self) -> dict[int, Report]:
@@ -121,6 +124,17 @@ class FitnessMonitor(BackgroundTask):
                 str(self._controller.node_id),
                 f"a sync in {self._storage.directory} takes {took_ms} ms or more",
             )
+
+    def _report_hung_peers(self, reports: Mapping[int, Report]) -> None:
+        """Record peers' hung disks here too, because a peer cannot store its history until its disk returns."""
+        hung = {node for node, report in reports.items() if report.unfit == Unfit.SYNC_OVERDUE}
+        for node in self._reported_peers - hung:
+            SYNC_OVERDUE.clear(str(node))
+        for node in hung:
+            SYNC_OVERDUE.report(
+                str(node), f"broker {node} reports an overdue sync in {reports[node].disk_path}"
+            )
+        self._reported_peers = hung
 
     def _clear_condition(self) -> None:
         for kind in _CONDITIONS.values():

@@ -141,7 +141,7 @@ class StallDetector:
         if progress.node in self._manager.full_nodes:
             return "its disk is full"
         if progress.last_contact_tick <= lagging.since_tick:
-            return "its broker is up, but the replica does not respond; it is not open there, or its log has failed"
+            return "its broker is up, but the replica does not respond; its disk hangs, it is not open there, or its log has failed"
         if progress.missing_entries is not None:
             return "it has not confirmed whether it still has the records that it acknowledged"
         if progress.matched > progress.durable:

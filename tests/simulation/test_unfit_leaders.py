@@ -3,6 +3,7 @@
 import asyncio
 
 from engine.base.conditions import TABLE
+from engine.controller.decisions.commands import NewTopic
 from tests.simulation.cluster.script import schedule
 
 BALANCED = {"partition_autobalancing_mode": "off"}
@@ -136,3 +137,18 @@ async def test_a_hung_leader_stays_if_its_successor_would_need_its_vote(cluster)
     assert cluster.replica(1).leads
     cluster.resume(1)
     await cluster.start(2)
+
+
+@schedule(seeds=[0])
+async def test_a_broker_with_a_hung_disk_forwards_commands_and_the_controller_records_it(cluster):
+    await led_by(cluster, 2)
+    cluster.stall(2)
+    await asyncio.sleep(6)
+    controller = broker(cluster, 2).controller
+    request = controller.create_topics([NewTopic(name="new")], timeout_ms=2000)
+    (outcome,) = await cluster.world.shards[2].process.run(cluster.world.loop.create_task, request)
+    assert outcome.ok
+    assert "new" not in controller.topics
+    assert controller.route.is_stalled
+    await cluster.until(lambda: any("broker 2 reports" in each.cause for each in TABLE.active()))
+    cluster.resume(2)

@@ -66,7 +66,7 @@ TOO_FEW_REPLICAS = rejection(
     area="producers",
     resource="topic",
     summary="writes with acks=all to topic {subject} are rejected: fewer replicas are in sync than min.insync.replicas",
-    fix="start the brokers that are down (rpk cluster health), or require only a majority: "
+    fix="restore the brokers that are down or lagging (rpk cluster health), or require only a majority: "
     "rpk topic alter-config {subject} --set min.insync.replicas=1",
     after_s=15.0,
     expires_s=30.0,
