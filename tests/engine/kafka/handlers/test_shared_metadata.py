@@ -178,7 +178,7 @@ def test_isolation_limit_applies_to_each_waiting_connection(world, builds, monke
         builds.resume.set()
         await completed(first, second)
         assert first.response is None
-        assert "cannot reach the controller" in first.close_reason
+        assert "cannot follow the controller" in first.close_reason
         assert second.topics == {"missing": 3}
         assert builds.count == 1
 
