@@ -119,8 +119,8 @@ class Faults:
             self.backups[shard] = storage.age, shard.disk.snapshot()
             for history in self._world.histories.values():
                 history.backed_up[shard.node] = dict(history.model.logs)
-            await storage.set_age(storage.age + BACKUP_AGE_HOURS)
-            with suppress(TimeoutError):
+            with suppress(OSError):  # a timeout or a full disk, as in the hourly task
+                await storage.set_age(storage.age + BACKUP_AGE_HOURS)
                 async with asyncio.timeout(5):
                     await controller.record_directory_age(storage.age)
 
