@@ -38,6 +38,7 @@ HOT_MODULES: list[str] = [
     "engine.net.frames",
     "engine.net.budget",
     "engine.net.output",
+    "engine.net.turns",
     "engine.net.shared",
     "engine.net.exchange",
     "engine.net.connection",

@@ -28,6 +28,7 @@ from engine.kafka.login import FRAME_BYTES_MAX, SERVED_BEFORE_LOGIN, UNAUTHENTIC
 from engine.kafka.permissions import Permissions
 from engine.kafka.throttle import NO_METERS, LoopTime, Throttle
 from engine.net.conditions import CloseReason
+from engine.partition.delayed_fetch import DelayedFetch
 from engine.security.errors import CredentialsRejected
 from engine.security.session import Session
 from engine.wire import cold
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
     from engine.wire.cold import Message
 
 _logger = logging.getLogger("engine.kafka")
+TASK_COST_S = 0.0001
+"""The time charged for a handler before it runs in its task, which limits how many start in one iteration."""
 _SASL_HANDSHAKE = int(ApiKey.SASL_HANDSHAKE)
 _codec, _REQUEST, _RESPONSE = cold.codec, cold.REQUEST, cold.RESPONSE
 
@@ -109,7 +112,7 @@ class KafkaConnection(net_connection.FrameConnection):
             host=self.peer_host,
             port=self.peer_port,
             listener=self.listener,
-            tls=transport.get_extra_info("sslcontext") is not None,
+            tls=self.encrypted,
         )
         self.permissions = Permissions(self.services.authorizer, self.session)
         logins = self.services.logins
@@ -130,6 +133,12 @@ class KafkaConnection(net_connection.FrameConnection):
                 delay_s = self.services.throttle.connected(self.permissions.host)
                 if delay_s > 0:
                     self.serve_after(min(delay_s, self.services.limits.throttle_ms_max / 1000))
+
+    def describe(self) -> str:
+        return describe_client(self.session)
+
+    def describe_work(self) -> tuple[str, str]:
+        return _name(self._api_key), self.describe()
 
     def replace_session(self, session: Session) -> None:
         """Use `session` for requests that start from now on."""
@@ -278,6 +287,11 @@ class KafkaConnection(net_connection.FrameConnection):
             return {**body, "throttle_time_ms": self.throttle_ms}
         return body
 
+    def peer_closed(self) -> None:
+        for operation in self.on_lost:
+            if isinstance(operation, DelayedFetch):
+                operation.wake()
+
     def lost(self) -> None:
         if self._counted_as_open:
             self._counted_as_open = False
@@ -285,6 +299,7 @@ class KafkaConnection(net_connection.FrameConnection):
             self.services.connection_lost(self)
         if self.login is not None:
             self.login.end()
+            self.login = None  # it refers back to this connection
         self.services.partitions.loads.cancel(self)
         waiting, self.on_lost = self.on_lost, {}
         for callback in waiting.values():
@@ -315,7 +330,15 @@ class KafkaConnection(net_connection.FrameConnection):
         if api.starts_inline and not large and services.serve_cold is None and services.throttle is None:
             services.task_pool.start_inline(self._serve_cold, api, call, request, context)
         else:
-            services.task_pool.start(self._serve_cold, api, call, request, context)
+            self.turns.charge(TASK_COST_S)
+            services.task_pool.start(self._serve_in_task, api, call, request, context)
+
+    async def _serve_in_task(
+        self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
+    ) -> None:
+        timed = LoopTime(self._serve_cold(api, call, request, context), self.turns.now)
+        await timed
+        self.turns.charge(timed.seconds, self)
 
     async def _serve_cold(
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
@@ -338,7 +361,7 @@ class KafkaConnection(net_connection.FrameConnection):
                 CloseReason(reason, None) if isinstance(error.__cause__, CredentialsRejected) else reason
             )
         except asyncio.CancelledError:
-            self.abort()
+            self.abort("its request was cancelled")
             raise
         except InvariantError as error:
             self._handle_invariant_error(api, call, error)

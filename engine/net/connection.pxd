@@ -4,6 +4,10 @@ cimport engine.net.exchange as net_exchange
 cimport engine.net.frames as net_frames
 cimport engine.net.output as net_output
 cimport engine.net.shared as net_shared
+cimport engine.net.turns as net_turns
+
+cdef object _SERVING, _DRAINING, _PEER_CLOSED, _CLOSING, _CLOSED
+cdef long long _SEND_BYTES
 
 
 cdef class FrameConnection:
@@ -21,14 +25,18 @@ cdef class FrameConnection:
     cdef public net_frames.FrameSplitter _splitter
     cdef public net_exchange.ResponseQueue _responses
     cdef public list _backlog
-    cdef bint _slice_scheduled
+    cdef bint _awaits_turn
+    cdef double _serves_from
+    cdef object _step
     cdef long long _charged_bytes
     cdef long long _incoming_bytes
     cdef object _unparsed
     cdef bint _receiving_in_place
     cdef public bint _paused
-    cdef bint _closing
-    cdef bint _draining
+    cdef public object state
+    cdef public object close_reason
+    cdef public bint encrypted
+    cdef public net_turns.Turns turns
     cdef bint _in_callback
     cdef bint _resuming
     cdef bint _dirty
@@ -46,8 +54,26 @@ cdef class FrameConnection:
     @cython.locals(freed="Py_ssize_t")
     cpdef request_completed(self, net_exchange.Exchange exchange)
 
-    @cython.locals(output=net_output.Output)
     cpdef flush(self)
+
+    cdef bint _is_closing(self) except -1
+
+    cpdef run_in_turn(self, step)
+
+    cdef list _take_backlog(self)
+
+    cdef _request_turn(self)
+
+    cdef bint _claim_turn(self) except -1
+
+    @cython.locals(began=double)
+    cdef _run_step(self, step)
+
+    @cython.locals(began=double)
+    cdef _send_in_turn(self)
+
+    @cython.locals(output=net_output.Output)
+    cdef _send(self, long long bytes_max)
 
     @cython.locals(frames="list", splitter=net_frames.FrameSplitter, used="Py_ssize_t")
     cdef _split_frames(self, data, Py_ssize_t end)
@@ -56,10 +82,10 @@ cdef class FrameConnection:
 
     cdef _start_and_flush(self, list frames)
 
-    @cython.locals(responses=net_exchange.ResponseQueue, count="Py_ssize_t", started="Py_ssize_t", slice_deadline="double")
+    @cython.locals(responses=net_exchange.ResponseQueue, count="Py_ssize_t", started="Py_ssize_t", began="double")
     cdef _start(self, list frames)
 
-    cdef _charge_output(self)
+    cdef _charge_output(self, long long unread)
 
     cdef _reset_stall_timer(self)
 

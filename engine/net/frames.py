@@ -67,6 +67,11 @@ class FrameSplitter:
         self._preallocated_bytes_max = preallocated_bytes_max
         self._admit = admit
 
+    def close(self) -> None:
+        """Drop the incomplete frame, and the callback, which refers to the connection."""
+        self.frame = None
+        self._admit = lambda _size: False
+
     @property
     def missing(self) -> int:
         """The number of bytes missing from the incomplete frame; 0 between frames."""

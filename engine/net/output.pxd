@@ -1,6 +1,7 @@
 cimport cython
 
 cdef tuple _MEMORY
+cdef long long _JOIN_BYTES_MAX
 
 
 cdef class Output:
@@ -11,34 +12,38 @@ cdef class Output:
     cdef public bint blocked
     cdef object _resumed
     cdef object _loading
+    cdef bint _has_files
 
     cdef bint _is_loading(self) except -1
 
     cpdef write(self, parts)
 
+    cpdef bint is_waiting(self) except -1
+
+    cpdef bint is_large(self) except -1
+
     cpdef bint has_parts(self) except -1
 
-    cpdef flush(self)
+    cpdef bint flush(self, long long bytes_max=*) except -1
 
 
 cdef class HeldOutput(Output):
     cdef public Output wrapped
 
-    cpdef flush(self)
+    cpdef bint flush(self, long long bytes_max=*) except -1
 
 
 cdef class DirectOutput(Output):
     cdef object _loop
     cdef int _fd
     cdef int _duplicate_fd
-    cdef object _next_flush
 
     @cython.locals(bytes_limit="long long")
-    cpdef flush(self)
+    cpdef bint flush(self, long long bytes_max=*) except -1
 
     cdef _file_head(self)
 
-    cdef bint _send_file(self) except -1
+    cdef bint _send_file(self, long long bytes_max) except -1
 
     @cython.locals(sent="Py_ssize_t", size="Py_ssize_t")
     cdef bint _send_gathered(self) except -1
@@ -50,7 +55,8 @@ cdef class DirectOutput(Output):
 cdef class TransportOutput(Output):
     cdef object _transport
 
-    cpdef flush(self)
+    @cython.locals(bytes_limit="long long")
+    cpdef bint flush(self, long long bytes_max=*) except -1
 
     @cython.locals(size="Py_ssize_t")
     cdef _join_following(self, first)

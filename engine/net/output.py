@@ -44,16 +44,26 @@ GATHER_BYTES_MAX = 512 * 1024
 JOIN_BYTES_MAX = 32 * 1024
 """Parts up to this total size are concatenated, which is cheaper than a vectored write."""
 ITERATION_BYTES_MAX = 2 * 1024 * 1024
-"""Maximum number of bytes that one connection sends in a loop iteration."""
+"""Maximum number of bytes that one connection sends in a turn."""
 TRANSPORT_CHUNK_BYTES = 256 * 1024
 
 _MEMORY = (bytes, bytearray, memoryview)
+_JOIN_BYTES_MAX = JOIN_BYTES_MAX  # a C number when compiled
 
 
 class Output:
     """Base class of output queues. Subclasses implement `flush`."""
 
-    __slots__ = ("_file_sent", "_loading", "_queue", "_resumed", "blocked", "progress_bytes", "queued_bytes")
+    __slots__ = (
+        "_file_sent",
+        "_has_files",
+        "_loading",
+        "_queue",
+        "_resumed",
+        "blocked",
+        "progress_bytes",
+        "queued_bytes",
+    )
 
     def __init__(self, resumed: Callable[[], None] | None = None) -> None:
         """`resumed` is called when `flush` can continue."""
@@ -63,6 +73,7 @@ class Output:
         self._file_sent = 0
         self.queued_bytes = 0
         """Bytes of queued in-memory parts; file slices are not counted."""
+        self._has_files = False
         self.progress_bytes = 0
         """Bytes handed to the kernel or the transport so far."""
         self.blocked = False
@@ -70,9 +81,13 @@ class Output:
 
     def write(self, parts: Iterable[Part]) -> None:
         """Queue `parts`; `flush` sends them."""
+        if self._has_files and not self._queue:
+            self._has_files = False
         for part in parts:
             if type(part) is bytes or isinstance(part, _MEMORY):
                 self.queued_bytes += len(part)
+            else:
+                self._has_files = True
             self._queue.append(part)
 
     def __len__(self) -> int:
@@ -86,8 +101,19 @@ class Output:
         """Return whether anything is queued. Unlike the property `empty`, this is a C call when compiled."""
         return len(self._queue) > 0
 
-    def flush(self) -> None:
-        """Send as much as possible without blocking. Raises `OSError` if the connection is broken."""
+    def is_waiting(self) -> bool:
+        """Return whether sending waits for the peer or the disk."""
+        return self.blocked or (self._loading is not None and not self._loading.done())
+
+    def is_large(self) -> bool:
+        """Return whether sending the queue may cost much more than one small write."""
+        return self.queued_bytes > _JOIN_BYTES_MAX or (self._has_files and len(self._queue) > 0)
+
+    def flush(self, bytes_max: int = ITERATION_BYTES_MAX) -> bool:
+        """Send up to about `bytes_max` without blocking, and return whether only that limit held back the rest.
+
+        Raises `OSError` if the connection is broken or a file cannot be read.
+        """
         raise NotImplementedError
 
     def close(self) -> None:
@@ -133,8 +159,9 @@ class HeldOutput(Output):
         self.wrapped = wrapped
         self.blocked = True
 
-    def flush(self) -> None:
+    def flush(self, bytes_max: int = ITERATION_BYTES_MAX) -> bool:
         """Keep everything queued."""
+        return False
 
     def release(self) -> Output:
         """Move the queue to the real output, and return that."""
@@ -155,32 +182,27 @@ class HeldOutput(Output):
 class DirectOutput(Output):
     """Output that writes directly to the socket `fd`. `resumed` is called when it is no longer blocked."""
 
-    __slots__ = ("_duplicate_fd", "_fd", "_loop", "_next_flush")
+    __slots__ = ("_duplicate_fd", "_fd", "_loop")
 
     def __init__(self, loop: asyncio.AbstractEventLoop, fd: int, resumed: Callable[[], None]) -> None:
         super().__init__(resumed)
         self._loop = loop
         self._fd = fd
         self._duplicate_fd = -1
-        self._next_flush: asyncio.Handle | None = None
 
-    def flush(self) -> None:
-        """Send until the queue is empty, the socket is full, or `ITERATION_BYTES_MAX` have been sent."""
-        if self.blocked:
-            return
-        bytes_limit = self.progress_bytes + ITERATION_BYTES_MAX
+    def flush(self, bytes_max: int = ITERATION_BYTES_MAX) -> bool:
+        """Send until the queue is empty, the socket is full, or `bytes_max` have been sent."""
+        bytes_limit = self.progress_bytes + bytes_max
         try:
-            while self._queue and not self._is_loading():
+            while self._queue and not self.blocked and not self._is_loading():
                 if self.progress_bytes >= bytes_limit:
-                    self.blocked = True
-                    self._next_flush = self._loop.call_soon(self._unblocked)
-                    return
-                sent_all = self._send_gathered() if self._file_head() is None else self._send_file()
+                    return True
+                sent_all = self._send_gathered() if self._file_head() is None else self._send_file(bytes_max)
                 if not sent_all:
                     self._wait_writable()
-                    return
         except BlockingIOError:
             self._wait_writable()
+        return False
 
     def _file_head(self) -> FilePart | None:
         """Return the first queued part if it is a file slice large enough for ``sendfile``."""
@@ -189,10 +211,10 @@ class DirectOutput(Output):
             return None
         return part if self._file_sent or part.length > INLINE_BYTES_MAX else None
 
-    def _send_file(self) -> bool:
+    def _send_file(self, bytes_max: int) -> bool:
         part = self._queue[0]
         assert not isinstance(part, _MEMORY)
-        count = min(part.length - self._file_sent, ITERATION_BYTES_MAX)
+        count = min(part.length - self._file_sent, bytes_max)
         sent = part.send_cached(self._fd, self._file_sent, count)
         if sent is None:
             self._load(part)
@@ -268,19 +290,12 @@ class DirectOutput(Output):
 
     def _writable(self) -> None:
         self._loop.remove_writer(self._duplicate_fd)
-        self._unblocked()
-
-    def _unblocked(self) -> None:
-        self._next_flush = None
         self.blocked = False
         self._resume()
 
     def close(self) -> None:
         """Drop the queue, stop watching the socket, close the duplicate."""
         super().close()
-        if self._next_flush is not None:
-            self._next_flush.cancel()
-            self._next_flush = None
         if self._duplicate_fd >= 0:
             with contextlib.suppress(OSError):
                 self._loop.remove_writer(self._duplicate_fd)
@@ -297,14 +312,18 @@ class TransportOutput(Output):
         super().__init__(resumed)
         self._transport = transport
 
-    def flush(self) -> None:
+    def flush(self, bytes_max: int = ITERATION_BYTES_MAX) -> bool:
         """Write until the transport says it is full (its protocol then sets and clears `blocked`)."""
+        bytes_limit = self.progress_bytes + bytes_max
         while self._queue and not self.blocked and not self._is_loading():
+            if self.progress_bytes >= bytes_limit:
+                return True
             data = self._take()
             if self._queue and len(data) < JOIN_BYTES_MAX:
                 data = self._join_following(data)
             self.progress_bytes += len(data)
             self._transport.write(data)
+        return False
 
     def _join_following(self, first: bytes | bytearray | memoryview) -> bytes | bytearray | memoryview:
         """Concatenate `first` with the small parts after it, because each write costs a TLS record and a
@@ -322,11 +341,15 @@ class TransportOutput(Output):
         return b"".join(joined)
 
     def _take(self) -> bytes | bytearray | memoryview:
-        """Remove the first part from the queue, or the next chunk of it if it is a file slice. An uncached one is empty."""
+        """Remove the first part from the queue, or the next chunk of a large one. An uncached file slice is empty."""
         queue = self._queue
         part = queue[0]
         if isinstance(part, _MEMORY):
             queue.popleft()
+            if len(part) > TRANSPORT_CHUNK_BYTES:
+                view = memoryview(part)
+                queue.appendleft(view[TRANSPORT_CHUNK_BYTES:])
+                part = view[:TRANSPORT_CHUNK_BYTES]
             self.queued_bytes -= len(part)
             return part
         data = _read(part, self._file_sent, min(part.length - self._file_sent, TRANSPORT_CHUNK_BYTES))

@@ -12,7 +12,7 @@ from engine.net.acceptor import Acceptor, ListenerTls, system_reason
 from engine.net.connection import ConnectionOwner, FrameConnection, protocol_for
 from engine.net.shared import TICK_S, NetShared
 
-BACKLOG = 1024
+BACKLOG = 4096
 DRAIN_TIMEOUT_S = 5.0
 """Time that a connection closed by `end_plain` has to complete its requests."""
 CHURN_WINDOW_S = 5
@@ -39,6 +39,7 @@ class Server:
 
     def __init__(self, shared: NetShared, factory: ConnectionFactory) -> None:
         self._shared = shared
+        self.turns = shared.turns
         self._factory = factory
         self._acceptors: list[Acceptor] = []
         self._by_ip: Counter[str] = Counter()
@@ -104,7 +105,7 @@ class Server:
         """Drain and close all plaintext connections, and return their number."""
         plaintext = [candidate for candidate in self.connections if not candidate.encrypted]
         for connection in plaintext:
-            connection.drain()
+            connection.drain("the listener requires TLS now")
             self._shared.loop.call_later(DRAIN_TIMEOUT_S, connection.abort)
         return len(plaintext)
 

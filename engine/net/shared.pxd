@@ -1,9 +1,10 @@
 cimport engine.net.budget as net_budget
+cimport engine.net.turns as net_turns
 
 
 cdef class NetShared:
     cdef public object loop
-    cdef public object clock
+    cdef public net_turns.Turns turns
     cdef object _limits
     cdef public net_budget.MemoryBudget budget
     cdef public object close_log
@@ -13,13 +14,11 @@ cdef class NetShared:
     cdef public object receive_view
     cdef list _dirty
     cdef bint _flush_scheduled
-    cdef list _batch
-    cdef public int _reads_until_batch
 
-    cpdef bint join_batch(self, connection) except -1
+    cpdef flush_after_turn(self, connection)
 
     cpdef flush_soon(self, connection)
 
     cpdef schedule_flush(self)
 
-    cdef _flush(self, list connections)
+    cpdef _flush_dirty(self)

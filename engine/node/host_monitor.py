@@ -132,6 +132,11 @@ class LoopUse(NamedTuple):
     """The CPU quota in cores."""
     stall: ThreadTimes | None = None
     """The thread's times over the longest delay."""
+    costliest: str = ""
+    """The API and client that took the most time during the longest delay."""
+
+    def with_costliest(self, cause: str) -> str:
+        return f"{cause}; in its longest delay, {self.costliest}" if self.costliest else cause
 
     @property
     def exhausted_quota(self) -> str | None:
@@ -162,7 +167,7 @@ def _report_stall(use: LoopUse, stall_s: float) -> Kind:
     if kind is STALLED_BY_CPU and use.exhausted_quota:
         kind.report("", f"{use.exhausted_quota}; {cause}", fix=_QUOTA_FIX)
     else:
-        kind.report("", cause)
+        kind.report("", use.with_costliest(cause) if kind is STALLED_BY_WORK else cause)
     return kind
 
 
@@ -177,8 +182,10 @@ def check_loop(use: LoopUse) -> None:
     )
     if use.exhausted_quota and delay_s >= THROTTLED_DELAY_S:
         CPU_THROTTLED.report("", f"{use.exhausted_quota}; {cause}")
+    elif delay_s >= SLOW_DELAY_S and use.cpu_share >= BUSY_SHARE:
+        OVERLOADED.report("", use.with_costliest(cause))
     elif delay_s >= SLOW_DELAY_S:
-        (OVERLOADED if use.cpu_share >= BUSY_SHARE else CPU_STARVED).report("", cause)
+        CPU_STARVED.report("", cause)
 
 
 def check_open_files(connections: str) -> None:
@@ -209,10 +216,16 @@ def check_memory(used_bytes: int, limit_bytes: int) -> None:
 class HostMonitor(BackgroundTask):
     """The task that runs these checks every two seconds."""
 
-    def __init__(self, memory_limit_bytes: int, describe_connections: Callable[[], str]) -> None:
+    def __init__(
+        self,
+        memory_limit_bytes: int,
+        describe_connections: Callable[[], str],
+        take_costliest: Callable[[], str] = str,
+    ) -> None:
         super().__init__(self._monitor, "host monitor")
         self._memory_limit_bytes = memory_limit_bytes
         self._describe_connections = describe_connections
+        self._take_costliest = take_costliest
         self._throttling = (0, 0)
 
     async def _monitor(self) -> None:
@@ -224,18 +237,18 @@ class HostMonitor(BackgroundTask):
             while last.elapsed_s - first.elapsed_s < INTERVAL_S * SAMPLES_PER_CHECK:
                 await asyncio.sleep(INTERVAL_S)
                 before, last = last, thread_times()
-                samples.append(last.since(before))
+                samples.append((last.since(before), self._take_costliest()))
             self._check_loop(samples, last.since(first))
             check_open_files(self._describe_connections())
             check_memory(resident_bytes(), self._memory_limit_bytes)
 
-    def _check_loop(self, samples: list[ThreadTimes], total: ThreadTimes) -> None:
-        delays_s = [max(each.elapsed_s - INTERVAL_S, 0.0) for each in samples]
+    def _check_loop(self, samples: list[tuple[ThreadTimes, str]], total: ThreadTimes) -> None:
+        delays_s = [max(each.elapsed_s - INTERVAL_S, 0.0) for each, _ in samples]
         if sum(delays_s) >= THROTTLED_DELAY_S * len(samples):
-            longest = max(samples, key=lambda each: each.elapsed_s)
+            longest = max(samples, key=lambda each: each[0].elapsed_s)
             throttled_share = self._throttled_share(total.elapsed_s)
             check_loop(
-                LoopUse(delays_s, total.working_s / total.elapsed_s, throttled_share, cpu_quota(), longest)
+                LoopUse(delays_s, total.working_s / total.elapsed_s, throttled_share, cpu_quota(), *longest)
             )
         elif any(self._throttling):  # without a quota, the counters stay at zero
             self._throttling = cpu_throttling()

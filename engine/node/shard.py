@@ -225,7 +225,14 @@ class Shard:
         metrics.tables = tables.samples
         metrics.producers = producer_limit.sample
         for name, monitor in (
-            ("host monitor", HostMonitor(self._memory.limit_bytes, kafka.server.describe_connections)),
+            (
+                "host monitor",
+                HostMonitor(
+                    self._memory.limit_bytes,
+                    kafka.server.describe_connections,
+                    kafka.server.turns.take_costliest,
+                ),
+            ),
             ("cluster monitor", ClusterMonitor(cluster, cluster_config)),
         ):
             monitor.start()

@@ -1,11 +1,14 @@
 cimport cython
 
 cimport engine.kafka.call as kafka_call
+cimport engine.net.turns as net_turns
 cimport engine.partition.delayed_fetch as delayed_fetch
 cimport engine.partition.partition as partition_module
 cimport engine.storage.log as storage_log
 cimport engine.storage.read_plan as read_plan
 cimport engine.wire.fetch as wire_fetch
+
+cdef int _STEP_BYTES_MIN
 
 
 cdef class _Fetch(delayed_fetch.DelayedFetch):
@@ -34,6 +37,10 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef int _topic_error
     cdef object _topic_name
     cdef dict _topics
+    cdef Py_ssize_t _next_partition
+    cdef Py_ssize_t _next_topic
+    cdef list _session_partitions
+    cdef net_turns.Turns _turns
     cdef public kafka_call.Call call
 
     cdef start(self)
@@ -47,11 +54,19 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
 
     cdef _read_again(self)
 
-    @cython.locals(responses="list", requested="list", entry=wire_fetch.FetchPartition)
-    cdef _read(self)
+    cdef bint _read(self) except -1
 
-    @cython.locals(entry=wire_fetch.FetchPartition, result=wire_fetch.FetchedPartition)
-    cdef _read_session(self, session)
+    cdef bint _read_step(self) except -1
+
+    cdef bint _ends_step(self, wire_fetch.FetchedPartition result) except -1
+
+    @cython.locals(responses="list", requested="list", number="Py_ssize_t", result=wire_fetch.FetchedPartition)
+    cdef bint _read_topics(self) except -1
+
+    cdef _begin_session_read(self, session)
+
+    @cython.locals(entry=wire_fetch.FetchPartition, number="Py_ssize_t", result=wire_fetch.FetchedPartition)
+    cdef bint _read_session(self) except -1
 
     cdef bint _may_become_idle(
         self, partition_module.Partition partition, wire_fetch.FetchPartition entry, wire_fetch.FetchedPartition result

@@ -6,6 +6,8 @@ names its rack is sent to a replica there, and served by a follower), KIP-516 (t
 Records that only the disk or object storage has are read while the request waits, and never on the loop. Records in the page
 cache do not wait for them.
 
+A fetch that has enough records to respond reads its other partitions in steps, one per turn of its connection.
+
 Empty batches are never sent. If only they remain, the consumer gets a marker that advances it (`engine.wire.empty_batches`).
 
 A follower serves records below its high watermark. A request beyond that waits as for new data; after `max_wait_ms` the response
@@ -26,6 +28,7 @@ from engine.kafka import leader_hints, read_replica
 from engine.kafka.conditions import records as record_conditions
 from engine.kafka.dispatch import CloseConnection, HotApi
 from engine.kafka.fetch_session import FINAL_EPOCH, NO_SESSION
+from engine.net.life_cycle import State
 from engine.partition.errors import PartitionError
 from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED
@@ -56,6 +59,8 @@ COPIED_BYTES_MAX = 32 * 1024
 """Reads that are already in memory are copied into the response up to this size. The rest stays on disk until it is sent, so
 that a slow client holds little memory."""
 
+_STEP_BYTES_MIN = 64 * 1024
+_PEER_CLOSED = State.PEER_CLOSED
 _READ = Operation.READ
 _TOPIC = Resource.TOPIC
 
@@ -77,6 +82,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_loads",
         "_min_bytes",
         "_must_respond_now",
+        "_next_partition",
+        "_next_topic",
         "_partitions",
         "_read_bytes",
         "_read_committed",
@@ -84,10 +91,12 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_requested",
         "_served",
         "_session",
+        "_session_partitions",
         "_session_responses",
         "_topic_error",
         "_topic_name",
         "_topics",
+        "_turns",
         "_waiting_for",
         "call",
     )
@@ -104,6 +113,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
     """The partition responses of the last read, for a sessionless fetch."""
     _session_responses: "list[tuple[SessionPartition, wire_fetch.FetchedPartition]]"
     """The partition responses of the last read, for a fetch in a session."""
+    _session_partitions: "list[SessionPartition]"
+    """The partitions that were active when the last read began."""
     _caught_up: "list[tuple[SessionPartition, partition_module.Partition]]"
     """Caught-up partitions, which the session need not read again until they change."""
     _waiting_for: dict[partition_module.Partition, wire_fetch.FetchPartition]
@@ -136,13 +147,17 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._loading: dict[partition_module.Partition, asyncio.Future[None]] | None = None
         """Partitions being read from the disk, or None if there are none."""
         self._disk_waits = 0
+        self._turns = call.connection.turns
+        self._next_topic = self._next_partition = 0
+        """Where the current read continues: in the request, or in `_session_partitions`."""
 
     def start(self) -> None:
         """Respond immediately if there is enough data or an error; otherwise wait in the purgatory."""
         services = self.call.services
         if services.throttle is not None and self._is_throttled():
             return
-        self._read()
+        if not self._read():
+            return
         session = self._session
         if self._needs_disk():
             self._park(max(self._request.max_wait_ms, DISK_WAIT_MS))
@@ -222,7 +237,10 @@ class _Fetch(delayed_fetch.DelayedFetch):
         connection = self.call.connection
         connection.on_lost.pop(self, None)
         self._stop_waiting()
-        throttle = self.call.services.throttle
+        connection.run_in_turn(self._resume)
+
+    def _resume(self) -> None:
+        throttle, connection = self.call.services.throttle, self.call.connection
         if throttle is None:
             self._read_again()
             return
@@ -231,8 +249,18 @@ class _Fetch(delayed_fetch.DelayedFetch):
             self._read_again()
         connection.end_work()
 
+    def _continue(self) -> None:
+        throttle, connection = self.call.services.throttle, self.call.connection
+        if throttle is not None:
+            connection.begin_work(throttle, self.call, self.call.services.clock.monotonic())
+        if self._read_step():
+            self._caught_up = []  # they, or the session, may have changed between the steps
+            self._send_response()
+        connection.end_work()
+
     def _read_again(self) -> None:
-        self._read()
+        if not self._read():
+            return
         if self._needs_disk() and not self._is_timed_out and self._disk_waits < DISK_WAITS_MAX:
             self.woken = False
             self._park(DISK_WAIT_MS)
@@ -272,26 +300,54 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self.call.services.purgatory.cancel(self)
         self._stop_waiting()
 
-    def _read(self) -> None:
-        """Read all requested partitions, or the active ones of a session."""
+    def _read(self) -> bool:
+        """Read all requested partitions, or the active ones of a session. Return False if later steps will respond."""
+        self._next_topic = self._next_partition = 0
         self._partitions = []
         self._requested = []
         self._read_bytes = 0
         self._must_respond_now = False
         self._loading = None
-        if self._session is not None:
-            self._read_session(self._session)
-            return
-        self._topics = {}
-        for name, topic_id, requested in self._request.topics:
+        if self._session is None:
+            self._topics = {}
+        else:
+            self._begin_session_read(self._session)
+        return self._read_step()
+
+    def _read_step(self) -> bool:
+        """Continue the read, and return whether it is complete."""
+        is_complete = self._read_topics() if self._session is None else self._read_session()
+        if not is_complete:
+            self.call.connection.continue_in_next_turn(self._continue)
+        return is_complete
+
+    def _ends_step(self, result: wire_fetch.FetchedPartition) -> bool:
+        """Return whether to pause after `result`. A fetch that may yet wait does not, or it could miss new records."""
+        return (
+            result.records_bytes > 0
+            and self._read_bytes >= max(self._min_bytes, _STEP_BYTES_MIN)
+            and self._turns.is_slice_over()
+        )
+
+    def _read_topics(self) -> bool:
+        topics = self._request.topics
+        while self._next_topic < len(topics):
+            name, topic_id, requested = topics[self._next_topic]
             if requested:
                 topic = (name or "") if topic_id is None else topic_id
                 self._select_topic(topic)
                 responses = self._topics.setdefault(topic, [])
-                for entry in requested:
-                    responses.append(self._partition_response(entry))
+                for number in range(self._next_partition, len(requested)):
+                    result = self._partition_response(requested[number])
+                    responses.append(result)
+                    if self._ends_step(result):
+                        self._next_partition = number + 1
+                        return False
+            self._next_topic += 1
+            self._next_partition = 0
+        return True
 
-    def _read_session(self, session: "FetchSession") -> None:
+    def _begin_session_read(self, session: "FetchSession") -> None:
         services = self.call.services
         session.track_dependencies(
             (
@@ -303,8 +359,12 @@ class _Fetch(delayed_fetch.DelayedFetch):
         )
         self._session_responses = []
         self._caught_up = []
+        self._session_partitions = session.active()
+
+    def _read_session(self) -> bool:
         topic = None
-        for cached in session.active():
+        for number in range(self._next_partition, len(self._session_partitions)):
+            cached = self._session_partitions[number]
             if cached.topic is not topic:
                 topic = cached.topic
                 self._select_topic(topic)
@@ -317,6 +377,10 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 and self._may_become_idle(self._partitions[-1], entry, result)
             ):
                 self._caught_up.append((cached, self._partitions[-1]))
+            elif self._ends_step(result):
+                self._next_partition = number + 1
+                return False
+        return True
 
     def _may_become_idle(
         self,
@@ -410,6 +474,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
         limit = min(entry.max_bytes, remaining)
         if limit <= 0 and self._read_bytes:
             return result
+        if offset < log.recovery_offset and limit > UNCACHED_BYTES_MAX and self._turns.is_crowded():
+            limit, self._min_bytes = UNCACHED_BYTES_MAX, 1  # one partition's headers are checked in one step
         return self._read_records(partition, entry, result, limit, offset)
 
     def _read_records(
@@ -635,6 +701,9 @@ def _respond(call: "Call", response: wire_fetch.FetchResponse) -> None:
 def handle(call: "Call") -> None:
     """Respond immediately, or delay the fetch until there is enough data."""
     call.connection.stale_coordinator_lookups = 0  # a consumer can read without its coordinator
+    if call.connection.state is _PEER_CLOSED:
+        call.respond_nothing()
+        return
     request = wire_fetch.decode_fetch(call.api_version, call.frame, call.body_at)
     if request.replica_id >= 0:
         if call.api_version < 7:

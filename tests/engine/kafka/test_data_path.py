@@ -242,13 +242,11 @@ def test_delayed_fetch_blocks_later_requests_on_its_connection(with_engine):
         _, response = await client.receive()
         assert produced(response) == [(0, 0, 1)]
         client.send(ApiKey.FETCH, 11, fetch([(0, 2, {})], max_wait_ms=60_000))
-        client.send(ApiKey.PRODUCE, 9, produce([(0, records(b"never begun"))]))
+        client.send(ApiKey.PRODUCE, 9, produce([(0, records(b"sent before the close"))]))
         await until(lambda: len(engine.services.purgatory) == 1)
         client.writer.close()
-        await until(lambda: len(engine.services.purgatory) == 0)
-        assert produced(await other.request(ApiKey.PRODUCE, 9, produce([(0, records(b"next"))]))) == [
-            (0, 0, 2)
-        ]
+        await until(lambda: engine.services.partitions.get("t", 0).end_offset == 3)
+        assert len(engine.services.purgatory) == 0
 
     with_engine(scenario)
 

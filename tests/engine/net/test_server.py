@@ -1,6 +1,7 @@
 """Frame server over loopback sockets, on both asyncio and uvloop: ordering, limits, slow peers and draining."""
 
 import asyncio
+import gc
 import os
 import shutil
 import socket
@@ -8,6 +9,7 @@ import ssl
 import struct
 import subprocess
 import tempfile
+import weakref
 from collections import Counter
 from dataclasses import replace
 
@@ -16,15 +18,17 @@ import uvloop
 
 from engine.base.clock import ManualClock
 from engine.base.conditions import TABLE
-from engine.net import shared as net_shared
+from engine.net import turns
 from engine.net.acceptor import ListenerTls, TlsMode
-from engine.net.connection import TIME_SLICE_S, FrameConnection
+from engine.net.connection import FrameConnection
 from engine.net.exchange import ANY_REQUEST, NO_REQUEST, Exchange
+from engine.net.life_cycle import State
 from engine.net.limits import NetLimits
 from engine.net.output import TransportOutput
 from engine.net.server import Listener, Server
 from engine.net.shared import NetShared
 from tests.engine.net.file_slice import Slice
+from tests.support.data.authority import SERVER, Authority
 from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 
@@ -67,7 +71,8 @@ class ServerHarness:
     async def __aenter__(self):
         self.file = tempfile.TemporaryFile()  # noqa: SIM115  # closed in __aexit__
         self.connection_type = connection_type = type("Echo", (Echo,), {"held": self.held, "file": self.file})
-        self.shared = NetShared(asyncio.get_running_loop(), self.limits)
+        self.clock = ManualClock()
+        self.shared = NetShared(asyncio.get_running_loop(), self.limits, self.clock)
         self.server = Server(self.shared, connection_type)
         await self.server.start([Listener(name="l", host="127.0.0.1", port=0)])
         self.clients = []
@@ -144,14 +149,14 @@ def test_connection_gets_a_bounded_time_slice_per_loop_iteration(run):
     requests, per_slice = 3_000, 4
 
     async def scenario(rig):
-        clock = rig.shared.clock = ManualClock()
+        clock = rig.clock
         iterations = [0]
         handled = Counter()
 
         class Slow(FrameConnection):
             def frame_received(self, frame):
                 handled[iterations[-1]] += 1
-                clock.advance(TIME_SLICE_S / per_slice)
+                clock.advance(turns.TIME_SLICE_S / per_slice)
                 exchange = Exchange(self, len(frame))
                 self.expect(exchange)
                 exchange.respond((framed(bytes(frame)),))
@@ -236,6 +241,9 @@ class FakeTlsTransport:
 
     def __getattr__(self, name):
         return getattr(self.transport, name)
+
+    def set_read_buffer_limits(self, high, low):
+        pass
 
     def get_extra_info(self, name):
         return object() if name == "sslcontext" else self.transport.get_extra_info(name)
@@ -601,12 +609,12 @@ async def connected(rig, count):
 @pytest.fixture
 def batched(monkeypatch):
     """Force every read to be batched."""
-    monkeypatch.setattr(net_shared, "PROBE_INTERVAL_READS", 0)
+    monkeypatch.setattr(turns, "PROBE_INTERVAL_READS", 0)
 
 
 def test_requests_are_batched_only_while_several_connections_are_active(run):
     async def scenario(rig):
-        pairs = await connected(rig, net_shared.BATCH_CONNECTIONS_MIN)
+        pairs = await connected(rig, turns.BATCH_CONNECTIONS_MIN)
 
         async def served_at_once(active):
             before = len(rig.held)
@@ -617,7 +625,7 @@ def test_requests_are_batched_only_while_several_connections_are_active(run):
             assert len(rig.held) - before == len(active)
             return count
 
-        for _ in range(net_shared.PROBE_INTERVAL_READS):
+        for _ in range(turns.PROBE_INTERVAL_READS):
             assert await served_at_once(pairs[:1]) == 1
         assert [await served_at_once(pairs) for _ in range(3)] == [0, 0, 0]
         assert [await served_at_once(pairs[:1]) for _ in range(3)] == [0, 1, 1]
@@ -674,5 +682,93 @@ def test_response_is_sent_in_the_iteration_that_completes_the_write(run):
         receive(connection, framed(bytes(8)))
         await asyncio.sleep(0)
         assert connection.has_responded
+
+    run(scenario)
+
+
+def test_all_connections_share_one_time_budget_and_new_requests_go_first(run):
+    async def scenario(rig):
+        *greedy, (other, reader) = await connected(rig, 41)
+        handle = rig.connection_type.frame_received
+
+        def slow(connection, frame):
+            rig.clock.advance(turns.TIME_SLICE_S)
+            handle(connection, frame)
+
+        rig.connection_type.frame_received = slow
+        for connection, _ in greedy:
+            receive(connection, framed(b"h" * 8) * 10)
+        before = 0.0
+        while len(rig.held) < 400:
+            assert rig.clock.monotonic() - before <= 3 * (turns.BUDGET_S + turns.TIME_SLICE_S)
+            before = rig.clock.monotonic()
+            is_asking = len(rig.held) > 200 and not other.has_responded
+            if is_asking:
+                receive(other, framed(b"request-1"))
+            await asyncio.sleep(0)
+            assert other.has_responded or not is_asking
+        assert await read_frame(reader) == b"request-1"
+        assert "for a client at 127.0.0.1" in rig.shared.turns.take_costliest()
+        assert not rig.shared.turns.take_costliest()
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("size", [10, 70_000])
+@pytest.mark.parametrize("ending", ["plaintext", "tls", "tls with close_notify"])
+def test_received_requests_start_after_the_peer_closes_and_leave_no_cycle(run, tmp_path, ending, size):
+    ca, context = Authority(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*ca.issue(tmp_path, "CN=server", "localhost", usages=[SERVER]))
+    context.num_tickets = 0  # closing with an unread ticket would reset the connection
+    bodies = [b"h%03d" % number + bytes(size) for number in range(30)]
+
+    def send_and_exit(address):
+        sock = socket.create_connection(address)
+        if ending != "plaintext":
+            sock = ssl.create_default_context(cadata=ca.certificate).wrap_socket(
+                sock, server_hostname="localhost"
+            )
+        with sock:
+            sock.sendall(b"".join(map(framed, bodies)))
+            if ending == "tls with close_notify":
+                sock.unwrap()
+
+    async def scenario(rig):
+        rig.connection_type.next_allowed = NO_REQUEST
+        tls = ListenerTls(mode=TlsMode.BOTH, context=context)
+        await rig.server.start([Listener(name="both", host="127.0.0.1", port=0, tls=tls)])
+        client = asyncio.ensure_future(asyncio.to_thread(send_and_exit, rig.server.addresses["both"]))
+        await until(lambda: rig.held)
+        connection = weakref.ref(rig.held[0][0].connection)
+        for body in bodies:
+            await until(lambda: rig.held or not rig.server.connections)
+            await asyncio.sleep(0.001)
+            assert rig.held[0][1] == body
+            rig.held.pop()[0].respond_nothing()
+        await client
+        await until(lambda: connection() is None, "the connection is freed")
+        assert rig.shared.budget.used_bytes == 0
+
+    gc.disable()
+    try:
+        run(scenario, in_flight_max=4)
+    finally:
+        gc.enable()
+
+
+def test_requests_of_a_closed_peer_have_a_deadline(run):
+    async def scenario(rig):
+        rig.connection_type.next_allowed = NO_REQUEST
+        [(connection, _)] = await connected(rig, 1)
+        receive(connection, framed(b"h" * 8) * 2)
+        rig.clients[0][1].close()
+        await until(lambda: connection.state is State.PEER_CLOSED)
+        rig.seconds_pass(61)
+        await until(lambda: connection.state is State.CLOSED)
+        assert (connection.close_reason, len(rig.held), rig.shared.budget.used_bytes) == (
+            "closed by the peer",
+            1,
+            0,
+        )
 
     run(scenario)

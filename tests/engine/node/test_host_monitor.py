@@ -149,3 +149,8 @@ def test_throttling_of_an_ancestor_cgroup_is_read(tmp_path):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     assert cpu_throttling(tmp_path) == (100, 90)
+
+
+def test_a_stall_by_work_names_the_costliest_requests():
+    check_loop(LoopUse([4.0], 1.0, 0.0, None, ThreadTimes(4, 3.9), "FETCH requests took 3800 ms"))
+    assert "FETCH requests took 3800 ms" in TABLE.active()[0].cause

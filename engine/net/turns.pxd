@@ -1,0 +1,42 @@
+cimport cython
+
+cdef double _BUDGET_S, _TIME_SLICE_S, _SAMPLE_S
+cdef Py_ssize_t _CROWD
+
+
+cdef class Turns:
+    cdef object _continuing
+    cdef object _current
+    cdef double _deadline
+    cdef bint _is_scheduled
+    cdef object _loop
+    cdef object _new
+    cdef int _reads_until_batch
+    cdef dict _sampled_s
+    cdef object _send_responses
+    cdef double _spent_s
+    cdef double _unsampled_s
+    cdef public object now
+
+    cpdef bint admits(self, job) except -1
+
+    cpdef bint is_batching(self) except -1
+
+    cpdef bint is_crowded(self) except -1
+
+    cpdef enqueue(self, job)
+
+    @cython.locals(now=double, waiting=Py_ssize_t)
+    cpdef double begin(self) except? -1
+
+    cpdef bint is_slice_over(self) except -1
+
+    @cython.locals(now=double)
+    cpdef end(self, double began, client)
+
+    cpdef charge(self, double seconds, client=*)
+
+    cdef _schedule(self)
+
+    @cython.locals(served=Py_ssize_t)
+    cdef _serve(self, queue, Py_ssize_t count)

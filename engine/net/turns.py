@@ -1,0 +1,181 @@
+"""The time that all clients together get in one event loop iteration, and the order in which they get it (ADR 64).
+
+Raft's messages and timers are not clients' work, so they run in every iteration. Compiled (`turns.pxd`).
+"""
+
+import asyncio
+from collections import Counter, deque
+from collections.abc import Callable
+from typing import Protocol
+
+from engine.base.clock import Clock
+
+BUDGET_S = 0.003
+"""The time per iteration for new work. Work that outlasted a turn gets as much again, so neither starves the other."""
+TIME_SLICE_S = 0.001
+"""The length of a turn. A step that has started is never interrupted."""
+CROWD = 16
+"""With more waiting jobs than this, turns are shorter, down to a tenth."""
+BATCH_CONNECTIONS_MIN = 4
+"""Serving fewer connections together gains less than its loop iteration costs."""
+BATCH_CONNECTIONS_MAX = 32
+"""Responses are sent after at most this many connections were served."""
+PROBE_INTERVAL_READS = 64
+"""Under low load, one of this many reads starts a batch, to detect rising load."""
+SAMPLE_S = 0.005
+"""Each such amount of work is attributed to the client that completed it."""
+SAMPLED_MAX = 1_000
+# C numbers when compiled.
+_BUDGET_S, _TIME_SLICE_S, _CROWD, _SAMPLE_S = BUDGET_S, TIME_SLICE_S, CROWD, SAMPLE_S
+
+
+class Job(Protocol):
+    """Work that waits for a turn. It is queued at most once, which bounds the queues."""
+
+    def take_turn(self) -> None:
+        """Work for about one time slice, and report the time with `Turns.end` or `Turns.charge`."""
+
+
+class Client(Protocol):
+    """A connection whose work is measured."""
+
+    def describe_work(self) -> tuple[str, str]:
+        """Return the names of the current API and of the client."""
+
+
+class Turns:
+    """The scheduler of one shard's client work. Event loop thread only."""
+
+    __slots__ = (
+        "_continuing",
+        "_current",
+        "_deadline",
+        "_is_scheduled",
+        "_loop",
+        "_new",
+        "_reads_until_batch",
+        "_sampled_s",
+        "_send_responses",
+        "_spent_s",
+        "_unsampled_s",
+        "now",
+    )
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, clock: Clock, send_responses: Callable[[], None]
+    ) -> None:
+        self._loop = loop
+        self.now = clock.monotonic
+        self._send_responses = send_responses
+        self._new: deque[Job] = deque()
+        self._continuing: deque[Job] = deque()
+        self._current: Job | None = None
+        self._is_scheduled = False
+        self._spent_s = 0.0
+        """The work since the queues were last served. Under low load that spans many iterations, which is harmless."""
+        self._deadline = 0.0
+        self._reads_until_batch = PROBE_INTERVAL_READS
+        self._unsampled_s = 0.0
+        self._sampled_s: dict[tuple[str, str], float] = {}
+
+    def admits(self, job: Job) -> bool:
+        """Return whether `job` may work now. Otherwise it must `enqueue` itself."""
+        return job is self._current or (self._spent_s < _BUDGET_S and not self._new)
+
+    def is_batching(self) -> bool:
+        """Count a read, and return whether its requests should wait until all ready sockets are read.
+
+        Batching avoids alternating between the kernel, TLS and the handlers for each request, which evicts
+        their code from the CPU caches.
+        """
+        if self._reads_until_batch:
+            self._reads_until_batch -= 1
+            return False
+        return True
+
+    def is_crowded(self) -> bool:
+        """Return whether so many jobs wait that steps should be small."""
+        return len(self._new) + len(self._continuing) > _CROWD
+
+    def enqueue(self, job: Job) -> None:
+        """Give a turn to a job that has new work."""
+        self._new.append(job)
+        self._schedule()
+
+    def enqueue_again(self, job: Job) -> None:
+        """Give another turn to a job that used up its last one."""
+        self._continuing.append(job)
+        self._schedule()
+
+    def begin(self) -> float:
+        """Start a time slice, and return the time for `end`."""
+        now = self.now()
+        waiting = len(self._new) + len(self._continuing) if self._is_scheduled else 0
+        self._deadline = now + _TIME_SLICE_S * _CROWD / min(max(waiting, _CROWD), 10 * _CROWD)
+        return now
+
+    def is_slice_over(self) -> bool:
+        return self.now() >= self._deadline
+
+    def end(self, began: float, client: Client) -> None:
+        now = self.now()
+        self.charge(now - began, client)
+
+    def charge(self, seconds: float, client: Client | None = None) -> None:
+        """Count work against the budget, and attribute it to `client`."""
+        self._spent_s += seconds
+        if client is None:
+            return
+        self._unsampled_s += seconds
+        if self._unsampled_s >= _SAMPLE_S:
+            key = client.describe_work()
+            if key in self._sampled_s or len(self._sampled_s) < SAMPLED_MAX:
+                self._sampled_s[key] = self._sampled_s.get(key, 0.0) + self._unsampled_s
+            self._unsampled_s = 0.0
+
+    def take_costliest(self) -> str:
+        """Describe the API that took the most time since the last call, with its costliest client; empty if none."""
+        sampled, self._sampled_s = self._sampled_s, {}
+        api_ms: Counter[str] = Counter()
+        for (api, _), seconds in sampled.items():
+            api_ms[api] += round(seconds * 1000)
+        if not api_ms:
+            return ""
+        costliest, total_ms = api_ms.most_common(1)[0]
+        seconds, client = max(
+            (seconds, client) for (api, client), seconds in sampled.items() if api == costliest
+        )
+        return f"{costliest} requests took {total_ms} ms, {round(seconds * 1000)} ms of them for {client}"
+
+    def _schedule(self) -> None:
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            self._loop.call_soon(self._run)
+
+    def _run(self) -> None:
+        if len(self._new) < BATCH_CONNECTIONS_MIN:
+            self._reads_until_batch = PROBE_INTERVAL_READS
+        continuing = len(self._continuing)
+        try:
+            self._serve(self._new, len(self._new))
+            spent_s = self._spent_s
+            self._serve(self._continuing, continuing)
+            self._spent_s = spent_s
+        finally:
+            self._current, self._is_scheduled = None, False
+            if self._new or self._continuing:
+                self._schedule()
+
+    def _serve(self, queue: deque[Job], count: int) -> None:
+        """Give turns to the first `count` jobs, until the budget is spent."""
+        self._spent_s = 0.0
+        served = 0
+        while served < count and self._spent_s < _BUDGET_S:
+            job = self._current = queue.popleft()
+            job.take_turn()
+            self._current = None
+            served += 1
+            if not served % BATCH_CONNECTIONS_MAX:
+                self._send_responses()
+        if served:
+            self._send_responses()
