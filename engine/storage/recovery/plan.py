@@ -73,7 +73,8 @@ def is_wal_lost(written: Mapping[int, int], intact: Mapping[int, int], newest: i
     floor_sequence, floor_end = divmod(wal_floor, 1 << POSITION_BITS)
     if newest < floor_sequence or intact.get(floor_sequence, 0) < floor_end:  # this file is always kept
         return True
-    return any(lsn_of(file, end) > wal_floor and intact.get(file, -1) < end for file, end in written.items())
+    # A file whose first write failed has no header, and ends at 0.
+    return any(lsn_of(file, end) > wal_floor and intact.get(file, 0) < end for file, end in written.items())
 
 
 def expected_bases(log: LogFiles, state: LogState) -> list[int]:

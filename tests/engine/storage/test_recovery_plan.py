@@ -130,3 +130,8 @@ def test_only_records_from_the_log_start_on_are_reported_as_missing():
         planned = plan_crash(files, state, scans)
         missing = set(range(planned.segments[-1].next_offset, state.recovery_offset))
         assert bool(planned.warnings) == any(offset >= state.start_offset for offset in missing), seed
+
+
+def test_a_write_ahead_file_whose_first_write_failed_is_not_a_loss():
+    assert not plan.is_wal_lost({2: 0}, {1: 100, 3: 100}, 3, 0)
+    assert plan.is_wal_lost({2: 100}, {1: 100, 3: 100}, 3, 0)
