@@ -156,6 +156,9 @@ class Producers:
             respond(error.code)
             return
         log = self._history.model.logs[term]
+        while partition.group is None and log and log[-1].offset >= end:  # a full disk rolled them back
+            if (lost := log.pop()) in self._history.model.acknowledged and not self._history.is_lossy:
+                raise Violation(f"lost: {shard} rolled back {lost}")
         entry = (
             None
             if batch.commits is not None
