@@ -122,6 +122,7 @@ def _date_records(survey: Survey, sampler: Sampler, groups: Sequence[GroupHistor
 
     logs = {each.name: each.commit_logs for each in groups if each.first.members}
     recent = first_younger((key for each in logs.values() for key in each), LATE_S)
+    # An upper bound, which only selects the groups to watch: a commit writes one entry per partition.
     commits = {
         name: max((bounds[key].stable - recent[key] for key in each if key in recent), default=0)
         for name, each in logs.items()

@@ -84,6 +84,8 @@ class GroupHistory:
     """The subscribed partitions that had no member in the first sample, although the group was stable."""
     commit_logs: set[TopicPartition] = field(default_factory=set)
     """The partitions of the offsets topic that may be the group's, if this user may describe them."""
+    entries_per_ms: Mapping[TopicPartition, int] = field(default_factory=dict)
+    """The most entries seen with one timestamp in each busy commit log. A commit's entries share their timestamp."""
     overdue: Mapping[TopicPartition, int] = field(default_factory=dict)
     """The offset that a working consumer would have reached. The caller sets it."""
     late: Mapping[TopicPartition, int] = field(default_factory=dict)
@@ -119,6 +121,12 @@ class GroupHistory:
     def written(self, key: TopicPartition) -> int:
         """Return how far the partition's end has moved."""
         return max(0, self.after[key].end - self.before[key].end)
+
+    def commits(self, log: TopicPartition) -> int:
+        """Return a low estimate of the commit requests in a commit log. Each writes one entry per partition."""
+        assigned = (len(member.assigned) for each in self.samples for member in each.members)
+        partitions = max(assigned, default=0) or len(self.counted) or 1
+        return self.written(log) // min(partitions, self.entries_per_ms.get(log, partitions))
 
     def read(self, key: TopicPartition) -> int:
         """Return how far the committed offset has advanced. A first commit counts from the start of the log."""

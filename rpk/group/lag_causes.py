@@ -80,7 +80,7 @@ def causes(group: GroupHistory, subject: str) -> list[Cause]:
 
 
 def is_commit_per_record(commits: int, records: int, seconds: float) -> bool:
-    """Return whether this many entries in a group's partition of the offsets topic suggest a commit per record."""
+    """Return whether this many commits suggest a commit per record."""
     return records >= COMMITS_PER_S_MIN * seconds and commits >= COMMITS_PER_RECORD_MIN * records
 
 
@@ -243,10 +243,10 @@ class _Rules:
         if not group.commit_logs or 2 * changes < len(group.samples):
             return ""
         log = max(group.commit_logs, key=group.written)
-        commits, records = group.written(log), sum(map(group.read, group.counted))
+        commits, records = group.commits(log), sum(map(group.read, group.counted))
         if not is_commit_per_record(commits, records, group.seconds):
             return ""
-        return f"{position(log)} received {commits} commits while it consumed {records} records in {self._period}"
+        return f"{position(log)} received about {commits} commits while it consumed {records} records in {self._period}"
 
     def _slow_fix(self) -> str:
         members, partitions = len(self._group.last.members), len(self._group.counted)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.groups import OFFSETS_TOPIC, offsets_partitions
 from rpk.client.kafka.model import LATEST
 from rpk.group.history import Bounds, GroupHistory, GroupSample
 from rpk.group.lag import counted_partitions
+from rpk.group.lag_causes import is_commit_per_record
 from rpk.out.errors import NotFound, RpkError
 
 if TYPE_CHECKING:
@@ -23,6 +25,8 @@ if TYPE_CHECKING:
 INTERVAL_S = 0.5
 EMPTY_INTERVAL_S = 0.125
 """The interval while every watched group is at times empty: a consumer that fails at once is a member only briefly."""
+TIMESTAMPS_SAMPLED = 4
+"""The number of consecutive timestamps of a commit log whose entries are counted."""
 RESTARTING = "group_members_restarting"
 """The brokers' kind of condition for a restart loop, whose members may be too short-lived to sample."""
 
@@ -79,7 +83,7 @@ class Sampler:
         """Sample each group while it is suspicious, for up to `seconds`. Then read the bounds again, and find the
         transactions that hold offsets.
         """
-        started_s = time.monotonic()
+        started_s, started_ms = time.monotonic(), int(time.time() * 1000)
         watched = pending = list(filter(is_suspicious, histories))
         while pending:
             is_brief = all(any(not sample.members for sample in each.samples) for each in pending)
@@ -102,6 +106,28 @@ class Sampler:
             each.holders = [
                 one.transactional_id for one in ongoing if each.commit_logs.intersection(one.partitions)
             ]
+        busy = {
+            log
+            for each in watched
+            for log in each.commit_logs
+            if is_commit_per_record(each.written(log), sum(map(each.read, each.counted)), each.seconds)
+        }
+        entries_per_ms = self._entries_per_ms(busy, started_ms)
+        for each in watched:
+            each.entries_per_ms = entries_per_ms
+
+    def _entries_per_ms(self, logs: Iterable[TopicPartition], since_ms: int) -> dict[TopicPartition, int]:
+        """Return the most entries that share one of each log's next timestamps. This needs no permission to read."""
+        wanted = dict.fromkeys(logs, since_ms)
+        starts: dict[TopicPartition, list[int]] = {key: [] for key in wanted}
+        for _ in range(TIMESTAMPS_SAMPLED + 1):
+            listed = self._client.offsets.list(wanted, partial=True) if wanted else {}
+            wanted = {}
+            for key, each in listed.items():
+                if not isinstance(each, RpkError) and each.offset > max(starts[key], default=-1):
+                    starts[key].append(each.offset)
+                    wanted[key] = each.timestamp + 1
+        return {key: max(end - start for start, end in pairwise(starts[key])) for key in wanted}
 
     def offsets(
         self, keys: Iterable[TopicPartition], timestamp: int, *, read_committed: bool = False

@@ -48,7 +48,7 @@ _LASTING_ERRORS = frozenset(
     }
 )
 _requests = Repeats(4, 30.0, gap_s=0.2)
-_creations = Repeats(3, RECENT_S)
+_creations = Repeats(3, RECENT_S, gap_s=0.2)  # the topics of one request count once
 
 
 def topic_unknown(services: "Services", name: str, client: str) -> None:

@@ -56,15 +56,15 @@ def about(address, name):
     return [each for each in check(address) if name in f"{each.finding} {each.evidence}"]
 
 
-def create(address, topic, **config):
+def create(address, topic, partitions=1, **config):
     admin = AdminClient({"bootstrap.servers": address})
-    admin.create_topics([NewTopic(topic, 1, 1, config=config)])[topic].result(30)
+    admin.create_topics([NewTopic(topic, partitions, 1, config=config)])[topic].result(30)
     return admin
 
 
 def produce(producer, topic, count):
     for _ in range(count):
-        producer.produce(topic, b"x", timestamp=int(time.time() * 1000) - HOUR_MS)
+        producer.produce(topic, b"x", partition=0, timestamp=int(time.time() * 1000) - HOUR_MS)
     assert producer.flush(30) == 0
 
 
@@ -140,13 +140,13 @@ def test_abandoned_groups_are_reported_and_do_not_hide_a_stuck_one(bootstrap, mo
 
 def test_commit_after_every_record_is_reported_without_lag(bootstrap, monkeypatch):
     monkeypatch.setattr(lag_causes, "COMMITS_PER_S_MIN", 0.1)
-    create(bootstrap, "chatty")
+    create(bootstrap, "chatty", partitions=3)
     producer, done = Producer({"bootstrap.servers": bootstrap}), threading.Event()
     produce(producer, "chatty", 1)
 
     def commit_each():
-        while not done.is_set():
-            producer.produce("chatty", b"x")
+        while not done.wait(0.002):
+            producer.produce("chatty", b"x", partition=0)
             producer.flush(30)
             consumer.commit(consumer.poll(60), asynchronous=False)
 

@@ -150,6 +150,21 @@ def test_slow_group_is_told_if_it_commits_after_every_record(commits, changes, i
     assert (cause.cause, "commit once per poll" in cause.fix) == ("too_slow", is_named)
 
 
+@pytest.mark.parametrize(
+    ("entries", "per_ms", "is_named"),
+    [(1800, 90, False), (1800, None, False), (900, 1, True), (81_000, 90, True)],
+)
+def test_commit_of_many_partitions_counts_once(entries, per_ms, is_named):
+    log = "__consumer_offsets", 3
+    group = measurement([(0, 50)] * 90, [(10, 90)] * 90, commit_logs={log})
+    group.before[log], group.after[log] = Bounds(0, 0, 0), Bounds(0, entries, entries)
+    group.entries_per_ms = {log: per_ms} if per_ms else {}
+    for at in range(1, 6):
+        group.samples[at].committed["t", 0] = at
+    (cause,) = causes(group)
+    assert ("after every record" in cause.finding, "about 900 commits" in cause.evidence) == (is_named,) * 2
+
+
 def test_advice_to_sample_longer_is_a_whole_command():
     """The console shows it too, and has no --for."""
     (cause,) = causes(measurement([(5, 9)], [(5, 9)], **NO_MEMBERS))
