@@ -70,8 +70,13 @@ def findings(
         ]
         if admin_host is not None:
             brokers = [each.broker for each in usable.values()]
+            is_secured = any(each.tls is not None or each.sasl is not None for each in connections.values())
             checks += [
-                ("http proxy", "the HTTP Proxy", lambda: check_proxies(brokers, timeout_s)),
+                (
+                    "http proxy",
+                    "the HTTP Proxy",
+                    lambda: check_proxies(brokers, timeout_s, is_secured=is_secured),
+                ),
                 ("operations", "unfinished operations", lambda: _operations(clients, survey, admin_host)),
             ]
         # Last, because it may take long enough for the metadata to become stale.

@@ -64,20 +64,25 @@ def registry_findings(results: Mapping[str, RpkError | None], absent: int) -> It
         )
 
 
-def check_proxies(brokers: Collection[Broker], timeout_s: float) -> list[Finding]:
-    """Check the HTTP Proxy of those `brokers` that `rpk container` runs. No setting or API names any other."""
+def check_proxies(
+    brokers: Collection[Broker], timeout_s: float, *, is_secured: bool = False
+) -> list[Finding]:
+    """Check the HTTP Proxy of those `brokers` that `rpk container` runs. No setting or API names any other.
+
+    is_secured: the Kafka API uses TLS or SASL, as it does after `rpk security enable`.
+    """
     from rpk.container.cluster import home, load
 
     local = {each.port: each for each in brokers if is_on_this_host(each.address)}
     cluster = load(home(os.environ)) if local else None
-    if cluster is not None and cluster.password:
-        # A request without TLS or credentials would itself be reported as a failing client.
-        return [not_checked(_PROXY, "the HTTP Proxy", "the local cluster is secured")]
     nodes = {
         f"127.0.0.1:{each.ports.proxy}": local[each.ports.kafka].node_id
         for each in (cluster.nodes if cluster is not None else ())
         if each.ports.kafka in local
     }
+    if cluster is not None and nodes and (is_secured or cluster.password):
+        # A request without TLS or credentials would itself be reported as a failing client.
+        return [not_checked(_PROXY, "the HTTP Proxy", "the local cluster is secured")]
     return [
         Finding(
             _PROXY,

@@ -3,6 +3,7 @@
 import shlex
 
 from engine.kafka.conditions.rejection import NAME_CHARS_MAX, list_argument, rejection
+from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.security.acls import Acl, Operation, Resource
 
 DENIED = rejection(
@@ -48,6 +49,8 @@ def denied(
     principal: str, client: str, operation: Operation, resource_type: Resource, name: str, deny: Acl | None
 ) -> None:
     """Report a recurring denial. `deny` is the ACL that denies the request, or None if no ACL matches."""
+    if operation is Operation.DESCRIBE and resource_type is Resource.TOPIC and name == CONSUMER_OFFSETS:
+        return  # tools such as rpk group why try this, and continue without the result
     resource = flag = resource_type.name.lower().replace("_", "-")
     if resource_type is not Resource.CLUSTER:
         resource, flag = f"{resource} {name[:300]}", f"{flag} {list_argument(name)}"

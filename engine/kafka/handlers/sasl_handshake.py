@@ -14,13 +14,17 @@ if TYPE_CHECKING:
 
 
 async def handle(request: "SaslHandshakeRequest", context: "RequestContext") -> Mapping[str, object]:
-    """Start SASL authentication. With version 0, the SASL messages that follow have no Kafka request header."""
-    login = context.login
+    """Start SASL authentication. With version 0, the SASL messages that follow have no Kafka request header.
+
+    An empty mechanism only asks what the listener offers, so it is not reported as a failed login.
+    """
+    login, logins, connection = context.login, context.services.logins, context.connection
     if login is None:  # no SASL on this listener; disconnecting would look like a broker outage
-        logins, connection = context.services.logins, context.connection
-        if logins is not None and connection is not None:
+        if request.mechanism and logins is not None and connection is not None:
             logins.report(SASL_DISABLED, connection, "it gets ILLEGAL_SASL_STATE")
         return {"error_code": ErrorCode.ILLEGAL_SASL_STATE, "mechanisms": []}
+    if not request.mechanism and logins is not None:
+        return {"error_code": ErrorCode.UNSUPPORTED_SASL_MECHANISM, "mechanisms": logins.rules.mechanisms}
     offered = login.begin(request.mechanism, raw=context.api_version == 0)
     if offered is None:
         return {"error_code": 0, "mechanisms": [request.mechanism]}

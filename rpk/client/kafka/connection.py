@@ -116,7 +116,8 @@ class Connection:
             debug=self.debug,
         ).open()
         try:
-            error = probe._handshake_request("SaslHandshake", 1, mechanism="PLAIN").error_code
+            # Naming a mechanism would look like the login of a misconfigured client.
+            error = probe._handshake_request("SaslHandshake", 1, mechanism="").error_code
         finally:
             probe.close()
         return error in (0, UNSUPPORTED_SASL_MECHANISM)

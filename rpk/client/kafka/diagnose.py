@@ -3,12 +3,17 @@
 Clear failures, such as a refused connection or an unknown host, are reported directly. If the peer closed the
 connection or sent unexpected bytes, it is probed briefly for TLS and HTTP. Only the address that the user
 gave is contacted or blamed.
+
+A broker reports clients that use the wrong protocol. Another protocol is therefore tried only after the peer has
+rejected the configured one twice, and never after a timeout, which is what a busy broker causes.
 """
 
 from __future__ import annotations
 
 import errno
 import socket
+from contextlib import suppress
+from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
@@ -26,6 +31,19 @@ if TYPE_CHECKING:
 
 PROBE_TIMEOUT_S = 1.0
 _TLS_RECORDS = (0x14, 0x15, 0x16)
+_ERROR_PAGE_BYTES_MAX = 4096
+_PROBE_CLIENT_ID = "rpk / HTTP/1.0\r\n\r\n"
+"""Makes a valid Kafka request end like an HTTP request, so that a server of either protocol responds."""
+
+
+class _Reply(Enum):
+    """How a peer reacted to a probe."""
+
+    KAFKA = auto()
+    HTTP = auto()
+    TLS = auto()
+    SILENT = auto()
+    REJECTED = auto()
 
 
 def connection_error(connection: Connection, error: Exception) -> RpkError:
@@ -136,8 +154,10 @@ def _tls_failed(connection: Connection, error: Exception) -> RpkError:
             else setting_fix("set a client certificate with {} {}", "tls.cert=FILE", "tls.key=FILE"),
             name="CLIENT_CERTIFICATE_REFUSED",
         )
-    kind = _probe_plain(connection)
-    if kind == "kafka":
+    reply = _Reply.SILENT if isinstance(error, TimeoutError) else _probe_tls(connection)
+    if reply is _Reply.REJECTED:
+        reply = _probe_plain(connection)
+    if reply is _Reply.KAFKA:
         return ConfigError(
             f"TLS is enabled, but {address} uses plaintext Kafka",
             cause=str(reason),
@@ -147,7 +167,7 @@ def _tls_failed(connection: Connection, error: Exception) -> RpkError:
             ),
             name="TLS_TO_PLAINTEXT",
         )
-    if kind == "http":
+    if reply is _Reply.HTTP:
         return _http_peer(connection)
     return TransientError(f"the TLS handshake with {address} failed", cause=str(reason), name="TLS_FAILED")
 
@@ -155,10 +175,17 @@ def _tls_failed(connection: Connection, error: Exception) -> RpkError:
 def _unexpected_peer(connection: Connection, error: Exception) -> RpkError:
     address = connection.address
     received = error.received if isinstance(error, (PeerClosed, NotKafka)) else b""
-    if received[:4] == b"HTTP" or (connection.tls is None and _probe_http(connection)):
+    if received[:4] == b"HTTP":
         return _http_peer(connection)
     looks_tls = len(received) > 1 and received[0] in _TLS_RECORDS and received[1] == 3
-    if connection.tls is None and (looks_tls or _probe_tls(connection)):
+    reply = None
+    if connection.tls is None:
+        reply = _Reply.TLS if looks_tls else _probe_plain(connection)
+    if reply is _Reply.REJECTED and not isinstance(error, TimeoutError):
+        reply = _probe_tls(connection)
+    if reply is _Reply.HTTP:
+        return _http_peer(connection)
+    if reply is _Reply.TLS:
         return ConfigError(
             f"{address} requires TLS, but TLS is disabled",
             cause="the server accepts a TLS handshake and closes plaintext connections",
@@ -206,7 +233,7 @@ def _probe(connection: Connection) -> socket.socket:
     return socket.create_connection(split_address(connection.address), timeout=timeout_s)
 
 
-def _probe_http(connection: Connection, path: str = "/") -> int:
+def _probe_http(connection: Connection, path: str) -> int:
     """Return the HTTP status of the peer's response, or 0 if it is not an HTTP server."""
     from rpk.client.http.session import Session
 
@@ -218,36 +245,50 @@ def _probe_http(connection: Connection, path: str = "/") -> int:
         return 0
 
 
-def _probe_tls(connection: Connection) -> bool:
-    """Return whether the peer completes a TLS handshake or rejects it with a TLS alert."""
+def _probe_tls(connection: Connection) -> _Reply:
+    """Start a TLS handshake, with the connection's certificates if it has any. A TLS alert also counts as TLS."""
     import ssl
 
-    unchecked = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default one reads every CA of the host: 25 ms
-    unchecked.check_hostname = False
-    unchecked.verify_mode = ssl.CERT_NONE
+    from rpk.client.net.tls import context, server_name
+
+    if connection.tls is not None:
+        tls = context(connection.tls)
+    else:
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default one reads every CA of the host: 25 ms
+        tls.check_hostname = False
+        tls.verify_mode = ssl.CERT_NONE
     try:
-        with _probe(connection) as probe, unchecked.wrap_socket(probe):
-            return True
-    except ssl.SSLEOFError:
-        return False
+        with (
+            _probe(connection) as probe,
+            tls.wrap_socket(probe, server_hostname=server_name(connection.address)),
+        ):
+            return _Reply.TLS
+    except ssl.SSLCertVerificationError:
+        return _Reply.TLS
     except ssl.SSLError as error:
-        return "ALERT" in str(error.reason)
+        return _Reply.TLS if "ALERT" in str(error.reason) else _Reply.REJECTED
+    except (TimeoutError, ConnectionRefusedError):
+        return _Reply.SILENT
     except OSError:
-        return False
+        return _Reply.REJECTED
 
 
-def _probe_plain(connection: Connection) -> str:
-    """Return the protocol that the peer speaks without TLS: `kafka`, `http` or ""."""
+def _probe_plain(connection: Connection) -> _Reply:
+    """Send a Kafka request without TLS."""
     from rpk.client.kafka.protocol import encode_request
 
     try:
         with _probe(connection) as probe:
-            probe.sendall(encode_request("ApiVersions", 0, {}, 1, "rpk"))
+            probe.sendall(encode_request("ApiVersions", 0, {}, 1, _PROBE_CLIENT_ID))
             response = probe.recv(8)
+            if response[:4] == b"HTTP":
+                # Closing with unread data resets the connection, which servers log as an error.
+                with suppress(OSError), probe.makefile("rb") as rest:
+                    probe.shutdown(socket.SHUT_WR)
+                    rest.read(_ERROR_PAGE_BYTES_MAX)
+                return _Reply.HTTP
+    except (TimeoutError, ConnectionRefusedError):
+        return _Reply.SILENT
     except OSError:
-        response = b""  # an HTTP server may wait for the end of a line
-    if response[:4] == b"HTTP":
-        return "http"
-    if len(response) == 8 and response[4:] == b"\x00\x00\x00\x01":
-        return "kafka"
-    return "http" if _probe_http(connection) else ""
+        return _Reply.REJECTED
+    return _Reply.KAFKA if response[4:] == b"\x00\x00\x00\x01" else _Reply.REJECTED
