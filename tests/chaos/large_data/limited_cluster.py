@@ -5,8 +5,8 @@ import os
 import shutil
 import ssl
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
 from pathlib import Path
 
 import yaml
@@ -135,8 +135,10 @@ class LimitedCluster:
         """Return the leader and term of each partition and of the controller."""
         return asyncio.run(self._leaders())
 
-    async def _leaders(self) -> dict[tuple[str, int], tuple[int, int]]:
-        connection = await Connection(self.brokers[0].bootstrap, "terms").open()
+    @asynccontextmanager
+    async def connect(self, client_id: str) -> AsyncIterator[Connection]:
+        """Yield an authenticated connection to broker 0."""
+        connection = await Connection(self.brokers[0].bootstrap, client_id).open()
         with closing(connection.writer):
             context = ssl.create_default_context(cafile=self._directory / "ca.crt")
             await connection.writer.start_tls(context, server_hostname=connection.host)
@@ -144,10 +146,14 @@ class LimitedCluster:
             await connection.ask(
                 ApiKey.SASL_AUTHENTICATE, 1, {"auth_bytes": f"\0{USER}\0{PASSWORD}".encode()}
             )
+            yield connection
+        await connection.writer.wait_closed()
+
+    async def _leaders(self) -> dict[tuple[str, int], tuple[int, int]]:
+        async with self.connect("terms") as connection:
             metadata = await connection.ask(ApiKey.METADATA, 9, {"topics": None})
             controller = {"topic_name": CONTROLLER, "partitions": [{"partition_index": 0}]}
             quorum = await connection.ask(ApiKey.DESCRIBE_QUORUM, 0, {"topics": [controller]})
-        await connection.writer.wait_closed()
         topics = {topic.name: topic for topic in metadata.topics} | {CONTROLLER: quorum.topics[0]}
         return {
             (name, each.partition_index): (each.leader_id, each.leader_epoch)
@@ -190,6 +196,11 @@ def evict(broker: BrokerProcess) -> None:
 def memory_mib(broker: BrokerProcess) -> float:
     """Return the broker's anonymous memory, which the kernel cannot reclaim."""
     return _counter(broker, "status", "RssAnon:") / 1024
+
+
+def peak_mib(broker: BrokerProcess) -> float:
+    """Return the broker's highest resident memory since its start."""
+    return _counter(broker, "status", "VmHWM:") / 1024
 
 
 def read_mib(broker: BrokerProcess) -> float:

@@ -10,7 +10,15 @@ from pathlib import Path
 import pytest
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-from tests.chaos.large_data.limited_cluster import LimitedCluster, evict, memory_mib, read_mib
+from tests.chaos.large_data.bursts import Bursts
+from tests.chaos.large_data.limited_cluster import (
+    MEMORY_BYTES,
+    LimitedCluster,
+    evict,
+    memory_mib,
+    peak_mib,
+    read_mib,
+)
 from tests.chaos.large_data.traffic import PARTITIONS, RECORD_BYTES, LiveTraffic, fill, read, verify
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(2400)]
@@ -36,7 +44,8 @@ class Scenario:
 
     def __init__(self, directory: Path, stack: ExitStack, size_mib: int) -> None:
         self.figures_mib = dict.fromkeys(GROWTH_MIB_MAX, 0.0)
-        self.elections: list[str] = []
+        self.faults: list[str] = []
+        self._memory_mib: list[int] = []
         self._count = (size_mib << 20) // RECORD_BYTES // PARTITIONS
         self._side_count = self._count // 20
         self._kept = self._side_count // 8
@@ -51,7 +60,7 @@ class Scenario:
         self._live = stack.enter_context(closing(LiveTraffic(self._client, "live")))
         self._cluster.wait(lambda: len(self._live.received) > 200, "live traffic")
 
-    def run(self) -> None:
+    def run(self, *, with_bursts: bool) -> None:
         cluster, live = self._cluster, self._live
         backlog_bytes = self._count * PARTITIONS * RECORD_BYTES
         print(f"{'phase':<16}{'seconds':>8}{'MB/s':>6}{'live p50 ms':>13}{'p99 ms':>9}  memory MiB")
@@ -85,6 +94,9 @@ class Scenario:
             verify(self._client, "backlog", range(self._count))
         self._verify_kept("compacted")
         self._verify_kept("expiring")
+        self.figures_mib["memory after a phase"] = max(self._memory_mib)
+        if with_bursts:
+            self._run_bursts()
         live.finish()
         live.verify(list(read(self._client, "live")))
         cluster.wait(live.receive, "the live consumer")
@@ -92,10 +104,27 @@ class Scenario:
         for broker in cluster.processes.brokers:
             assert "Traceback" not in broker.log_path.read_text(), broker.log_path
 
+    def _run_bursts(self) -> None:
+        bursts = Bursts(self._cluster, self.faults)
+        for name, event in {
+            "short jobs": bursts.short_jobs,
+            "acks=0 exits": bursts.unacknowledged_exits,
+            "login storm": bursts.logins,
+            "new consumers": bursts.consumers,
+            "create topics": bursts.create_topics,
+            "describe configs": bursts.describe_configs,
+        }.items():
+            with self._phase(name):
+                event()
+        peak = max(map(peak_mib, self._cluster.brokers.values()))
+        self.figures_mib["peak memory"] = peak
+        if peak > MEMORY_BYTES >> 20:
+            self.faults.append(f"a broker's memory reached {peak:.0f} MiB")
+
     @contextmanager
     def _phase(self, name: str, *, faulty: int | None = None, size: float = 0) -> Iterator[None]:
         cluster, latencies = self._cluster, self._live.latencies_ms
-        with cluster.elections(self.elections, name, faulty):
+        with cluster.elections(self.faults, name, faulty):
             first, started = len(latencies), time.monotonic()
             yield
             seconds, sent = time.monotonic() - started, self._live.sent
@@ -103,7 +132,7 @@ class Scenario:
         ordered = sorted(latencies[first:])
         p50, p99 = (ordered[int(len(ordered) * share)] for share in (0.5, 0.99))
         memory = [round(memory_mib(broker)) for broker in cluster.brokers.values()]
-        self.figures_mib["memory after a phase"] = max(self.figures_mib["memory after a phase"], *memory)
+        self._memory_mib += memory
         rate = round(size / seconds / 1e6) if size else ""
         print(f"{name:<16}{seconds:8.1f}{rate:>6}{p50:13.1f}{p99:9.1f}  {memory}", flush=True)
 
@@ -142,11 +171,11 @@ def test_memory_and_startup_reads_do_not_follow_the_data(
             print(f"\n{size_mib} MiB per broker")
             with ExitStack() as stack:
                 scenario = Scenario(tmp_path / f"run-{at}", stack, size_mib)
-                scenario.run()
+                scenario.run(with_bursts=at == len(SIZES_MIB) - 1)
             for name, value in scenario.figures_mib.items():
                 print(f"{name}: {value:.1f} MiB")
             figures.append(scenario.figures_mib)
-            faults += [f"{size_mib} MiB, {election}" for election in scenario.elections]
+            faults += [f"{size_mib} MiB, {fault}" for fault in scenario.faults]
     for name, limit in GROWTH_MIB_MAX.items():
         if (growth := figures[-1][name] - figures[0][name]) > limit:
             faults.append(f"{name}: grew by {growth:.1f} MiB, more than {limit}")
