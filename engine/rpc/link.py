@@ -347,6 +347,7 @@ class Link(asyncio.BufferedProtocol):
         self._shared.watched.discard(self)
         self._transport = None
         self._output.close()
+        self._output = Output()  # the old one refers to the transport and its TLS buffers
         self._splitter.frame = None
         self._release()
         self._shared.frames.forget(self)

@@ -303,9 +303,7 @@ class Peer:
             await shared.loop.create_connection(lambda: Link(shared, self), sock=sock)
             return
         try:
-            await shared.loop.create_connection(
-                lambda: Link(shared, self), sock=sock, ssl=tls.client, server_hostname=""
-            )
+            await self._open_tls(sock)
             return
         except ssl.SSLCertVerificationError as error:
             refused = self._tls_failed(f"its certificate is not valid: {error.verify_message}")
@@ -317,6 +315,16 @@ class Peer:
             if not tls.connects_in_plaintext:
                 raise ConnectionAbortedError(f"TLS is required, and {tls_reason(error)}") from error
         await shared.loop.create_connection(lambda: Link(shared, self), self.host, self.port)
+
+    async def _open_tls(self, sock: socket.socket) -> None:
+        shared = self._shared
+        try:
+            await shared.loop.create_connection(
+                lambda: Link(shared, self), sock=sock, ssl=shared.tls.client, server_hostname=""
+            )
+        except OSError as error:
+            error.__traceback__ = None  # the error is kept, and its frames refer to the TLS buffers
+            raise
 
     def _listener_may_have_timed_out(self) -> bool:
         """A listener closes without a TLS alert both on a bad certificate and on a timeout.

@@ -17,6 +17,7 @@ from engine.security.certificates import new_key, new_request
 from engine.security.contexts import peer_contexts
 from engine.security.node_uri import node_uri
 from tests.support.data.authority import DAY, Authority
+from tests.support.tls_objects import tls_objects
 from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 CLUSTER = UUID(int=77)
@@ -221,5 +222,28 @@ def test_a_handshake_timeout_is_not_a_certificate_fault(run):
         caller.send(2, 5, ())
         await until(lambda: caller.unreachable(2, 0))
         assert (caller.tls_fault_of(2), caller.handshake_error_of(2)) == (None, None)
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("run", ["uvloop"], indirect=True)
+@pytest.mark.parametrize("untrusted", [None, 1, 2])
+def test_closed_links_are_freed_without_the_collector(run, untrusted):
+    async def scenario(cluster):
+        caller, callee = (
+            cluster.tls(node_id, TlsMode.TLS_ONLY, authority=Authority() if node_id == untrusted else None)
+            for node_id in (1, 2)
+        )
+        with tls_objects(caller.client, callee.listener.context) as objects:
+            node1, node2 = await cluster.add(1, caller), await cluster.add(2, callee)
+            if untrusted is None:
+                assert await echo_succeeds(node1, 2)
+            else:
+                with pytest.raises(RpcError):
+                    await node1.call(2, 6, (), timeout_ms=100)
+            await until(lambda: objects.created >= 2)
+            await node1.close()
+            await node2.close()
+            await until(lambda: not objects.alive)
 
     run(scenario)
