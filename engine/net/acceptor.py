@@ -5,10 +5,14 @@ the high byte of its length, 0 to 8, and an HTTP request with a letter. One port
 and can switch modes while clients are connected (`ListenerTls`).
 
 A listener without TLS skips the detection and passes connections directly to their protocol.
+
+A TLS connection waits for its first byte, then in a queue, and then has its handshake. Waiting costs only a
+descriptor, whereas a handshake costs CPU time and buffers, so handshakes start a few at a time.
 """
 
 import asyncio
 import os
+import select
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -17,20 +21,31 @@ from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from engine.net.conditions import TLS_REQUIRED, CloseReason, failed_handshake
+from engine.net.conditions import TLS_HANDSHAKE_SLOW, TLS_REQUIRED, CloseReason, failed_handshake
 
 if TYPE_CHECKING:
     import ssl
 
+    from engine.net.turns import Turns
+
 TLS_FIRST_BYTE = b"\x16"
-FIRST_BYTE_S = 60.0
-"""Timeout for a client's first byte on a listener that accepts TLS."""
-HANDSHAKE_S = 10.0
-PENDING_MAX = 1_024
-"""Limit on connections waiting for their first byte, and on those in the TLS handshake. Beyond it the oldest
-is closed, so that deliberately stalled connections cannot lock out real clients, which need only
-milliseconds.
-"""
+WAITING_S = 60.0
+"""Timeout for a client's first byte and its time in the queue, together."""
+WAITING_MAX = 4_096
+"""Limit on connections that wait for their first byte or in the queue. Beyond it the oldest is closed."""
+HANDSHAKE_S = 30.0
+HANDSHAKES_MAX = 1_024
+"""Limit on handshakes in progress. Further connections stay in the queue."""
+STALLED_S = 5.0
+"""At `HANDSHAKES_MAX`, a handshake of this age that waits for its client is closed to make room."""
+ROOM_CHECK_S = 0.1
+SLOW_S = 2.0
+"""A client that disconnects from a handshake after this time has probably timed out."""
+STARTS_MAX = 4
+"""Limit on handshakes that wait for a turn, and thus on those ahead of another client's request."""
+HANDSHAKE_COST_S = 0.002
+"""The estimated CPU time of a handshake. It is charged in advance, because the loop does the work later."""
+_PEER_CLOSED = getattr(select, "POLLRDHUP", select.POLLHUP)
 
 
 class TlsMode(StrEnum):
@@ -62,6 +77,16 @@ class ListenerTls:
         return self.context is None or self.mode is not TlsMode.TLS_ONLY
 
 
+@dataclass(frozen=True, slots=True)
+class _Start:
+    """A job of `Turns` that starts one handshake."""
+
+    start: Callable[[], None]
+
+    def take_turn(self) -> None:
+        self.start()
+
+
 class Acceptor:
     """A listening socket and its connections that await protocol detection or a TLS handshake. Event loop
     thread only.
@@ -75,10 +100,12 @@ class Acceptor:
         refused: Callable[[str, str], None],
         *,
         tls_required_response: bytes = b"",
+        turns: "Turns | None" = None,
     ) -> None:
         """`refused` is called with the peer (host:port) and the reason when a connection is rejected.
 
-        `tls_required_response` is sent to plaintext clients of a TLS-only listener.
+        `tls_required_response` is sent to plaintext clients of a TLS-only listener. With `turns`,
+        handshakes share the clients' time budget; otherwise up to `STARTS_MAX` start in each loop iteration.
         """
         self._loop = loop
         self._factory = factory
@@ -86,10 +113,17 @@ class Acceptor:
         self._refused = refused
         self._tls_required_response = tls_required_response
         self._server: asyncio.Server | None = None
-        self._awaiting_first_byte: dict[socket.socket, asyncio.TimerHandle] = {}
-        """Connections waiting for their first byte, oldest first."""
-        self._connecting: dict[asyncio.Task[None], None] = {}
-        """Tasks that set up connections, including the TLS handshake, oldest first."""
+        self._turns = turns
+        self._waiting: dict[socket.socket, asyncio.TimerHandle] = {}
+        """Connections that wait for their first byte or in the queue, oldest first."""
+        self._queue: dict[socket.socket, float] = {}
+        """Connections that wait for a handshake, with the time of their first byte, oldest first."""
+        self._connecting: dict[socket.socket, asyncio.Task[None]] = {}
+        """Tasks that set up connections, with or without TLS."""
+        self._handshakes: dict[socket.socket, float] = {}
+        """Handshakes in progress, with their start times, oldest first."""
+        self._starts_scheduled = 0
+        self._room_check: asyncio.TimerHandle | None = None
         self._closed = False
 
     async def listen(self, host: str, port: int, backlog: int) -> tuple[str, int]:
@@ -111,10 +145,12 @@ class Acceptor:
         if self._server is not None:
             self._server.close()
             self._server = None
-        for sock in tuple(self._awaiting_first_byte):
-            self._stop_awaiting_first_byte(sock)
+        if self._room_check is not None:
+            self._room_check.cancel()
+        for sock in tuple(self._waiting):
+            self._stop_waiting(sock)
             sock.close()
-        for task in tuple(self._connecting):
+        for task in self._connecting.values():
             task.cancel()
 
     def _accepted(self) -> asyncio.BaseProtocol:
@@ -128,44 +164,95 @@ class Acceptor:
         try:
             first = sock.recv(1, socket.MSG_PEEK)
         except (BlockingIOError, InterruptedError):
-            if sock not in self._awaiting_first_byte:
-                self._await_first_byte(sock)
+            self._wait(sock)
+            self._loop.add_reader(sock, self._detect_protocol, sock)
             return
         except OSError:
             first = b""
-        self._stop_awaiting_first_byte(sock)
+        if first == TLS_FIRST_BYTE and self._tls.accepts_tls:
+            self._wait(sock)
+            self._loop.remove_reader(sock)
+            self._queue[sock] = self._loop.time()
+            self._schedule_starts()
+            return
+        self._stop_waiting(sock)
         if not first:
             sock.close()  # a port probe
-        elif first == TLS_FIRST_BYTE and self._tls.accepts_tls:
-            if len(self._connecting) >= PENDING_MAX:
-                oldest = next(iter(self._connecting))
-                del self._connecting[oldest]
-                oldest.cancel()
-            self._serve(sock, self._tls.context)
         elif self._tls.accepts_plaintext:
-            self._serve(sock, None)
+            self._serve(sock, None, self._loop.time())
         else:
             self._refuse_plain(sock)
 
-    def _await_first_byte(self, sock: socket.socket) -> None:
-        if len(self._awaiting_first_byte) >= PENDING_MAX:
-            oldest = next(iter(self._awaiting_first_byte))
-            self._stop_awaiting_first_byte(oldest)
-            self._refuse(oldest, "no data received while other connections are waiting")
-        self._awaiting_first_byte[sock] = self._loop.call_later(
-            FIRST_BYTE_S, self._first_byte_timed_out, sock
-        )
-        self._loop.add_reader(sock, self._detect_protocol, sock)
+    def _wait(self, sock: socket.socket) -> None:
+        if sock in self._waiting:
+            return
+        if len(self._waiting) >= WAITING_MAX:
+            self._give_up(next(iter(self._waiting)), "while other connections are waiting")
+        self._waiting[sock] = self._loop.call_later(WAITING_S, self._give_up, sock, f"for {WAITING_S:g} s")
 
-    def _first_byte_timed_out(self, sock: socket.socket) -> None:
-        self._stop_awaiting_first_byte(sock)
-        self._refuse(sock, f"no data received for {FIRST_BYTE_S:g} s")
+    def _give_up(self, sock: socket.socket, when: str) -> None:
+        reason = f"no data received {when}"
+        if sock in self._queue:
+            reason = CloseReason(f"no capacity for a TLS handshake {when}", TLS_HANDSHAKE_SLOW)
+        self._stop_waiting(sock)
+        self._refuse(sock, reason)
 
-    def _stop_awaiting_first_byte(self, sock: socket.socket) -> None:
-        timer = self._awaiting_first_byte.pop(sock, None)
+    def _stop_waiting(self, sock: socket.socket) -> None:
+        timer = self._waiting.pop(sock, None)
         if timer is not None:
             timer.cancel()
-            self._loop.remove_reader(sock)
+            if self._queue.pop(sock, None) is None:
+                self._loop.remove_reader(sock)
+
+    def _schedule_starts(self) -> None:
+        while self._starts_scheduled < min(len(self._queue), STARTS_MAX):
+            self._starts_scheduled += 1
+            if self._turns is None:
+                self._loop.call_soon(self._start_next)
+            else:
+                self._turns.enqueue(_Start(self._start_next))
+
+    def _start_next(self) -> None:
+        self._starts_scheduled -= 1
+        if not self._queue:
+            return
+        if len(self._handshakes) < HANDSHAKES_MAX:
+            self._start_handshake(next(iter(self._queue)))
+        elif self._close_stalled_handshake():
+            # The newest, so that a client does not wait until all stalled connections before it were tried.
+            self._start_handshake(next(reversed(self._queue)))
+        elif self._room_check is None:
+            self._room_check = self._loop.call_later(ROOM_CHECK_S, self._check_for_room)
+
+    def _check_for_room(self) -> None:
+        self._room_check = None
+        self._schedule_starts()
+
+    def _close_stalled_handshake(self) -> bool:
+        """Close the oldest stalled handshake, and return whether there was one."""
+        for sock, started_at in self._handshakes.items():
+            if self._loop.time() - started_at < STALLED_S:
+                break
+            if not _has_event(sock, select.POLLIN):  # with unread data, the delay is the broker's
+                reason = "TLS handshake stalled while other connections are waiting"
+                self._refused(_peer(sock), CloseReason(reason, TLS_HANDSHAKE_SLOW))
+                self._connecting[sock].cancel()
+                del self._handshakes[sock]
+                return True
+        return False
+
+    def _start_handshake(self, sock: socket.socket) -> None:
+        first_byte_at = self._queue[sock]
+        self._stop_waiting(sock)
+        self._schedule_starts()
+        if _has_event(sock, _PEER_CLOSED):
+            reason = "the client disconnected before the broker could start the TLS handshake"
+            self._refuse(sock, CloseReason(reason, TLS_HANDSHAKE_SLOW))
+            return
+        self._handshakes[sock] = self._loop.time()
+        self._serve(sock, self._tls.context, first_byte_at)
+        if self._turns is not None:
+            self._turns.charge(HANDSHAKE_COST_S)
 
     def _refuse_plain(self, sock: socket.socket) -> None:
         if self._tls_required_response:
@@ -181,17 +268,20 @@ class Acceptor:
         self._refused(_peer(sock), reason)
         sock.close()
 
-    def _serve(self, sock: socket.socket, context: "ssl.SSLContext | None") -> None:
-        task = self._loop.create_task(self._connect(sock, context))
-        self._connecting[task] = None
+    def _serve(self, sock: socket.socket, context: "ssl.SSLContext | None", first_byte_at: float) -> None:
+        task = self._connecting[sock] = self._loop.create_task(self._connect(sock, context, first_byte_at))
         task.add_done_callback(partial(self._connected, sock))
 
     def _connected(self, sock: socket.socket, task: asyncio.Task[None]) -> None:
-        self._connecting.pop(task, None)
+        del self._connecting[sock]
+        self._handshakes.pop(sock, None)
+        self._schedule_starts()
         if task.cancelled():
             sock.close()  # the task may have been cancelled before a transport owned the socket
 
-    async def _connect(self, sock: socket.socket, context: "ssl.SSLContext | None") -> None:
+    async def _connect(
+        self, sock: socket.socket, context: "ssl.SSLContext | None", first_byte_at: float
+    ) -> None:
         peer = "" if context is None else _peer(sock)
         timeout_s = None if context is None else HANDSHAKE_S
         try:
@@ -199,9 +289,10 @@ class Acceptor:
                 self._factory, sock, ssl=context, ssl_handshake_timeout=timeout_s
             )
         except OSError as error:
+            error.__traceback__ = None  # its frames refer to the error and to the TLS buffers
             # An early disconnect of a plaintext connection is not worth logging.
             if context is not None:
-                self._refused(peer, failed_handshake(f"TLS handshake failed: {tls_reason(error)}", error))
+                self._refused(peer, _handshake_failure(error, self._loop.time() - first_byte_at))
 
 
 class _DetachingProtocol(asyncio.Protocol):
@@ -235,6 +326,24 @@ def tls_reason(error: BaseException) -> str:
     if isinstance(error, ConnectionResetError):
         return "the peer closed the connection, perhaps because it does not trust the certificate"
     return str(error) or type(error).__name__
+
+
+def _handshake_failure(error: OSError, elapsed_s: float) -> CloseReason:
+    # The event loop reports its handshake timeout as ConnectionAbortedError.
+    if isinstance(error, ConnectionAbortedError | TimeoutError):
+        return CloseReason(f"TLS handshake timed out after {elapsed_s:.0f} s", TLS_HANDSHAKE_SLOW)
+    if isinstance(error, ConnectionError) and elapsed_s >= SLOW_S:
+        return CloseReason(f"the client left the TLS handshake after {elapsed_s:.0f} s", TLS_HANDSHAKE_SLOW)
+    return failed_handshake(f"TLS handshake failed: {tls_reason(error)}", error)
+
+
+def _has_event(sock: socket.socket, event: int) -> bool:
+    """Return whether `sock` has the poll event, has failed or is closed."""
+    if sock.fileno() < 0:
+        return True
+    poll = select.poll()
+    poll.register(sock, event)
+    return bool(poll.poll(0))
 
 
 def _peer(sock: socket.socket) -> str:

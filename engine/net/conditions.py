@@ -80,6 +80,14 @@ TLS_HANDSHAKE_FAILED = _closed(
     "broker's cert_file includes any intermediate certificates; rpk security status shows the certificates",
     after_s=1.0,
 )
+TLS_HANDSHAKE_SLOW = _closed(
+    "tls_handshake_timeout",
+    "network",
+    "TLS handshakes with clients at {subject} time out",
+    "check the broker and those clients for CPU overload, and the network for packet loss; if many clients "
+    "connect at once, raise their socket.connection.setup.timeout.ms and reconnect.backoff.ms",
+    after_s=1.0,
+)
 STALLED_CLIENT = _closed(
     "stalled_client",
     "network",

@@ -10,6 +10,8 @@ logger = logging.getLogger("engine.rpc")
 REPORTED = {FROM_TABLE: True}
 """The `extra` of log lines about refusals, which are logged at once although their conditions have a delay."""
 
+SLOW_HANDSHAKE_FIX = "check both brokers for CPU overload, and the network between them for packet loss"
+
 CALLER_REFUSED = Kind(
     name="rpc_caller_refused",
     area="network",

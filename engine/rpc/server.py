@@ -15,7 +15,8 @@ from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.metrics.rpc import RpcMetrics
 from engine.net.acceptor import Acceptor, system_reason
-from engine.rpc.conditions import CALLER_REFUSED, FIXES, REPORTED
+from engine.net.conditions import TLS_HANDSHAKE_SLOW, CloseReason
+from engine.rpc.conditions import CALLER_REFUSED, FIXES, REPORTED, SLOW_HANDSHAKE_FIX
 from engine.rpc.errors import HelloRefused, ProtocolError, Refusal, UnknownMethod
 from engine.rpc.frame import FRAME_BYTES_MAX, GUEST_BYTES_MAX, Kind, Payload
 from engine.rpc.handshake import Access, HandshakeResult, ListenerHandshake
@@ -94,7 +95,8 @@ class RpcServer:
         # Omit the port, which changes each time, so that repeated log lines are suppressed.
         host = peer.rpartition(":")[0] or peer
         logger.warning("connection from %s refused: %s", host, reason, extra=REPORTED)
-        CALLER_REFUSED.report(host, reason)
+        is_slow = isinstance(reason, CloseReason) and reason.kind is TLS_HANDSHAKE_SLOW
+        CALLER_REFUSED.report(host, reason, fix=SLOW_HANDSHAKE_FIX if is_slow else None)
 
     async def close(self) -> None:
         """Close the listener and all connections of callers."""

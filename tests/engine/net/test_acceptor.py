@@ -10,8 +10,9 @@ import uvloop
 from engine.base.conditions import TABLE
 from engine.net import acceptor as module
 from engine.net.acceptor import Acceptor, ListenerTls, TlsMode
-from engine.net.conditions import report_closed
+from engine.net.conditions import TLS_HANDSHAKE_SLOW, report_closed
 from tests.support.data.authority import SERVER, Authority
+from tests.support.tls_objects import tls_objects
 from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 
@@ -150,7 +151,7 @@ def test_failed_handshake_is_reported_with_a_reason(run, monkeypatch):
 
 
 def test_silent_connections_are_bounded_in_number_and_time(run, monkeypatch):
-    monkeypatch.setattr(module, "PENDING_MAX", 3)
+    monkeypatch.setattr(module, "WAITING_MAX", 3)
 
     async def scenario(rig):
         await rig.start(TlsMode.BOTH)
@@ -158,7 +159,7 @@ def test_silent_connections_are_bounded_in_number_and_time(run, monkeypatch):
         assert await silent[0][0].read() == b""  # the oldest
         silent[1][1].write(b"\0")
         assert await silent[1][0].read(1) == b"\0"
-        monkeypatch.setattr(module, "FIRST_BYTE_S", 0.01)
+        monkeypatch.setattr(module, "WAITING_S", 0.01)
         late = await asyncio.open_connection(*rig.address)
         assert await late[0].read() == b""
         assert len(rig.refused) == 2
@@ -169,7 +170,8 @@ def test_silent_connections_are_bounded_in_number_and_time(run, monkeypatch):
 
 
 def test_stalled_handshakes_do_not_block_new_clients(run, monkeypatch):
-    monkeypatch.setattr(module, "PENDING_MAX", 3)
+    monkeypatch.setattr(module, "HANDSHAKES_MAX", 3)
+    monkeypatch.setattr(module, "STALLED_S", 0.2)
 
     async def scenario(rig):
         await rig.start(TlsMode.TLS_ONLY)
@@ -182,5 +184,85 @@ def test_stalled_handshakes_do_not_block_new_clients(run, monkeypatch):
         assert await stuck[1][0].read() == b""
         for _, writer in stuck:
             writer.close()
+
+    run(scenario)
+
+
+def test_clients_beyond_the_handshake_limit_wait_and_are_admitted(run, monkeypatch):
+    monkeypatch.setattr(module, "HANDSHAKES_MAX", 2)
+
+    async def scenario(rig):
+        await rig.start(TlsMode.TLS_ONLY)
+        replies = await asyncio.gather(*(rig.exchange(tls=True, data=b"x") for _ in range(12)))
+        assert (replies, rig.refused) == ([b"x"] * 12, [])
+
+    run(scenario)
+
+
+class ManualTurns:
+    def __init__(self):
+        self.jobs, self.charges = [], []
+        self.enqueue, self.charge = self.jobs.append, self.charges.append
+
+
+def test_handshakes_take_turns_and_are_charged(run):
+    async def scenario(rig):
+        turns = ManualTurns()
+        await rig.start(TlsMode.BOTH, turns=turns)
+        replies = asyncio.gather(*(rig.exchange(tls=True, data=b"x") for _ in range(10)))
+        await until(lambda: len(turns.jobs) >= module.STARTS_MAX)
+        assert await rig.exchange(tls=False)
+        for _ in range(10):
+            await until(lambda: turns.jobs)
+            assert len(turns.jobs) <= module.STARTS_MAX
+            turns.jobs.pop().take_turn()
+        assert await replies == [b"x"] * 10
+        assert turns.charges == [module.HANDSHAKE_COST_S] * 10
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("ending", ["timeout", "client leaves", "client leaves the queue"])
+def test_a_slow_handshake_is_not_reported_as_a_problem_of_trust(run, monkeypatch, ending):
+    if ending == "timeout":
+        monkeypatch.setattr(module, "HANDSHAKE_S", 0.01)
+    elif ending == "client leaves":
+        monkeypatch.setattr(module, "SLOW_S", 0)
+
+    async def scenario(rig):
+        turns = ManualTurns()
+        await rig.start(TlsMode.TLS_ONLY, turns=turns)
+        with socket.create_connection(rig.address) as client:
+            client.send(b"\x16\x03")
+            if ending == "client leaves the queue":
+                client.close()
+            await until(lambda: turns.jobs)
+            turns.jobs.pop().take_turn()
+            if ending == "client leaves":
+                client.close()
+            await until(lambda: rig.refused)
+        assert [reason.kind for reason in rig.refused] == [TLS_HANDSHAKE_SLOW]
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("run", ["uvloop"], indirect=True)
+@pytest.mark.parametrize("ending", ["invalid", "disconnect", "timeout", "cancelled"])
+def test_a_failed_handshake_is_freed_without_the_collector(run, monkeypatch, ending):
+    if ending == "timeout":
+        monkeypatch.setattr(module, "HANDSHAKE_S", 0.01)
+
+    async def scenario(rig):
+        await rig.start(TlsMode.TLS_ONLY)
+        with tls_objects(rig.tls.context) as objects, socket.create_connection(rig.address) as client:
+            client.send(b"\x16\x03")
+            await until(lambda: objects.created)
+            if ending == "invalid":
+                client.send(b"\xff" * 100)
+            elif ending == "disconnect":
+                client.close()
+            elif ending == "cancelled":
+                rig.acceptor.close()
+            await until(lambda: not objects.alive)
 
     run(scenario)
