@@ -158,7 +158,7 @@ class Server:
             return protocol_for(self._shared.loop, self._factory(listener.name, self._shared, self))
 
         refused = partial(self._shared.close_log.closed, listener.name)
-        acceptor = Acceptor(self._shared.loop, factory, listener.tls, refused)
+        acceptor = Acceptor(self._shared.loop, factory, listener.tls, refused, turns=self._shared.turns)
         try:
             self.addresses[listener.name] = await acceptor.listen(listener.host, listener.port, BACKLOG)
         except OSError as error:

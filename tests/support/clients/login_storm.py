@@ -1,6 +1,6 @@
 """Many Kafka clients that connect with TLS and authenticate with SCRAM-SHA-256 at the same time.
 
-The generator must cost less than the broker, so it salts the password once and verifies no certificate.
+To stay cheap, the generator salts the password once and verifies no certificate.
 """
 
 import base64
