@@ -124,6 +124,7 @@ class Scenario:
     @contextmanager
     def _phase(self, name: str, *, faulty: int | None = None, size: float = 0) -> Iterator[None]:
         cluster, latencies = self._cluster, self._live.latencies_ms
+        known = len(self.faults)
         with cluster.elections(self.faults, name, faulty):
             first, started = len(latencies), time.monotonic()
             yield
@@ -135,6 +136,8 @@ class Scenario:
         self._memory_mib += memory
         rate = round(size / seconds / 1e6) if size else ""
         print(f"{name:<16}{seconds:8.1f}{rate:>6}{p50:13.1f}{p99:9.1f}  {memory}", flush=True)
+        if faults := self.faults[known:]:  # a later phase may end the run
+            print(f"  {faults[0]} (1 of {len(faults)} faults)", flush=True)
 
     def _shrink(self, topic: str, config: str, value: str) -> None:
         """Set a topic config, and wait until it has halved the topic on every broker."""
