@@ -32,6 +32,7 @@ from engine.config.cluster_config import ClusterConfig
 from engine.controller.errors import ControllerError
 from engine.http.audited import AuditMiddleware, RequestAudit
 from engine.http.body import BodyRefused
+from engine.http.large_bodies import LargeBodies
 from engine.metrics.scrapes import Scrapes
 from engine.tls.joins import BrokerJoins
 from engine.tls.listeners import BrokerTls
@@ -49,7 +50,12 @@ SERVICES_REQUIRING_READY = frozenset(
 
 def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> ASGIApp:
     """Build the application. `services` holds one instance of every type that an endpoint asks for."""
-    services = services | {Callers: Callers(), Listings: Listings(), Scrapes: Scrapes()}
+    services = services | {
+        Callers: Callers(),
+        Listings: Listings(),
+        Scrapes: Scrapes(),
+        LargeBodies: LargeBodies(),
+    }
     routes = [route for endpoint in endpoints() for route in _bind(endpoint, services)]
     router = Router(routes=routes, redirect_slashes=False)
     app: ASGIApp = Authentication(router, services[ClusterConfig], services[UserService], services[Callers])

@@ -8,6 +8,7 @@ from starlette.responses import Response
 
 from engine.admin.responses import JSON, encode_json
 from engine.base.pace import paced
+from engine.http.large_bodies import LargeBodies
 
 T = TypeVar("T")
 
@@ -19,6 +20,9 @@ class Listings:
 
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
+        self._array_lock = asyncio.Lock()
+        """Held while waiting for memory too, which must not delay `visit`."""
+        self._bodies = LargeBodies()
 
     async def visit(self, items: Iterable[T], visit: Callable[[T], None]) -> None:
         """Call `visit` with each item. The iterable must tolerate changes while the event loop runs other work."""
@@ -45,6 +49,8 @@ class Listings:
             if len(rows) == ITEMS_PER_YIELD:
                 encode()
 
-        await self.visit(items, add)
+        async with self._array_lock:
+            await self._bodies.wait_for_room()
+            await self.visit(items, add)
         encode()
-        return Response(b"[%b]" % b",".join(parts), media_type=JSON)
+        return self._bodies.response(b"[%b]" % b",".join(parts), JSON)
