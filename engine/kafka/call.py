@@ -60,7 +60,8 @@ class Call(exchange.Exchange):
         size = len(body)
         self._count(size)
         prefix = wire_header.frame_prefix(self.api_key, self.api_version, self.correlation_id, size)
-        self.respond((prefix + body,))
+        # A large body may be cached Metadata, which connections share.
+        self.respond((prefix + body,) if size <= 64 * 1024 else (prefix, body))
 
     def respond_chunks(self, chunks: "Sequence[Part]", body_bytes: int) -> None:
         """Respond with a body of `body_bytes` in chunks, which may be file slices."""

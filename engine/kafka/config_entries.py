@@ -47,40 +47,55 @@ class ConfigEntry:
     """(name, value, source) for every level that sets the config, in order of precedence."""
 
 
-def topic_entries(
-    topic: "TopicMetadata", controller: "Controller", cluster: Mapping[str, object]
-) -> Iterator[ConfigEntry]:
-    """Yield a topic's configs in the order of `TOPIC_PROPERTIES`. `cluster` holds the effective, typed
-    cluster properties.
+class TopicEntries:
+    """The topic configs of one response. Topics share their equal entries, which are most of them."""
 
-    Unset configs are included, because clients look a config up before they set it. Values are never null, and
-    the cluster accepts them all, so that a client can create a topic from them.
-    """
-    configs = with_safe_policy(topic.name, topic.configs)
-    for name, entry in TOPIC_PROPERTIES.items():
-        if name == "replication.factor":
-            factor = str(topic.replication_factor)
-            yield ConfigEntry(
-                name=name,
-                value=factor,
+    def __init__(self, controller: "Controller", cluster: Mapping[str, object]) -> None:
+        """`cluster` holds the effective, typed cluster properties."""
+        self._controller = controller
+        self._cluster = cluster
+        self._entries: dict[tuple[str, str | None], ConfigEntry] = {}
+
+    def of(self, topic: "TopicMetadata") -> list[ConfigEntry]:
+        """Return a topic's configs in the order of `TOPIC_PROPERTIES`.
+
+        Unset configs are included, because clients look a config up before they set it. Values are never null, and
+        the cluster accepts them all, so that a client can create a topic from them.
+        """
+        configs = {
+            **with_safe_policy(topic.name, topic.configs),
+            "replication.factor": str(topic.replication_factor),
+        }
+        version = self._controller.state.features.version
+        entries = []
+        for name, entry in TOPIC_PROPERTIES.items():
+            override = configs.get(name)
+            if override is None and (entry.default is None or entry.since > version):
+                continue
+            if (name, override) not in self._entries:
+                self._entries[name, override] = self._build(entry, override)
+            entries.append(self._entries[name, override])
+        return entries
+
+    def _build(self, entry: TopicProperty, override: str | None) -> ConfigEntry:
+        if entry.name == "replication.factor":
+            return ConfigEntry(
+                name=entry.name,
+                value=override,
                 source=SOURCE_DEFAULT,
                 type=TYPES[entry.type],
                 documentation=entry.documentation,
-                synonyms=((name, factor, SOURCE_DEFAULT),),
+                synonyms=((entry.name, str(override), SOURCE_DEFAULT),),
             )
-            continue
-        override = configs.get(name)
-        if override is None and (entry.default is None or entry.since > controller.state.features.version):
-            continue
-        synonyms = list(_synonyms(entry, override, controller, cluster))
-        yield ConfigEntry(
-            name=name,
+        synonyms = tuple(_synonyms(entry, override, self._controller, self._cluster))
+        return ConfigEntry(
+            name=entry.name,
             value=synonyms[0][1],
             source=SOURCE_TOPIC if override is not None else SOURCE_DEFAULT,
             type=TYPES[entry.type],
             documentation=entry.documentation,
             read_only=entry.effect == "create_only",
-            synonyms=tuple(synonyms),
+            synonyms=synonyms,
         )
 
 

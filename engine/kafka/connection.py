@@ -36,6 +36,7 @@ from engine.wire.api_keys import ApiKey
 from engine.wire.errors import DecodeError
 
 if TYPE_CHECKING:
+    from engine.net.budget import MemoryBudget
     from engine.net.shared import NetShared
     from engine.wire.cold import Message
 
@@ -345,14 +346,15 @@ class KafkaConnection(net_connection.FrameConnection):
     ) -> None:
         try:
             if request is None:
-                request = await large_messages.decode_request(call)
+                request = await large_messages.decode_request(call, context)
             response = (self.services.serve_cold or authorization.serve)(api, request, context)
             throttle = self.services.throttle
             body = await (response if throttle is None else self._serve_throttled(throttle, call, response))
             encoded = _encode_if_small(call, body)
             if encoded is None:
-                encoded = await large_messages.encode_response(call, body)
-            self._respond_cold(call, encoded)
+                await large_messages.respond(call, body, context)
+            else:
+                self._respond_cold(call, encoded)
         except (DecodeError, CloseConnection) as error:
             if isinstance(error, CloseConnection) and error.response is not None:
                 call.respond_body(cold.encode_response(call.api_key, call.api_version, error.response))
@@ -367,6 +369,19 @@ class KafkaConnection(net_connection.FrameConnection):
             self._handle_invariant_error(api, call, error)
         except Exception as error:  # noqa: BLE001  # a defect costs this client its connection, not the shard
             self._handle_unexpected_error(api, call, error)
+        finally:
+            if self.services.large_responses.builders:
+                self.services.large_responses.leave()
+
+    @property
+    def budget(self) -> "MemoryBudget":
+        """The shard's memory budget."""
+        return self._shared.budget
+
+    @property
+    def unsent_bytes(self) -> int:
+        """The memory of the responses that wait to be sent."""
+        return self._output.queued_bytes
 
     def _respond_cold(self, call: kafka_call.Call, body: bytes) -> None:
         """Send the response at once, unless the read callback will, or pipelined requests may share the system call."""

@@ -14,6 +14,7 @@ from engine.base.tasks import TaskPool
 from engine.kafka.hooks import ProduceHook, RemoteTopicsHook, chain_hooks
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.permissions import UNRESTRICTED, Authorizer, Permissions
+from engine.kafka.response_queue import LargeResponseQueue
 from engine.model.ids import NodeId
 
 if TYPE_CHECKING:
@@ -113,6 +114,7 @@ class Services:
     """Called when a client connection has closed."""
     tasks: "set[asyncio.Task[None]]" = field(default_factory=set)
     """The tasks of request handlers, which are cancelled at the end of a graceful shutdown."""
+    large_responses: LargeResponseQueue = field(default_factory=LargeResponseQueue)
     task_pool: TaskPool = field(init=False)
     """Runs the coroutine handlers, in tasks that belong to `tasks`."""
 

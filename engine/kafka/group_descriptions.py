@@ -3,10 +3,9 @@
 from collections.abc import Callable, Iterable, Mapping, Sized
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from engine.base.pace import Pacer
 from engine.coordinator.groups.modern.partitions import by_topic
 from engine.kafka.context import RequestContext
-from engine.kafka.large_messages import ITEMS_PER_ITERATION
+from engine.kafka.large_messages import ResponsePacer
 from engine.kafka.permissions import GROUP_OPERATIONS, OPERATIONS_NOT_REQUESTED
 from engine.model.ids import TopicId
 from engine.security.acls import Operation, Resource
@@ -92,7 +91,7 @@ async def describe_groups(
         }
 
     groups = []
-    pacer = Pacer(ITEMS_PER_ITERATION)
+    pacer = ResponsePacer(context)
     for group_id in dict.fromkeys(request.group_ids):
         description = describe(group_id)
         groups.append(group(description))

@@ -1,6 +1,8 @@
 """The memory budget for the requests of all connections of a shard. While it is used up, connections are not read."""
 
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Protocol
 
 WAKE_BATCH = 16
@@ -30,7 +32,7 @@ class MemoryBudget:
     one of them may exceed that half.
     """
 
-    __slots__ = ("_waiters", "incoming_bytes", "limit_bytes", "used_bytes")
+    __slots__ = ("_waiters", "_waiting_responses", "incoming_bytes", "limit_bytes", "used_bytes")
 
     def __init__(self, limit_bytes: int) -> None:
         self.limit_bytes = limit_bytes
@@ -39,6 +41,7 @@ class MemoryBudget:
         self.incoming_bytes = 0
         """Total size of the incomplete large frames."""
         self._waiters: deque[Waiter] = deque()
+        self._waiting_responses = 0
 
     def is_large(self, size: int) -> bool:
         """Whether a frame of `size` bytes is large; call `large_frame_done` when it is complete."""
@@ -110,7 +113,16 @@ class MemoryBudget:
         if waiter in self._waiters:
             self._waiters.remove(waiter)
 
+    @contextmanager
+    def waiting_to_respond(self) -> Iterator[None]:
+        """Count as memory pressure the time in which a response waits for earlier ones to be read."""
+        self._waiting_responses += 1
+        try:
+            yield
+        finally:
+            self._waiting_responses -= 1
+
     @property
     def under_pressure(self) -> bool:
         """Whether any connection is waiting for memory."""
-        return bool(self._waiters)
+        return bool(self._waiters or self._waiting_responses)

@@ -14,7 +14,7 @@ from engine.controller.tables.brokers import Broker
 from engine.controller.tables.cluster_config import ClusterConfigChanged
 from engine.controller.tables.records import Record
 from engine.controller.tables.topics import TopicConfigsSet, TopicCreated, TopicDeleted, TopicMetadata
-from engine.kafka.config_entries import topic_entries
+from engine.kafka.config_entries import TopicEntries
 from engine.model.ids import TopicId
 from engine.rpc.messages import ActiveCondition, ConditionPeriod, ConfigChange, Event
 
@@ -172,7 +172,7 @@ def _topic_changes(
     topic: TopicMetadata, configs: Mapping[str, str], controller: "Controller", config: ClusterConfig
 ) -> list[ConfigChange]:
     old, new = (
-        {entry.name: entry.value for entry in topic_entries(each, controller, config.values)}
+        {entry.name: entry.value for entry in TopicEntries(controller, config.values).of(each)}
         for each in (topic, replace(topic, configs=configs))
     )
     return [

@@ -3,24 +3,23 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.base.pace import paced
 from engine.controller.decisions.commands import NewTopic, TopicOutcome
 from engine.controller.decisions.create_topics import RECOVERY
 from engine.controller.errors import ControllerError
 from engine.controller.tables.topics import READ_REPLICA
 from engine.kafka.conditions.rejection import describe_client
 from engine.kafka.conditions.topics import creation_rejected, topic_exists
-from engine.kafka.config_entries import topic_entries
+from engine.kafka.config_entries import ConfigEntry, TopicEntries
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
 from engine.kafka.hooks import RemoteTopicsHook
+from engine.kafka.large_messages import ResponsePacer, Rows
 from engine.kafka.mutation_quota import EXCEEDED, MutationQuota
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
-    from engine.controller.tables.topics import TopicMetadata
     from engine.wire.request_types import CreateTopicsRequest
 
 RESULTS_PER_ITERATION = 20
@@ -79,9 +78,10 @@ async def handle(request: "CreateTopicsRequest", context: RequestContext) -> Map
                 creation_rejected(context.services, outcome.name or "", outcome.error, cause)
         elif not request.validate_only:
             topic_exists(outcome.name or "")
+    entries = TopicEntries(context.services.controller, context.services.cluster_config.values)
     results = [
-        _result(outcome, context, validate_only=request.validate_only)
-        async for outcome in paced(outcomes + throttled, RESULTS_PER_ITERATION)
+        _result(outcome, context, entries, validate_only=request.validate_only)
+        async for outcome in ResponsePacer(context, RESULTS_PER_ITERATION).each(outcomes + throttled)
     ]
     return {"throttle_time_ms": quota.throttle_ms, "topics": results}
 
@@ -112,7 +112,9 @@ def _partitions(topic: NewTopic, context: RequestContext) -> int:
     return topic.partitions if topic.partitions > 0 else default
 
 
-def _result(outcome: TopicOutcome, context: RequestContext, *, validate_only: bool) -> Mapping[str, object]:
+def _result(
+    outcome: TopicOutcome, context: RequestContext, entries: TopicEntries, *, validate_only: bool
+) -> Mapping[str, object]:
     result: dict[str, object] = {
         "name": outcome.name,
         "topic_id": None,
@@ -128,22 +130,18 @@ def _result(outcome: TopicOutcome, context: RequestContext, *, validate_only: bo
         result["num_partitions"] = len(outcome.topic.partitions)
         result["replication_factor"] = outcome.topic.replication_factor
         if context.api_version >= 5:
-            result["configs"] = _configs(outcome.topic, context)
+            result["configs"] = Rows(_config, entries.of(outcome.topic))
     return result
 
 
-def _configs(topic: "TopicMetadata", context: RequestContext) -> list[Mapping[str, object]]:
-    services = context.services
-    return [
-        {
-            "name": entry.name,
-            "value": entry.value,
-            "read_only": entry.read_only,
-            "config_source": entry.source,
-            "is_sensitive": False,
-        }
-        for entry in topic_entries(topic, services.controller, services.cluster_config.values)
-    ]
+def _config(entry: ConfigEntry) -> Mapping[str, object]:
+    return {
+        "name": entry.name,
+        "value": entry.value,
+        "read_only": entry.read_only,
+        "config_source": entry.source,
+        "is_sensitive": False,
+    }
 
 
 API = ColdApi(

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer
 from engine.model.client_quotas import ADDRESS, CLIENT_ID, PREFIX, USER, Entity
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -27,6 +28,8 @@ async def handle(request: "DescribeClientQuotasRequest", context: "RequestContex
     if error is not None:
         code, message = error
         return {"throttle_time_ms": 0, "error_code": code, "error_message": message, "entries": None}
+    quotas = context.services.controller.quotas.limits
+    matching = [(entity, limits) for entity, limits in quotas.items() if _matches(request, entity)]
     return {
         "throttle_time_ms": 0,
         "error_code": 0,
@@ -36,8 +39,7 @@ async def handle(request: "DescribeClientQuotasRequest", context: "RequestContex
                 "entity": [{"entity_type": kind, "entity_name": name} for kind, name in entity],
                 "values": [{"key": limit, "value": value} for limit, value in limits.items()],
             }
-            for entity, limits in context.services.controller.quotas.limits.items()
-            if _matches(request, entity)
+            async for entity, limits in ResponsePacer(context).each(matching)
         ],
     }
 

@@ -1,13 +1,14 @@
 """DescribeConfigs 1-4 for topics, groups, this broker and its log level: sources, synonyms (KIP-226), types (KIP-569)."""
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
-from engine.base.pace import paced
 from engine.kafka import config_entries
-from engine.kafka.config_entries import ConfigEntry
+from engine.kafka.config_entries import ConfigEntry, TopicEntries
 from engine.kafka.context import RequestContext, Services
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer, Rows
 from engine.model.topic_name import topic_name_error
 from engine.model.topic_properties import ON_WRITE_TRANSFORM
 from engine.wire.api_keys import ApiKey
@@ -31,35 +32,33 @@ class ConfigsUnavailable(Exception):
 async def handle(request: "DescribeConfigsRequest", context: RequestContext) -> Mapping[str, object]:
     """Return one result per resource, in request order."""
     results: list[Mapping[str, object]] = []
-    async for resource in paced(request.resources, RESOURCES_PER_ITERATION):
+    topics = TopicEntries(context.services.controller, context.services.cluster_config.values)
+    row = partial(_config, synonyms=request.include_synonyms, documentation=request.include_documentation)
+    async for resource in ResponsePacer(context, RESOURCES_PER_ITERATION).each(request.resources):
         code, message, entries = ErrorCode.NONE, None, list[ConfigEntry]()
         try:
-            entries = list(_entries(resource.resource_type, resource.resource_name, context.services))
+            entries = list(_entries(resource.resource_type, resource.resource_name, context.services, topics))
         except ConfigsUnavailable as refused:
             code, message = refused.code, str(refused)
         requested_keys = frozenset(resource.configuration_keys or ())
         # Only on request, because tools create topics from the full list.
         if ON_WRITE_TRANSFORM in requested_keys and resource.resource_type == config_entries.TOPIC:
             entries += config_entries.on_write_entries(resource.resource_name, context.services.controller)
+        if requested_keys:
+            entries = [entry for entry in entries if entry.name in requested_keys]
         results.append(
             {
                 "error_code": code,
                 "error_message": message,
                 "resource_type": resource.resource_type,
                 "resource_name": resource.resource_name,
-                "configs": [
-                    _config(
-                        entry, synonyms=request.include_synonyms, documentation=request.include_documentation
-                    )
-                    for entry in entries
-                    if not requested_keys or entry.name in requested_keys
-                ],
+                "configs": Rows(row, entries),
             }
         )
     return {"throttle_time_ms": 0, "results": results}
 
 
-def _entries(kind: int, name: str, services: Services) -> Iterable[ConfigEntry]:
+def _entries(kind: int, name: str, services: Services, topics: TopicEntries) -> Iterable[ConfigEntry]:
     if kind == config_entries.TOPIC:
         topic = services.controller.topics.get(name)
         if topic is None:
@@ -68,7 +67,7 @@ def _entries(kind: int, name: str, services: Services) -> Iterable[ConfigEntry]:
             raise ConfigsUnavailable(
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"topic {name[:300]!r} does not exist"
             )
-        return config_entries.topic_entries(topic, services.controller, services.cluster_config.values)
+        return topics.of(topic)
     if kind in {config_entries.BROKER, config_entries.BROKER_LOGGER}:
         if name != str(services.node_id) and (name or kind == config_entries.BROKER_LOGGER):
             raise ConfigsUnavailable(
@@ -93,11 +92,7 @@ def _config(entry: ConfigEntry, *, synonyms: bool, documentation: bool) -> Mappi
         "read_only": entry.read_only,
         "config_source": entry.source,
         "is_sensitive": False,
-        "synonyms": [
-            {"name": name, "value": value, "source": source} for name, value, source in entry.synonyms
-        ]
-        if synonyms
-        else [],
+        "synonyms": entry.synonyms if synonyms else (),
         "config_type": entry.type,
         "documentation": entry.documentation if documentation else None,
     }

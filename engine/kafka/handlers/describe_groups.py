@@ -6,10 +6,9 @@ From version 6, an unknown group gets GROUP_ID_NOT_FOUND (KIP-1043).
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.base.pace import Pacer
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
-from engine.kafka.large_messages import ITEMS_PER_ITERATION
+from engine.kafka.large_messages import ResponsePacer
 from engine.kafka.permissions import GROUP_OPERATIONS, OPERATIONS_NOT_REQUESTED
 from engine.security.acls import Resource
 from engine.wire.api_keys import ApiKey
@@ -60,7 +59,7 @@ async def handle(request: "DescribeGroupsRequest", context: RequestContext) -> M
         return context.permissions.operations(GROUP_OPERATIONS, Resource.GROUP, group_id)
 
     groups = []
-    pacer = Pacer(ITEMS_PER_ITERATION)
+    pacer = ResponsePacer(context)
     for group_id in dict.fromkeys(request.groups):
         description = context.services.coordinator.describe(group_id)
         groups.append(_group(description, operations(group_id), context.api_version))

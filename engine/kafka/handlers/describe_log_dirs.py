@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from engine.base.pace import paced
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
-from engine.kafka.large_messages import ITEMS_PER_ITERATION
+from engine.kafka.large_messages import ITEMS_PER_ITERATION, ResponsePacer, Rows
 from engine.partition.errors import PartitionError
 from engine.wire.api_keys import ApiKey
 
@@ -28,6 +28,7 @@ async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> 
     partitions = context.services.partitions
     directory: Path = context.services.node_config.data_directory
     total_bytes, usable_bytes = await asyncio.to_thread(_disk_space, directory)
+    buckets = await _buckets(request.topics, context)  # waits for object storage, so it precedes the turn
     return {
         "throttle_time_ms": 0,
         "error_code": 0,
@@ -36,13 +37,16 @@ async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> 
                 "error_code": 0,
                 "log_dir": str(directory),
                 "topics": await _topics(
-                    (partition, partition.log.size_bytes)
-                    for partition in _requested_partitions(request.topics, partitions)
+                    context,
+                    (
+                        (partition, partition.log.size_bytes)
+                        for partition in _requested_partitions(request.topics, partitions)
+                    ),
                 ),
                 "total_bytes": total_bytes,
                 "usable_bytes": usable_bytes,
             },
-            *await _buckets(request.topics, partitions),
+            *buckets,
         ],
     }
 
@@ -56,20 +60,26 @@ def _requested_partitions(
     return [partition for partition in partitions if partition.topic_partition in requested]
 
 
-async def _topics(sizes: "Iterable[tuple[Partition, int]]") -> list[Mapping[str, object]]:
-    grouped: dict[str, list[Mapping[str, object]]] = {}
-    async for partition, size in paced(sizes, ITEMS_PER_ITERATION):
+async def _topics(
+    context: RequestContext, sizes: "Iterable[tuple[Partition, int]]"
+) -> list[Mapping[str, object]]:
+    grouped: dict[str, list[tuple[int, int]]] = {}
+    async for partition, size in ResponsePacer(context).each(sizes):
         name, index = partition.topic_partition
-        grouped.setdefault(name, []).append(
-            {"partition_index": index, "partition_size": size, "offset_lag": 0, "is_future_key": False}
-        )
-    return [{"name": name, "partitions": entries} for name, entries in grouped.items()]
+        grouped.setdefault(name, []).append((index, size))
+    return [{"name": name, "partitions": Rows(_partition, entries)} for name, entries in grouped.items()]
+
+
+def _partition(entry: tuple[int, int]) -> Mapping[str, object]:
+    index, size = entry
+    return {"partition_index": index, "partition_size": size, "offset_lag": 0, "is_future_key": False}
 
 
 async def _buckets(
-    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", partitions: "PartitionManager"
+    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", context: RequestContext
 ) -> list[Mapping[str, object]]:
     """Return one log directory per bucket. Partitions whose archived size is unavailable are omitted."""
+    partitions = context.services.partitions
     reads = partitions.archived
     if reads is None:
         return []
@@ -94,7 +104,7 @@ async def _buckets(
         {
             "error_code": 0,
             "log_dir": f"remote://{name.removeprefix('file://')}",
-            "topics": await _topics(grouped),
+            "topics": await _topics(context, grouped),
             "total_bytes": -1,
             "usable_bytes": -1,
         }

@@ -1,9 +1,10 @@
 """DescribeProducers 0: the idempotent producers that a replica of a partition remembers (KIP-664)."""
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer
 from engine.model.topic_name import CONSUMER_OFFSETS, topic_name_error
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -16,19 +17,18 @@ if TYPE_CHECKING:
 
 async def handle(request: "DescribeProducersRequest", context: "RequestContext") -> Mapping[str, object]:
     """Return the active producers, or an error, for each requested partition."""
-    return {
-        "throttle_time_ms": 0,
-        "topics": [
-            {
-                "name": topic.name,
-                "partitions": [_describe(topic.name, index, context) for index in topic.partition_indexes],
-            }
-            for topic in request.topics
-        ],
-    }
+    pacer = ResponsePacer(context)
+    topics = []
+    for topic in request.topics:
+        partitions = []
+        for index in topic.partition_indexes:
+            partitions.append(_describe(topic.name, index, context))
+            await pacer.spend(1 + len(partitions[-1]["active_producers"]))
+        topics.append({"name": topic.name, "partitions": partitions})
+    return {"throttle_time_ms": 0, "topics": topics}
 
 
-def _describe(topic: str, index: int, context: "RequestContext") -> Mapping[str, object]:
+def _describe(topic: str, index: int, context: "RequestContext") -> Mapping[str, Any]:
     partitions = context.services.partitions
     partition: Partition | None = partitions.get(topic, index)
     if (

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from engine.kafka.cluster_view import brokers_of, partition_entries
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer
 from engine.kafka.permissions import OPERATIONS_NOT_REQUESTED, TOPIC_OPERATIONS
 from engine.model.topic_name import topic_name_error
 from engine.security.acls import Resource
@@ -32,6 +33,7 @@ async def handle(request: "DescribeTopicPartitionsRequest", context: RequestCont
     reachable = frozenset(broker.node_id for broker in brokers_of(context.services, context.session.listener))
     remaining = max(1, min(request.response_partition_limit, PARTITIONS_MAX))
     topics: list[Mapping[str, object]] = []
+    pacer = ResponsePacer(context)
     for name in names:
         if name < start_topic:
             continue
@@ -49,6 +51,7 @@ async def handle(request: "DescribeTopicPartitionsRequest", context: RequestCont
         first = start_index if name == start_topic else 0
         page = topic.partitions[first : first + remaining]
         remaining -= len(page)
+        await pacer.spend(len(page))
         entries = partition_entries(controller, topic, reachable, page)
         for entry in entries:
             entry["eligible_leader_replicas"] = ()

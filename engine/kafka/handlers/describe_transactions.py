@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.coordinator.transactions.records import by_topic
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -19,7 +20,10 @@ async def handle(request: "DescribeTransactionsRequest", context: "RequestContex
     ids = dict.fromkeys(request.transactional_ids)
     return {
         "throttle_time_ms": 0,
-        "transaction_states": [_describe(transactional_id, context) for transactional_id in ids],
+        "transaction_states": [
+            _describe(transactional_id, context)
+            async for transactional_id in ResponsePacer(context).each(ids)
+        ],
     }
 
 

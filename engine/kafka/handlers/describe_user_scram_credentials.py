@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import Rows, expect_elements
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -20,13 +21,16 @@ async def handle(
     request: "DescribeUserScramCredentialsRequest", context: "RequestContext"
 ) -> Mapping[str, object]:
     """Describe the requested users, or all users if the request lists none."""
+    await expect_elements(context, len(request.users or context.services.controller.users.by_name))
     users = context.services.controller.users.by_name
     requested = Counter(user.name for user in request.users or ()) or Counter(list(users))
     return {
         "throttle_time_ms": 0,
         "error_code": 0,
         "error_message": None,
-        "results": [_described(name, users.get(name), count) for name, count in requested.items()],
+        "results": Rows(
+            _described, list(requested), [users.get(name) for name in requested], list(requested.values())
+        ),
     }
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from engine.kafka import config_entries
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import Rows, expect_elements
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -33,14 +34,18 @@ async def handle(request: "ListConfigResourcesRequest", context: RequestContext)
             "error_code": ErrorCode.UNSUPPORTED_VERSION,
             "config_resources": [],
         }
+    if config_entries.TOPIC in resource_types_requested:
+        await expect_elements(context, len(context.services.controller.topics))
     return {
         "throttle_time_ms": 0,
         "error_code": 0,
-        "config_resources": [
-            {"resource_name": name, "resource_type": kind}
-            for kind, name in _resources(resource_types_requested, context)
-        ],
+        "config_resources": Rows(_row, list(_resources(resource_types_requested, context))),
     }
+
+
+def _row(resource: tuple[int, str]) -> Mapping[str, object]:
+    kind, name = resource
+    return {"resource_name": name, "resource_type": kind}
 
 
 def _resources(

@@ -3,11 +3,10 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.base.pace import paced
 from engine.coordinator.listing import shard_by_shard
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
-from engine.kafka.large_messages import ITEMS_PER_ITERATION
+from engine.kafka.large_messages import ResponsePacer
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -31,7 +30,7 @@ async def handle(request: "ListGroupsRequest", context: RequestContext) -> Mappi
                 "group_state": group.state.value,
                 "group_type": group.group_type.value,
             }
-            async for group in paced(groups, ITEMS_PER_ITERATION)
+            async for group in ResponsePacer(context).each(groups)
             if (not states or group.state.lower() in states)
             and (not types or group.group_type.value in types)
         ],

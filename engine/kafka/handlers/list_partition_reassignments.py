@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.large_messages import ResponsePacer
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
@@ -23,7 +24,9 @@ async def handle(
         for topic in request.topics:
             requested.setdefault(topic.name, set()).update(topic.partition_indexes)
     topics: list[Mapping[str, object]] = []
-    for name, metadata in controller.topics.items():
+    pacer = ResponsePacer(context)
+    for metadata in list(controller.topics.values()):
+        name = metadata.name
         if requested is not None and name not in requested:
             continue
         reassignments = [
@@ -38,6 +41,7 @@ async def handle(
         ]
         if reassignments:
             topics.append({"name": name, "partitions": reassignments})
+            await pacer.spend(len(reassignments))
     return {"throttle_time_ms": 0, "error_code": 0, "error_message": None, "topics": topics}
 
 

@@ -4,12 +4,11 @@ import asyncio
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.base.pace import paced
 from engine.coordinator.listing import shard_by_shard
 from engine.coordinator.topic_patterns import BadPattern, check_pattern, match_names
 from engine.coordinator.transactions.states import IDLE, IN_KAFKA_ONLY, STATES_BY_NAME
 from engine.kafka.dispatch import ColdApi
-from engine.kafka.large_messages import ITEMS_PER_ITERATION
+from engine.kafka.large_messages import ResponsePacer
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -46,7 +45,7 @@ async def handle(request: "ListTransactionsRequest", context: "RequestContext") 
 
     error = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if runtime.is_loading else ErrorCode.NONE
     wanted = {
-        view.transactional_id: view async for view in paced(views, ITEMS_PER_ITERATION) if is_wanted(view)
+        view.transactional_id: view async for view in ResponsePacer(context).each(views) if is_wanted(view)
     }
     matches = await asyncio.to_thread(match_names, pattern, wanted) if pattern else wanted
     return {
@@ -59,7 +58,7 @@ async def handle(request: "ListTransactionsRequest", context: "RequestContext") 
                 "producer_id": view.producer_id,
                 "transaction_state": view.state.title,
             }
-            async for view in paced(wanted.values(), ITEMS_PER_ITERATION)
+            async for view in ResponsePacer(context).each(wanted.values())
             if view.transactional_id in matches
         ],
     }

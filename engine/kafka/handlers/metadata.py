@@ -271,11 +271,14 @@ def _build_and_respond(
 
     async def build() -> BuiltResponse:
         try:
+            await services.large_responses.enter(ApiKey.METADATA, call.connection)
             await _run_steps(steps)
             return finish()
         except Exception:
             logger.exception("internal error in METADATA version %d", call.api_version)
             raise
+        finally:
+            services.large_responses.leave()
 
     task = services.loop.create_task(build())
     services.tasks.add(cast("Task[None]", task))  # shutdown cancels these tasks and ignores their results

@@ -8,11 +8,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 from uuid import UUID
 
-from engine.base.pace import Pacer
 from engine.coordinator.groups.messages import CommittedOffset, FetchedOffsets
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import CloseConnection, ColdApi
-from engine.kafka.large_messages import Rows
+from engine.kafka.large_messages import ResponsePacer, Rows
 from engine.model.ids import NO_TOPIC_ID, TopicPartition
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -151,7 +150,7 @@ async def handle(request: "OffsetFetchRequest", context: RequestContext) -> Mapp
             topics = []
         return {"throttle_time_ms": 0, "topics": topics, "error_code": error}
     groups = []
-    pacer = Pacer(OFFSETS_PER_ITERATION) if len(request.groups) > 1 else None
+    pacer = ResponsePacer(context, OFFSETS_PER_ITERATION) if len(request.groups) > 1 else None
     for group in request.groups:
         error, topics = _fetch(
             group.group_id,

@@ -11,6 +11,7 @@ from engine.kafka.permissions import UNRESTRICTED, AuthorizationRules, Authorize
 from engine.security.session import Session
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
+from tests.engine.kafka.handlers.world import StubConnection
 from tests.support.waiting import until
 
 VERSION = 12
@@ -23,12 +24,7 @@ class MetadataCall:
     def __init__(self, broker, *, listener="inside", permissions=UNRESTRICTED, names=None):
         topics = None if names is None else [{"name": name} for name in names]
         self.services = broker.services
-        self.connection = SimpleNamespace(
-            permissions=permissions,
-            metadata_requests_while_isolated=0,
-            stale_metadata_lookups=0,
-            stale_coordinator_lookups=0,
-        )
+        self.connection = StubConnection(permissions)
         self.session = Session(host="127.0.0.1", port=1, listener=listener, tls=False)
         self.api_key, self.api_version, self.client_id = ApiKey.METADATA, VERSION, "test"
         self.frame = cold.encode_request(

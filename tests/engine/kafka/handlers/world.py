@@ -21,7 +21,9 @@ from engine.kafka.context import AdvertisedAddress, RequestContext
 from engine.kafka.dispatch import ColdApi, load_handlers
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.permissions import UNRESTRICTED
+from engine.kafka.response_queue import LargeResponseQueue
 from engine.model.ids import NodeId
+from engine.net.budget import MemoryBudget
 from engine.partition.manager import PartitionManager
 from engine.security.session import Session
 from engine.storage.config import StorageConfig
@@ -31,6 +33,18 @@ from engine.wire.api_keys import ApiKey
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 TABLE = load_handlers()
+
+
+class StubConnection:
+    """The state of a connection that the Metadata handler uses."""
+
+    metadata_requests_while_isolated = stale_metadata_lookups = stale_coordinator_lookups = unsent_bytes = 0
+    closed = False
+
+    def __init__(self, permissions):
+        self.permissions = permissions
+        self.budget = MemoryBudget(1 << 20)
+        self.on_lost = {}
 
 
 class HandlerBroker:
@@ -106,6 +120,7 @@ class HandlerBroker:
                 ),
             ),
             tasks=set(),
+            large_responses=LargeResponseQueue(),
         )
         return self
 
@@ -134,12 +149,7 @@ class HandlerBroker:
             done = asyncio.get_running_loop().create_future()
             call = SimpleNamespace(
                 services=self.services,
-                connection=SimpleNamespace(
-                    permissions=self.permissions,
-                    metadata_requests_while_isolated=0,
-                    stale_metadata_lookups=0,
-                    stale_coordinator_lookups=0,
-                ),
+                connection=StubConnection(self.permissions),
                 session=session,
                 api_key=key,
                 frame=bytearray(b"head" + body),
