@@ -116,6 +116,22 @@ class Server:
             text += f" ({count} from {ip})"
         return text
 
+    def describe_memory(self) -> str:
+        """Return the client whose connections hold most of the memory budget, for messages."""
+        by_client: Counter[str] = Counter()
+        for connection in self.connections:
+            if connection.memory_bytes:
+                by_client[connection.describe()] += connection.memory_bytes
+        text = "requests and responses"
+        for client, size in by_client.most_common(1):
+            text += f", of which {client} holds the most ({size / 2**20:.1f} MiB)"
+        return text
+
+    @property
+    def memory_bytes(self) -> int:
+        """The memory of all requests and unsent responses."""
+        return self._shared.budget.used_bytes + self._shared.budget.incoming_bytes
+
     # `ConnectionOwner` callbacks.
 
     def admit(self, connection: FrameConnection) -> str | None:
@@ -199,7 +215,9 @@ class Server:
             conditions.REQUEST_TOO_LARGE.clear()
         if shared.budget.under_pressure:
             conditions.REQUEST_MEMORY_FULL.report(
-                "", f"its {shared.budget.limit_bytes >> 20} MiB are in use by {self.describe_connections()}"
+                "",
+                f"{self.describe_connections()} use {self.memory_bytes >> 20} of "
+                f"{shared.budget.limit_bytes >> 20} MiB for {self.describe_memory()}",
             )
         if shared.tick % CHURN_WINDOW_S == 0:
             rate = min(self._opened.total(), self._closed_count) // CHURN_WINDOW_S

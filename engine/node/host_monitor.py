@@ -4,7 +4,7 @@ import asyncio
 import logging
 import os
 import resource
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from engine.base import platform
@@ -207,10 +207,16 @@ def check_open_files(connections: str) -> None:
         FEW_FILE_DESCRIPTORS.clear()
 
 
-def check_memory(used_bytes: int, limit_bytes: int) -> None:
-    """Report that the process uses nearly all of its memory limit."""
-    if used_bytes >= limit_bytes * NEARLY_FULL:
-        MEMORY_LOW.report("", f"it uses {used_bytes >> 20} of {limit_bytes >> 20} MiB")
+def check_memory(used_bytes: int, limit_bytes: int, users: Callable[[], Mapping[str, int]] = dict) -> None:
+    """Report that the process uses nearly all of its memory limit. `users` returns the bytes of each measured use."""
+    if used_bytes < limit_bytes * NEARLY_FULL:
+        return
+    cause = f"it uses {used_bytes >> 20} of {limit_bytes >> 20} MiB"
+    sizes = users()
+    largest = max(sizes, key=sizes.__getitem__, default=None)
+    if largest is not None and sizes[largest] >> 20:
+        cause += f"; the largest measured use is {sizes[largest] >> 20} MiB for {largest}"
+    MEMORY_LOW.report("", cause)
 
 
 class HostMonitor(BackgroundTask):
@@ -221,11 +227,13 @@ class HostMonitor(BackgroundTask):
         memory_limit_bytes: int,
         describe_connections: Callable[[], str],
         take_costliest: Callable[[], str] = str,
+        memory_users: Callable[[], Mapping[str, int]] = dict,
     ) -> None:
         super().__init__(self._monitor, "host monitor")
         self._memory_limit_bytes = memory_limit_bytes
         self._describe_connections = describe_connections
         self._take_costliest = take_costliest
+        self._memory_users = memory_users
         self._throttling = (0, 0)
 
     async def _monitor(self) -> None:
@@ -240,7 +248,7 @@ class HostMonitor(BackgroundTask):
                 samples.append((last.since(before), self._take_costliest()))
             self._check_loop(samples, last.since(first))
             check_open_files(self._describe_connections())
-            check_memory(resident_bytes(), self._memory_limit_bytes)
+            check_memory(resident_bytes(), self._memory_limit_bytes, self._memory_users)
 
     def _check_loop(self, samples: list[tuple[ThreadTimes, str]], total: ThreadTimes) -> None:
         delays_s = [max(each.elapsed_s - INTERVAL_S, 0.0) for each, _ in samples]

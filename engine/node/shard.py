@@ -61,7 +61,7 @@ from engine.node.housekeeping import Housekeeping
 from engine.node.http_listeners import bind_admin, bind_proxy, bind_registry
 from engine.node.kafka_server import group_configs, kafka_listeners, start_kafka
 from engine.node.local_parts import LocalParts
-from engine.node.memory import MemoryPlan
+from engine.node.memory import PRODUCER_STATE_BYTES, MemoryPlan
 from engine.node.proxy import serve_proxy
 from engine.node.recovery_mode import RecoveryModePartitions
 from engine.node.registration import BrokerIdentity
@@ -231,6 +231,11 @@ class Shard:
                     self._memory.limit_bytes,
                     kafka.server.describe_connections,
                     kafka.server.turns.take_costliest,
+                    lambda: {
+                        kafka.server.describe_memory(): kafka.server.memory_bytes,
+                        "the state of idempotent producers": producer_limit.sample().entries
+                        * PRODUCER_STATE_BYTES,
+                    },
                 ),
             ),
             ("cluster monitor", ClusterMonitor(cluster, cluster_config)),

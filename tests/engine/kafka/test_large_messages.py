@@ -66,6 +66,7 @@ def test_large_responses_wait_until_earlier_ones_are_read_and_small_ones_do_not(
         engine.shared.budget.limit_bytes = 18 << 20  # room for requests, but not for a second response
         await (await connect()).request(ApiKey.DESCRIBE_GROUPS, 0, {"groups": ["small"]})
         assert built == [GROUPS, 1]
+        assert "127.0.0.1" in engine.server.describe_memory()
         engine.shared.budget.limit_bytes = 4 << 20
         responses = await asyncio.gather(*(tool.receive() for tool in tools))
         assert [len(body.groups) for _, body in responses] == [GROUPS] * 4

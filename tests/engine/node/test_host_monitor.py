@@ -101,6 +101,15 @@ def test_memory_is_reported_only_near_the_limit(clock):
         assert kinds() == expected
 
 
+def test_memory_pressure_names_its_largest_user(monkeypatch):
+    causes = []
+    monkeypatch.setattr(
+        type(host_monitor.MEMORY_LOW), "report", lambda _kind, _subject, cause: causes.append(cause)
+    )
+    check_memory(95 << 20, 100 << 20, lambda: {"producers": 5 << 20, "responses": 60 << 20})
+    assert causes == ["it uses 95 of 100 MiB; the largest measured use is 60 MiB for responses"]
+
+
 def test_open_files_are_reported_near_and_at_the_limit():
     # In this process, a thread or finalizer of another test could close a descriptor at any time.
     script = "import runpy, sys; runpy.run_path(sys.argv[1])['exhaust_file_descriptors']()"
