@@ -1,6 +1,7 @@
 """Ordinary events in which many clients, or a few demanding ones, reach broker 0 at once."""
 
 import asyncio
+import re
 import resource
 import time
 from collections.abc import Awaitable, Callable, Mapping
@@ -8,11 +9,10 @@ from contextlib import AsyncExitStack, closing
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
-from tests.support.clients.login_storm import login_storm
 
-from engine.wire import cold
 from engine.wire.api_keys import ApiKey
 from tests.chaos.large_data.limited_cluster import PASSWORD, USER, LimitedCluster, memory_mib
+from tests.support.clients.login_storm import login_storm
 from tests.support.clients.raw_kafka import frame
 
 TIMEOUT_S = 300
@@ -122,8 +122,10 @@ class Bursts:
         }
         asyncio.run(self._together(TOOLS, ApiKey.DESCRIBE_CONFIGS, 2, body, receive))
         for response in responses:
-            results = cold.decode_response(ApiKey.DESCRIBE_CONFIGS, 2, response, 4).results
-            if missing := set(TOPICS) - {each.resource_name for each in results if each.configs}:
+            # The response has more elements than the decoder accepts, so split it at the topics' names.
+            _, *parts = re.split(rb"(orders-\d{4})", response)
+            configs = dict(zip(parts[::2], parts[1::2], strict=True))
+            if missing := [name for name in TOPICS if b"retention.ms" not in configs.get(name.encode(), b"")]:
                 self._faults.append(f"the configs of {len(missing)} topics were not described")
 
     async def _together(
