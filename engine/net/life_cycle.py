@@ -28,7 +28,8 @@ class Event(Enum):
     """The socket closed before all received requests had started."""
 
 
-_SERVING, _DRAINING, _PEER_CLOSED, _CLOSING, _CLOSED = State
+_SERVING, _DRAINING, _PEER_CLOSED = State.SERVING, State.DRAINING, State.PEER_CLOSED
+_CLOSING, _CLOSED = State.CLOSING, State.CLOSED
 # fmt: off
 _ROWS = {
     #              DRAIN         CLOSE     DISCONNECT  DISCONNECT_WITH_REQUESTS
