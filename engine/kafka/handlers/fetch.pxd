@@ -17,6 +17,7 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef dict _available_bytes
     cdef long long _bytes_max
     cdef list _caught_up
+    cdef long long _charged_bytes
     cdef object _context
     cdef bint _follower_fetching
     cdef long long _read_bytes

@@ -28,7 +28,6 @@ from engine.kafka import leader_hints, read_replica
 from engine.kafka.conditions import records as record_conditions
 from engine.kafka.dispatch import CloseConnection, HotApi
 from engine.kafka.fetch_session import FINAL_EPOCH, NO_SESSION
-from engine.net.life_cycle import State
 from engine.partition.errors import PartitionError
 from engine.partition.manager import archived_upto
 from engine.partition.partition import READ_COMMITTED
@@ -60,7 +59,6 @@ COPIED_BYTES_MAX = 32 * 1024
 that a slow client holds little memory."""
 
 _STEP_BYTES_MIN = 64 * 1024
-_PEER_CLOSED = State.PEER_CLOSED
 _READ = Operation.READ
 _TOPIC = Resource.TOPIC
 
@@ -73,6 +71,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_available_bytes",
         "_bytes_max",
         "_caught_up",
+        "_charged_bytes",
         "_context",
         "_disk_waits",
         "_follower_fetching",
@@ -147,6 +146,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._loading: dict[partition_module.Partition, asyncio.Future[None]] | None = None
         """Partitions being read from the disk, or None if there are none."""
         self._disk_waits = 0
+        self._charged_bytes = 0
         self._turns = call.connection.turns
         self._next_topic = self._next_partition = 0
         """Where the current read continues: in the request, or in `_session_partitions`."""
@@ -253,6 +253,9 @@ class _Fetch(delayed_fetch.DelayedFetch):
         throttle, connection = self.call.services.throttle, self.call.connection
         if throttle is not None:
             connection.begin_work(throttle, self.call, self.call.services.clock.monotonic())
+            if connection.meters.fetch is not None:  # other consumers may have used the quota meanwhile
+                delay_s, remaining = connection.meters.fetch.allowance(self.call.services.clock.monotonic())
+                self._bytes_max = min(self._bytes_max, self._read_bytes + (0 if delay_s > 0 else remaining))
         if self._read_step():
             self._caught_up = []  # they, or the session, may have changed between the steps
             self._send_response()
@@ -318,8 +321,17 @@ class _Fetch(delayed_fetch.DelayedFetch):
         """Continue the read, and return whether it is complete."""
         is_complete = self._read_topics() if self._session is None else self._read_session()
         if not is_complete:
+            self._charge_quota()
             self.call.connection.continue_in_next_turn(self._continue)
         return is_complete
+
+    def _charge_quota(self) -> None:
+        throttle, connection = self.call.services.throttle, self.call.connection
+        if throttle is not None:
+            size, self._charged_bytes = self._read_bytes - self._charged_bytes, self._read_bytes
+            connection.mute_for(
+                throttle.fetched(size, connection.meters, self.call.services.clock.monotonic())
+            )
 
     def _ends_step(self, result: wire_fetch.FetchedPartition) -> bool:
         """Return whether to pause after `result`. A fetch that may yet wait does not, or it could miss new records."""
@@ -656,8 +668,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         throttle_ms = 0
         if throttle is not None:
             connection = call.connection
-            now = call.services.clock.monotonic()
-            connection.mute_for(throttle.fetched(self._read_bytes, connection.meters, now))
+            self._charge_quota()
             connection.charge_work()
             throttle_ms = connection.throttle_ms
         nodes = (
@@ -701,9 +712,6 @@ def _respond(call: "Call", response: wire_fetch.FetchResponse) -> None:
 def handle(call: "Call") -> None:
     """Respond immediately, or delay the fetch until there is enough data."""
     call.connection.stale_coordinator_lookups = 0  # a consumer can read without its coordinator
-    if call.connection.state is _PEER_CLOSED:
-        call.respond_nothing()
-        return
     request = wire_fetch.decode_fetch(call.api_version, call.frame, call.body_at)
     if request.replica_id >= 0:
         if call.api_version < 7:
