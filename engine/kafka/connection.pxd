@@ -5,7 +5,7 @@ cimport engine.metrics.kafka as kafka_metrics
 cimport engine.net.connection as net_connection
 
 cdef int _SASL_HANDSHAKE
-cdef object _codec, _REQUEST, _RESPONSE
+cdef object _codec, _REQUEST, _RESPONSE, _PEER_CLOSED
 
 cdef _encode_if_small(kafka_call.Call call, body)
 

@@ -26,14 +26,18 @@ from engine.kafka.context import RequestContext, Services
 from engine.kafka.dispatch import Api, CloseConnection, ColdApi, DispatchTable, HotApi
 from engine.kafka.login import FRAME_BYTES_MAX, SERVED_BEFORE_LOGIN, UNAUTHENTICATED_BYTES_MAX, Login
 from engine.kafka.permissions import Permissions
-from engine.kafka.throttle import NO_METERS, LoopTime, Throttle
+from engine.kafka.throttle import NO_METERS, Throttle
 from engine.net.conditions import CloseReason
+from engine.net.life_cycle import State
+from engine.net.turns import LoopTime
 from engine.partition.delayed_fetch import DelayedFetch
 from engine.security.errors import CredentialsRejected
 from engine.security.session import Session
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
 from engine.wire.errors import DecodeError
+from engine.wire.header import parse_request_header
+from engine.wire.produce import decode_produce
 
 if TYPE_CHECKING:
     from engine.net.budget import MemoryBudget
@@ -44,6 +48,7 @@ _logger = logging.getLogger("engine.kafka")
 TASK_COST_S = 0.0001
 """The time charged for a handler before it runs in its task, which limits how many start in one iteration."""
 _SASL_HANDSHAKE = int(ApiKey.SASL_HANDSHAKE)
+_PEER_CLOSED = State.PEER_CLOSED
 _codec, _REQUEST, _RESPONSE = cold.codec, cold.REQUEST, cold.RESPONSE
 
 
@@ -205,9 +210,10 @@ class KafkaConnection(net_connection.FrameConnection):
             self._reject(_unsupported_api_message(services.dispatch.find(call.api_key), call))
             return
         self.expect(call)
+        handler = self._serve_after_close if self.state is _PEER_CLOSED else self._hot_handler
         try:
-            if self._hot_handler is not None:
-                self._hot_handler(call)
+            if handler is not None:
+                handler(call)
             elif isinstance(api, ColdApi):
                 self._start_cold(api, call)
             if throttle is not None:
@@ -218,6 +224,13 @@ class KafkaConnection(net_connection.FrameConnection):
             self._handle_invariant_error(api, call, error)
         except Exception as error:  # noqa: BLE001  # a defect costs this client its connection, not the shard
             self._handle_unexpected_error(api, call, error)
+
+    def _serve_after_close(self, call: kafka_call.Call) -> None:
+        """Drop a request that expects a response: its client has seen a failure, and may have sent newer ones."""
+        if self._hot_handler is not None and _needs_no_response(call.frame):
+            self._hot_handler(call)
+        else:
+            call.respond_nothing()
 
     def _find_api(self, call: kafka_call.Call) -> Api | None:
         """Return the request's API, or None if its version is unsupported. The last result is cached."""
@@ -279,7 +292,7 @@ class KafkaConnection(net_connection.FrameConnection):
     ) -> Mapping[str, Any]:
         """Await a coroutine handler's response, charge its processing time, and add the throttle time."""
         timed_call = LoopTime(handler_call, self.services.clock.monotonic)
-        body = await timed_call
+        body: Mapping[str, Any] = await timed_call
         self.mute_for(body.get("throttle_time_ms", 0) / 1000)  # for the partitions it created or deleted
         meter = throttle.meters(self.session.principal.name, call.client_id).request
         if meter is not None:
@@ -289,6 +302,8 @@ class KafkaConnection(net_connection.FrameConnection):
         return body
 
     def peer_closed(self) -> None:
+        if self.login_required or not (self._paused or any(map(_needs_no_response, self._backlog))):
+            self.abort()
         for operation in self.on_lost:
             if isinstance(operation, DelayedFetch):
                 operation.wake()
@@ -334,12 +349,13 @@ class KafkaConnection(net_connection.FrameConnection):
             self.turns.charge(TASK_COST_S)
             services.task_pool.start(self._serve_in_task, api, call, request, context)
 
-    async def _serve_in_task(
+    def _serve_in_task(
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
-    ) -> None:
-        timed = LoopTime(self._serve_cold(api, call, request, context), self.turns.now)
-        await timed
-        self.turns.charge(timed.seconds, self)
+    ) -> LoopTime:
+        return LoopTime(self._serve_cold(api, call, request, context), self.turns.now, self._charge_step)
+
+    def _charge_step(self, seconds: float) -> None:
+        self.turns.charge(seconds, self)
 
     async def _serve_cold(
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
@@ -413,6 +429,18 @@ def _encode_if_small(call: kafka_call.Call, body: Mapping[str, Any]) -> bytes | 
     return _codec(call.api_key, _RESPONSE, call.api_version).encode_if_small(
         body, large_messages.ELEMENTS_MAX
     )
+
+
+def _needs_no_response(frame: bytearray) -> bool:
+    """Return whether `frame` is a Produce request with acks=0."""
+    try:
+        header = parse_request_header(frame)
+        return (
+            header.api_key == ApiKey.PRODUCE
+            and decode_produce(header.api_version, frame, header.body_at).acks == 0
+        )
+    except DecodeError:
+        return False
 
 
 def _name(api_key: int) -> str:

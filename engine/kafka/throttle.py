@@ -7,16 +7,11 @@ a client for minutes.
 Without limits or quotas, `Services.throttle` is None and throttling adds no overhead.
 """
 
-from collections.abc import Awaitable, Callable, Generator
-from typing import Any, Generic, TypeVar
-
 from engine.base.rates import TokenBucket
 from engine.kafka.conditions.throttling import THROUGHPUT_LIMITED, throughput_limited
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.quotas import ClientMeters, ClientQuotas
 from engine.wire.api_keys import ApiKey
-
-T = TypeVar("T")
 
 _THROTTLED_APIS = frozenset({ApiKey.PRODUCE, ApiKey.FETCH})
 """The APIs that throughput limits delay. Delaying a heartbeat would remove the member from its group."""
@@ -107,32 +102,3 @@ def make_throttle(node: NodeThrottle | None, quotas: ClientQuotas | None = None)
     """Combine throughput limits and client quotas. Return None if there are neither."""
     quotas = quotas if quotas is not None and quotas.exist else None
     return None if node is None and quotas is None else Throttle(node, quotas)
-
-
-class LoopTime(Generic[T]):
-    """An awaitable wrapper that measures the event loop time used by `work`, excluding the time it is suspended."""
-
-    __slots__ = ("_clock", "_work", "seconds")
-
-    def __init__(self, work: Awaitable[T], clock: Callable[[], float]) -> None:
-        self._work = work
-        self._clock = clock
-        self.seconds = 0.0
-
-    def __await__(self) -> Generator[Any, Any, T]:
-        steps = self._work.__await__()
-        pending_error: BaseException | None = None
-        while True:
-            started = self._clock()
-            try:
-                awaited = next(steps) if pending_error is None else steps.throw(pending_error)
-            except StopIteration as done:
-                result: T = done.value
-                return result
-            finally:
-                self.seconds += self._clock() - started
-            pending_error = None
-            try:
-                yield awaited
-            except BaseException as error:  # noqa: BLE001  # a cancellation too belongs to `work`
-                pending_error = error

@@ -40,3 +40,10 @@ cdef class Turns:
 
     @cython.locals(served=Py_ssize_t)
     cdef _serve(self, queue, Py_ssize_t count)
+
+
+cdef class LoopTime:
+    cdef object _clock
+    cdef object _on_step
+    cdef object _steps
+    cdef public double seconds

@@ -5,8 +5,8 @@ Raft's messages and timers are not clients' work, so they run in every iteration
 
 import asyncio
 from collections import Counter, deque
-from collections.abc import Callable
-from typing import Protocol
+from collections.abc import Awaitable, Callable, Generator
+from typing import Any, Protocol
 
 from engine.base.clock import Clock
 
@@ -179,3 +179,36 @@ class Turns:
                 self._send_responses()
         if served:
             self._send_responses()
+
+
+class LoopTime:
+    """An awaitable that measures the event loop time of `work`, excluding the time that it is suspended."""
+
+    __slots__ = ("_clock", "_on_step", "_steps", "seconds")
+
+    def __init__(
+        self, work: Awaitable[Any], clock: Callable[[], float], on_step: Callable[[float], None] | None = None
+    ) -> None:
+        self._steps = work.__await__()
+        self._clock = clock
+        self._on_step = on_step
+        self.seconds = 0.0
+
+    def __await__(self) -> "Generator[Any, None, Any]":
+        return self  # type: ignore[return-value]  # a generator would cost a small request a fifth more
+
+    def __next__(self) -> object:
+        began = self._clock()
+        try:
+            return next(self._steps)
+        finally:
+            seconds = self._clock() - began
+            self.seconds += seconds
+            if self._on_step is not None:
+                self._on_step(seconds)
+
+    def throw(self, error: BaseException) -> object:
+        return self._steps.throw(error)
+
+    def close(self) -> None:
+        self._steps.close()

@@ -6,7 +6,8 @@ from typing import TypeVar
 
 from engine.kafka.context import Services
 from engine.kafka.quotas import ClientMeters
-from engine.kafka.throttle import LoopTime, Throttle
+from engine.kafka.throttle import Throttle
+from engine.net.turns import LoopTime
 from engine.proxy.ports import Client
 from engine.security.session import session_of
 from engine.wire.api_keys import ApiKey
@@ -63,6 +64,7 @@ class ProxyQuotas:
             await asyncio.sleep(min(delay_s, meter.delay_s_max))
         measured = LoopTime(work(), clock.monotonic)
         try:
-            return await measured
+            result: T = await measured
+            return result
         finally:
             meter.charge(int(measured.seconds * 1e9), clock.monotonic())

@@ -242,7 +242,8 @@ def test_delayed_fetch_blocks_later_requests_on_its_connection(with_engine):
         _, response = await client.receive()
         assert produced(response) == [(0, 0, 1)]
         client.send(ApiKey.FETCH, 11, fetch([(0, 2, {})], max_wait_ms=60_000))
-        client.send(ApiKey.PRODUCE, 9, produce([(0, records(b"sent before the close"))]))
+        client.send(ApiKey.PRODUCE, 9, produce([(0, records(b"abandoned", b"too"))]))
+        client.send(ApiKey.PRODUCE, 9, produce([(0, records(b"needs no response"))], acks=0))
         await until(lambda: len(engine.services.purgatory) == 1)
         client.writer.close()
         await until(lambda: engine.services.partitions.get("t", 0).end_offset == 3)

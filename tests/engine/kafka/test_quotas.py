@@ -9,8 +9,9 @@ from engine.base.clock import ManualClock
 from engine.kafka import quotas as quotas_module
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.quotas import ClientQuotas
-from engine.kafka.throttle import LoopTime, make_throttle
+from engine.kafka.throttle import make_throttle
 from engine.model.client_quotas import QuotaIndex
+from engine.net.turns import LoopTime
 from engine.wire.api_keys import ApiKey
 from tests.engine.kafka.data_path import fetch, fetched, produce, records, values
 from tests.support.active_conditions import active_conditions
