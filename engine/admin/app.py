@@ -32,7 +32,7 @@ from engine.config.cluster_config import ClusterConfig
 from engine.controller.errors import ControllerError
 from engine.http.audited import AuditMiddleware, RequestAudit
 from engine.http.body import BodyRefused
-from engine.http.large_bodies import LargeBodies
+from engine.http.large_bodies import LargeBodies, lifting_deadline
 from engine.metrics.scrapes import Scrapes
 from engine.tls.joins import BrokerJoins
 from engine.tls.listeners import BrokerTls
@@ -130,8 +130,8 @@ class _DeadlineMiddleware:
             await send(message)
 
         try:
-            async with asyncio.timeout(limit_s):
-                await self._app(scope, receive, tracked_send)
+            async with asyncio.timeout(limit_s) as deadline:
+                await self._app(scope, receive, lifting_deadline(tracked_send, deadline))
         except TimeoutError:
             logger.warning("%s %s took longer than %g s", scope["method"], path[:200], limit_s)
             if started:

@@ -1,16 +1,31 @@
 """Bounds the memory of large HTTP responses that clients have not read yet."""
 
 import asyncio
+import time
+from contextlib import suppress
 
 from starlette.responses import Response
-from starlette.types import Receive, Scope, Send
+from starlette.types import Message, Receive, Scope, Send
 
 from engine.http.protocol import ABORT
 
 UNSENT_BYTES_MAX = 16 * 1024 * 1024
 CHUNK_BYTES = 128 * 1024
-STALL_S = 2.0
-"""While a request waits for memory, a client that accepts no chunk for this time is disconnected."""
+STALL_S = 60.0
+"""When memory is short, a client that has accepted no chunk for this time is disconnected. Progress shows only once
+much of the socket buffer, which can hold several MiB, has drained."""
+POLL_S = 0.25
+
+
+def lifting_deadline(send: Send, deadline: asyncio.Timeout) -> Send:
+    """Wrap `send` so that `deadline` does not cover sending a large body, which takes long on a slow link."""
+
+    async def lifting(message: Message) -> None:
+        if message.get("more_body") and not deadline.expired():
+            deadline.reschedule(None)
+        await send(message)
+
+    return lifting
 
 
 class LargeBodies:
@@ -21,16 +36,26 @@ class LargeBodies:
         self._freed = asyncio.Event()
 
     async def wait_for_room(self) -> None:
-        """Wait until the bodies being sent take at most `UNSENT_BYTES_MAX`."""
-        while sum(len(each.body) for each in self._sending) > UNSENT_BYTES_MAX:
-            before = {each: each.sent_bytes for each in self._sending}
+        """Wait until at most `UNSENT_BYTES_MAX` are unsent, apart from the largest body: one download blocks nobody."""
+        self._abort_stalled()
+        while not self._has_room():
             self._freed.clear()
-            try:
-                await asyncio.wait_for(self._freed.wait(), STALL_S)
-            except TimeoutError:
-                for each, scope in tuple(self._sending.items()):
-                    if each.sent_bytes == before.get(each):
-                        scope[ABORT]()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._freed.wait(), POLL_S)
+            self._abort_stalled()
+
+    def _has_room(self) -> bool:
+        unsent: dict[int, int] = {}  # a shared body counts once, for its slowest reader
+        for each in self._sending:
+            unsent[id(each.body)] = max(unsent.get(id(each.body), 0), len(each.body) - each.sent_bytes)
+        return sum(sorted(unsent.values())[:-1]) <= UNSENT_BYTES_MAX
+
+    def _abort_stalled(self) -> None:
+        # A body stays in memory whole, however little of it is unsent.
+        if sum({id(each.body): len(each.body) for each in self._sending}.values()) > UNSENT_BYTES_MAX:
+            for each, scope in tuple(self._sending.items()):
+                if time.monotonic() - each.progressed_at >= STALL_S:
+                    scope[ABORT]()
 
     def response(self, body: bytes, media_type: str) -> Response:
         """Return a response whose body, if large, is counted until it is sent."""
@@ -49,6 +74,7 @@ class _LargeResponse(Response):
         self._sending = sending
         self._freed = freed
         self.sent_bytes = 0
+        self.progressed_at = time.monotonic()
 
     async def __call__(self, scope: Scope, _receive: Receive, send: Send) -> None:
         self._sending[self] = scope
@@ -56,6 +82,7 @@ class _LargeResponse(Response):
             await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
             while chunk := self.body[self.sent_bytes : self.sent_bytes + CHUNK_BYTES]:
                 self.sent_bytes += len(chunk)
+                self.progressed_at = time.monotonic()
                 more = self.sent_bytes < len(self.body)
                 await send({"type": "http.response.body", "body": chunk, "more_body": more})
         finally:
