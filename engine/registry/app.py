@@ -81,7 +81,10 @@ def response_type(accept: str) -> str | None:
 def _as_starlette_endpoint(endpoint: "Endpoint") -> "Callable[[Request], Awaitable[Response]]":
     from starlette.responses import Response
 
-    from engine.registry.routes import Text
+    from engine.http.large_bodies import LargeBodies
+    from engine.registry.routes import LargeList, Text
+
+    lock, bodies = asyncio.Lock(), LargeBodies()
 
     async def serve(request: "Request") -> Response:
         kind = response_type(request.headers.get("accept", ""))
@@ -97,8 +100,12 @@ def _as_starlette_endpoint(endpoint: "Endpoint") -> "Callable[[Request], Awaitab
             return _error(50001, "Internal error")
         if isinstance(result, Response):
             return result
+        if isinstance(result, LargeList):
+            async with lock:
+                await bodies.wait_for_room()
+                return bodies.response(await asyncio.to_thread(_encode_json, result), kind)
         if not isinstance(result, Text):
-            # A list may contain all schemas, so encode it in a thread.
+            # A list may contain all subjects, so encode it in a thread.
             result = (
                 await asyncio.to_thread(_encode_json, result)
                 if isinstance(result, list)
@@ -207,10 +214,12 @@ class _RequestMiddleware:
             metrics.record_request(status, time.monotonic() - started)
 
     async def _handle(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+        from engine.http.large_bodies import lifting_deadline
+
         try:
             scope = _decode_path_segments(scope)
-            async with asyncio.timeout(REQUEST_SECONDS_MAX):
-                await self._app(scope, receive, send)
+            async with asyncio.timeout(REQUEST_SECONDS_MAX) as deadline:
+                await self._app(scope, receive, lifting_deadline(send, deadline))
         except RegistryError as error:
             await _error(error.code, error.message)(scope, receive, send)
         except TimeoutError:

@@ -43,6 +43,10 @@ class Text(str):
     __slots__ = ()
 
 
+class LargeList(list[object]):
+    """A JSON array that can take many MiB, and so waits for the memory of earlier ones."""
+
+
 class Endpoints:
     """The endpoint handlers. Each takes the request and returns a value to encode as JSON."""
 
@@ -203,7 +207,7 @@ class Endpoints:
         for subject in self._visible(request, table, Operation.READ):
             versions = _filter_deleted(request, table.versions(subject))
             selected += versions[-1:] if latest else versions
-        return [_version(each) for each in bodies.page(request, selected)]
+        return LargeList(map(_version, bodies.page(request, selected)))
 
     # ---- subjects
 

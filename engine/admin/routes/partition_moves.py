@@ -7,6 +7,7 @@ from starlette.requests import Request
 
 from engine.admin.body import read_as, schema_error
 from engine.admin.errors import ApiError
+from engine.admin.listings import Listings
 from engine.admin.query import is_number
 from engine.admin.routes.partitions import find_partition, replicas_json
 from engine.admin.routing import Routes
@@ -93,17 +94,21 @@ async def cancel_all_moves(operations: ClusterOperations) -> object:
 
 
 @routes.add("GET", "/v1/partitions/reconfigurations")
-async def list_moves(operations: ClusterOperations) -> object:
+async def list_moves(operations: ClusterOperations, listings: Listings) -> object:
     """List the partition moves in progress."""
-    return [
-        {
+
+    def moves() -> Iterable[MoveView]:
+        yield from operations.moves()  # read only once the listing has its turn
+
+    def row(move: MoveView) -> object:
+        return {
             **move_json(move),
             "previous_replicas": replicas_json(move.previous),
             "current_replicas": replicas_json(move.current),
             "reconciliation_statuses": [],
         }
-        for move in operations.moves()
-    ]
+
+    return await listings.array(moves(), row)
 
 
 @routes.add("POST", "/v1/partitions/rebalance")
