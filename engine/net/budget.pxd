@@ -5,7 +5,7 @@ cdef long long _SMALL_BYTES, _RESERVE_SHARE, _LARGE_SHARE
 
 cdef class MemoryBudget:
     cdef object _waiters
-    cdef int _waiting_responses
+    cdef list _waiting_responses
     cdef public long long incoming_bytes
     cdef public long long limit_bytes
     cdef public long long used_bytes

@@ -1,7 +1,7 @@
 """The memory budget for the requests of all connections of a shard. While it is used up, connections are not read."""
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Protocol
 
@@ -41,7 +41,7 @@ class MemoryBudget:
         self.incoming_bytes = 0
         """Total size of the incomplete large frames."""
         self._waiters: deque[Waiter] = deque()
-        self._waiting_responses = 0
+        self._waiting_responses: list[Callable[[object], bool]] = []
 
     def is_large(self, size: int) -> bool:
         """Whether a frame of `size` bytes is large; call `large_frame_done` when it is complete."""
@@ -114,13 +114,17 @@ class MemoryBudget:
             self._waiters.remove(waiter)
 
     @contextmanager
-    def waiting_to_respond(self) -> Iterator[None]:
-        """Count as memory pressure the time in which a response waits for earlier ones to be read."""
-        self._waiting_responses += 1
+    def waiting_to_respond(self, waits_for: Callable[[object], bool]) -> Iterator[None]:
+        """Put memory pressure on the connections that a response `waits_for` to read earlier ones."""
+        self._waiting_responses.append(waits_for)
         try:
             yield
         finally:
-            self._waiting_responses -= 1
+            self._waiting_responses.remove(waits_for)
+
+    def needs_memory_of(self, connection: object) -> bool:
+        """Whether a request or response is waiting for memory that closing `connection` would free."""
+        return bool(self._waiters) or any(waits_for(connection) for waits_for in self._waiting_responses)
 
     @property
     def under_pressure(self) -> bool:

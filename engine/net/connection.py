@@ -700,7 +700,7 @@ class FrameConnection:
             elif waited_ms >= limits.stall_ms:
                 self._log_and_abort(CloseReason(f"no progress for {waited_ms // 1000} s", STALLED_CLIENT))
             elif (
-                self._shared.budget.under_pressure
+                self._shared.budget.needs_memory_of(self)
                 and waited_ms >= limits.pressure_stall_ms
                 and progress * 1000 < self._min_receive_rate(limits) * waited_ms
             ):

@@ -253,8 +253,13 @@ def _build_and_respond(
     if key is not None and not permissions.limited:
         # If this client becomes subject to ACLs during the build, they must not filter other clients' responses.
         permissions = UNRESTRICTED
-    topics = _responses.topics(services, View.of(services, call.api_version, listener))
-    builder = MetadataBuilder(services, listener, request, requested, refused, permissions, topics)
+
+    def current_topics() -> EncodedTopics:
+        return _responses.topics(services, View.of(services, call.api_version, listener))
+
+    new_builder = partial(MetadataBuilder, services, listener, request, requested, refused, permissions)
+    topics = current_topics()
+    builder = new_builder(topics)
     omitted_brokers = _omitted_brokers(call, requested)
 
     def finish() -> BuiltResponse:
@@ -270,8 +275,13 @@ def _build_and_respond(
         return
 
     async def build() -> BuiltResponse:
+        nonlocal builder, steps
         try:
-            await services.large_responses.enter(ApiKey.METADATA, call.connection)
+            # Applications name their topics, and must not wait behind listings of the whole cluster.
+            await services.large_responses.enter((ApiKey.METADATA, requested is None), call.connection)
+            if (current := current_topics()) is not topics:  # the metadata changed during the wait
+                builder = new_builder(current)
+                steps = builder.steps()
             await _run_steps(steps)
             return finish()
         except Exception:

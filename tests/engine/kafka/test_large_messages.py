@@ -88,3 +88,30 @@ def test_failed_build_and_client_that_never_reads_do_not_block_the_queue(with_en
         assert len(engine.server.connections) == 1
 
     with_engine(scenario, memory_bytes_max=16 << 20, request_bytes_max=1 << 20, pressure_stall_ms=1_000)
+
+
+def test_waiting_build_spares_slow_senders_and_ends_when_its_client_leaves(with_engine):
+    async def scenario(engine, connect):
+        built = serve_groups(engine)
+        producer = await connect()
+        producer.writer.write((1_000).to_bytes(4) + bytes(10))
+        await until(lambda: engine.shared.budget.used_bytes)
+        (slow,) = engine.server.connections
+        holder, waiter = await connect(), await connect()
+        holder.send(ApiKey.DESCRIBE_GROUPS, 0, {"groups": ["g"] * GROUPS})
+        await until(lambda: built)
+        waiter.send(ApiKey.DESCRIBE_GROUPS, 0, {"groups": ["g"] * GROUPS})
+        await until(lambda: engine.shared.budget.under_pressure)
+        slow.check(engine.shared.tick + 600)
+        assert not slow.closed
+        waiter.writer.close()
+        await until(lambda: not engine.services.large_responses.builders)
+        assert built == [GROUPS]
+
+    with_engine(
+        scenario,
+        memory_bytes_max=16 << 20,
+        request_bytes_max=1 << 20,
+        pressure_stall_ms=600_000,
+        stall_ms=900_000,
+    )

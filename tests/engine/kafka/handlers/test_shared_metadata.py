@@ -193,3 +193,28 @@ def test_requests_beyond_the_shared_build_limit_get_their_own_builds(world, buil
         assert builds.count == 3
 
     world(scenario)
+
+
+def test_named_topics_do_not_wait_behind_the_whole_cluster(world, builds):
+    async def scenario(broker):
+        await broker.create("a")
+        tool, application = MetadataCall(broker), MetadataCall(broker, names=["a"])
+        for _ in range(20):
+            await asyncio.sleep(0)
+        assert builds.count == 2
+        builds.resume.set()
+        await completed(tool, application)
+
+    world(scenario)
+
+
+def test_queued_build_sees_changes_made_during_its_wait(world, builds):
+    async def scenario(broker):
+        await broker.create("a")
+        first, queued = MetadataCall(broker), MetadataCall(broker, listener="out")
+        await broker.create("b")
+        builds.resume.set()
+        await completed(first, queued)
+        assert queued.topics == {"a": 0, "b": 0}
+
+    world(scenario)
