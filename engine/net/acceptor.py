@@ -21,6 +21,7 @@ from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
+from engine.base.conditions import RECENT_S
 from engine.net.conditions import TLS_HANDSHAKE_SLOW, TLS_REQUIRED, CloseReason, failed_handshake
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ STALLED_S = 5.0
 ROOM_CHECK_S = 0.1
 SLOW_S = 2.0
 """A client that disconnects from a handshake after this time has probably timed out."""
+HOSTS_MAX = 4_096
+"""Limit on hosts whose last successful handshake is remembered."""
 STARTS_MAX = 4
 """Limit on handshakes that wait for a turn, and thus on those ahead of another client's request."""
 HANDSHAKE_COST_S = 0.002
@@ -122,6 +125,8 @@ class Acceptor:
         """Tasks that set up connections, with or without TLS."""
         self._handshakes: dict[socket.socket, float] = {}
         """Handshakes in progress, with their start times, oldest first."""
+        self._succeeded_at: dict[str, float] = {}
+        """The time of each host's last successful handshake, oldest first."""
         self._starts_scheduled = 0
         self._room_check: asyncio.TimerHandle | None = None
         self._closed = False
@@ -247,7 +252,8 @@ class Acceptor:
         self._schedule_starts()
         if _has_event(sock, _PEER_CLOSED):
             reason = "the client disconnected before the broker could start the TLS handshake"
-            self._refuse(sock, CloseReason(reason, TLS_HANDSHAKE_SLOW))
+            is_slow = self._loop.time() - first_byte_at >= SLOW_S
+            self._refuse(sock, CloseReason(reason, TLS_HANDSHAKE_SLOW if is_slow else None))
             return
         self._handshakes[sock] = self._loop.time()
         self._serve(sock, self._tls.context, first_byte_at)
@@ -283,6 +289,7 @@ class Acceptor:
         self, sock: socket.socket, context: "ssl.SSLContext | None", first_byte_at: float
     ) -> None:
         peer = "" if context is None else _peer(sock)
+        host = peer.rpartition(":")[0]
         timeout_s = None if context is None else HANDSHAKE_S
         try:
             await self._loop.connect_accepted_socket(
@@ -292,7 +299,24 @@ class Acceptor:
             error.__traceback__ = None  # its frames refer to the error and to the TLS buffers
             # An early disconnect of a plaintext connection is not worth logging.
             if context is not None:
-                self._refused(peer, _handshake_failure(error, self._loop.time() - first_byte_at))
+                elapsed_s = self._loop.time() - first_byte_at
+                self._refused(peer, _handshake_failure(error, elapsed_s, is_suspect=self._is_suspect(host)))
+        else:
+            if host:
+                self._record_success(host)
+
+    def _record_success(self, host: str) -> None:
+        self._succeeded_at.pop(host, None)
+        self._succeeded_at[host] = self._loop.time()
+        if len(self._succeeded_at) > HOSTS_MAX:
+            del self._succeeded_at[next(iter(self._succeeded_at))]
+
+    def _is_suspect(self, host: str) -> bool:
+        """Return whether `host` may distrust the certificate, because it has no recent successful handshake."""
+        if not host:
+            return False  # the client disconnected before the certificate was sent
+        succeeded_at = self._succeeded_at.get(host)
+        return succeeded_at is None or self._loop.time() - succeeded_at >= RECENT_S
 
 
 class _DetachingProtocol(asyncio.Protocol):
@@ -328,13 +352,17 @@ def tls_reason(error: BaseException) -> str:
     return str(error) or type(error).__name__
 
 
-def _handshake_failure(error: OSError, elapsed_s: float) -> CloseReason:
+def _handshake_failure(error: OSError, elapsed_s: float, *, is_suspect: bool) -> CloseReason:
     # The event loop reports its handshake timeout as ConnectionAbortedError.
     if isinstance(error, ConnectionAbortedError | TimeoutError):
         return CloseReason(f"TLS handshake timed out after {elapsed_s:.0f} s", TLS_HANDSHAKE_SLOW)
     if isinstance(error, ConnectionError) and elapsed_s >= SLOW_S:
         return CloseReason(f"the client left the TLS handshake after {elapsed_s:.0f} s", TLS_HANDSHAKE_SLOW)
-    return failed_handshake(f"TLS handshake failed: {tls_reason(error)}", error)
+    text = f"TLS handshake failed: {tls_reason(error)}"
+    # Without a TLS alert, a client that exits looks the same as one that rejects the certificate.
+    if isinstance(error, ConnectionError) and not is_suspect:
+        return CloseReason(text, None)
+    return failed_handshake(text, error)
 
 
 def _has_event(sock: socket.socket, event: int) -> bool:

@@ -134,7 +134,7 @@ _HANDSHAKE_FIXES = {
 
 
 class CloseReason(str):
-    """The log text for a closed connection that reveals a condition. `kind` is None if it was already reported."""
+    """The log text for a closed connection, and its condition. `kind` is None if there is nothing to report."""
 
     __slots__ = ("cause", "fix", "kind")
     kind: Kind | None

@@ -10,7 +10,7 @@ import uvloop
 from engine.base.conditions import TABLE
 from engine.net import acceptor as module
 from engine.net.acceptor import Acceptor, ListenerTls, TlsMode
-from engine.net.conditions import TLS_HANDSHAKE_SLOW, report_closed
+from engine.net.conditions import TLS_HANDSHAKE_FAILED, TLS_HANDSHAKE_SLOW, report_closed
 from tests.support.data.authority import SERVER, Authority
 from tests.support.tls_objects import tls_objects
 from tests.support.waiting import WAIT_SECONDS_MAX, until
@@ -226,7 +226,7 @@ def test_handshakes_take_turns_and_are_charged(run):
 def test_a_slow_handshake_is_not_reported_as_a_problem_of_trust(run, monkeypatch, ending):
     if ending == "timeout":
         monkeypatch.setattr(module, "HANDSHAKE_S", 0.01)
-    elif ending == "client leaves":
+    else:
         monkeypatch.setattr(module, "SLOW_S", 0)
 
     async def scenario(rig):
@@ -264,5 +264,41 @@ def test_a_failed_handshake_is_freed_without_the_collector(run, monkeypatch, end
             elif ending == "cancelled":
                 rig.acceptor.close()
             await until(lambda: not objects.alive)
+
+    run(scenario)
+
+
+def test_a_close_without_an_alert_is_reported_only_without_a_recent_success(run, monkeypatch):
+    monkeypatch.setattr(module, "SLOW_S", WAIT_SECONDS_MAX)
+
+    async def scenario(rig):
+        async def condition_after(last_bytes):
+            with tls_objects(rig.tls.context) as objects, socket.create_connection(rig.address) as client:
+                client.send(b"\x16\x03")
+                await until(lambda: objects.created)
+                client.send(last_bytes)
+            await until(lambda: rig.refused)
+            return rig.refused.pop().kind
+
+        await rig.start(TlsMode.TLS_ONLY)
+        assert await condition_after(b"") is TLS_HANDSHAKE_FAILED
+        assert await rig.exchange(tls=True)
+        assert await condition_after(b"") is None
+        assert await condition_after(b"\xff" * 100) is TLS_HANDSHAKE_FAILED
+        monkeypatch.setattr(module, "RECENT_S", 0)
+        assert await condition_after(b"") is TLS_HANDSHAKE_FAILED
+
+    run(scenario)
+
+
+def test_a_client_that_leaves_the_queue_at_once_is_not_reported(run, monkeypatch):
+    monkeypatch.setattr(module, "SLOW_S", WAIT_SECONDS_MAX)
+
+    async def scenario(rig):
+        await rig.start(TlsMode.TLS_ONLY)
+        with socket.create_connection(rig.address) as client:
+            client.send(b"\x16\x03")
+        await until(lambda: rig.refused)
+        assert rig.refused[0].kind is None
 
     run(scenario)
