@@ -148,7 +148,7 @@ class Acceptor:
         """Stop listening, and close connections that are still being set up."""
         self._closed = True
         if self._server is not None:
-            self._server.close()
+            self._stop_listening(self._server)
             self._server = None
         if self._room_check is not None:
             self._room_check.cancel()
@@ -158,8 +158,20 @@ class Acceptor:
         for task in self._connecting.values():
             task.cancel()
 
+    def _stop_listening(self, server: asyncio.Server) -> None:
+        if isinstance(self._loop, asyncio.SelectorEventLoop):
+            # Unlike uvloop, asyncio creates a transport one iteration after it accepts the socket, and
+            # leaks the socket if the server closes in between.
+            for listener in server.sockets:
+                self._loop.remove_reader(listener.fileno())
+            self._loop.call_soon(server.close)
+        else:
+            server.close()
+
     def _accepted(self) -> asyncio.BaseProtocol:
-        return _DetachingProtocol(self._detect_protocol) if self._tls.accepts_tls else self._factory()
+        if self._closed or self._tls.accepts_tls:
+            return _DetachingProtocol(self._detect_protocol)
+        return self._factory()
 
     def _detect_protocol(self, sock: socket.socket) -> None:
         """Peek at a connection's first byte and serve it as TLS or plaintext, or wait for that byte."""

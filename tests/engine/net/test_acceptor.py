@@ -3,6 +3,7 @@
 import asyncio
 import socket
 import ssl
+from contextlib import suppress
 
 import pytest
 import uvloop
@@ -300,5 +301,21 @@ def test_a_client_that_leaves_the_queue_at_once_is_not_reported(run, monkeypatch
             client.send(b"\x16\x03")
         await until(lambda: rig.refused)
         assert rig.refused[0].kind is None
+
+    run(scenario)
+
+
+@pytest.mark.parametrize("iterations", range(8))
+def test_close_releases_a_connection_at_each_step_of_its_setup(run, iterations):
+    async def scenario(rig):
+        await rig.start(TlsMode.TLS_ONLY)
+        with socket.create_connection(rig.address) as client:
+            client.send(b"\x16\x03")
+            client.settimeout(0)
+            for _ in range(iterations):
+                await asyncio.sleep(0)
+            rig.acceptor.close()
+            with suppress(ConnectionResetError):
+                assert await asyncio.get_running_loop().sock_recv(client, 1) == b""
 
     run(scenario)
