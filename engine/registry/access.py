@@ -12,6 +12,7 @@ from typing import Protocol
 
 from starlette.types import Scope
 
+from engine.http.credentials import credentials
 from engine.http.login import LoginRefused, LoginRules, authenticate_request, client_host
 from engine.registry import conditions
 from engine.registry.errors import RegistryError
@@ -198,7 +199,8 @@ async def caller(auth: RegistryAuthRules, scope: Scope) -> Caller:
     try:
         return Caller(auth, await authenticate_request(auth, scope), client_host(scope))
     except LoginRefused as refusal:
-        if refusal.status == 401:
+        # A request without credentials is how clients, such as the console, learn that they must log in.
+        if refusal.status == 401 and credentials(scope, tokens=True) is not None:
             conditions.LOGIN_FAILED.report(client_host(scope), refusal.message)
         raise RegistryError(refusal.status, refusal.message) from None
 
