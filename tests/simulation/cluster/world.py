@@ -25,7 +25,11 @@ from tests.support.virtual_time import VirtualClock
 DEADLINE_S = 40.0
 """Virtual time for each wait: dozens of election timeouts."""
 SMALL_FILES = StorageConfig(
-    wal_first_file_bytes=8192, wal_file_bytes=16384, index_interval_bytes=256, compaction_in_process=False
+    wal_first_file_bytes=8192,
+    wal_file_bytes=16384,
+    index_interval_bytes=256,
+    compaction_in_process=False,
+    wal_space_timeout_ms=0,  # that wait is in real time, and no other thread could end it
 )
 SMALL_SEGMENTS = {"log_segment_size_min": 1, "log_segment_ms_min": 1}
 REMOVED_RUNS_S = 1.0
