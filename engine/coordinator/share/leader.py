@@ -6,7 +6,7 @@ coordinator's store, share sessions and lock timers. Use it only from the event 
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from engine.base.clock import Clock, expiry_ms
@@ -314,7 +314,11 @@ class ShareLeader:
     async def _acquire_or_wait(
         self, session: ShareSession, request: ShareFetch
     ) -> dict[TopicIdPartition, SharePartitionResponse]:
-        """Acquire records from the session's partitions, waiting up to the request's `wait_ms` if there are none."""
+        """Acquire records from the session's partitions, waiting up to the request's `wait_ms` if there are none.
+
+        A partition's error does not end the wait, or the client would fetch in a busy loop while the error
+        lasts. The exception is a leader change, after which the client fetches from another broker.
+        """
         deadline = self._clock.monotonic() + min(request.wait_ms, WAIT_MS_MAX) / 1000
         woken: list[_SharePartition] = []
         try:
@@ -322,9 +326,13 @@ class ShareLeader:
                 responses = await self._read(session, request)
                 self._wake_next(woken)
                 wait_ms = int((deadline - self._clock.monotonic()) * 1000)
-                if responses or wait_ms <= 0 or not session.is_open:
+                is_complete = request.bytes_max <= 0 or any(
+                    response.acquired or response.error is ErrorCode.NOT_LEADER_OR_FOLLOWER
+                    for response in responses.values()
+                )
+                if is_complete or wait_ms <= 0 or not session.is_open:
                     return responses
-                if not await self._wait(session, request, wait_ms, woken):
+                if not await self._wait(session, request, wait_ms, woken, failed=responses):
                     return responses
         finally:
             self._wake_next(woken)
@@ -438,17 +446,23 @@ class ShareLeader:
         )
 
     async def _wait(
-        self, session: ShareSession, request: ShareFetch, wait_ms: int, woken: list[_SharePartition]
+        self,
+        session: ShareSession,
+        request: ShareFetch,
+        wait_ms: int,
+        woken: list[_SharePartition],
+        *,
+        failed: Container[TopicIdPartition],
     ) -> bool:
         """Wait until records may be available, and append the share-partitions that have some to `woken`.
 
-        Returns False if the fetch cannot be parked.
+        The `failed` partitions do not wake the fetch. Returns False if it cannot be parked.
         """
         share_partition = self._share_partitions.get(session.group_id, {})
         by_partition = {
             share_partition[partition_id].partition: share_partition[partition_id]
             for partition_id in session.topic_partitions
-            if partition_id in share_partition
+            if partition_id in share_partition and partition_id not in failed
         }
 
         def has_more(partition: Partition) -> bool:

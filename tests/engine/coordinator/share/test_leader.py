@@ -3,6 +3,7 @@
 import asyncio
 from itertools import count
 from types import SimpleNamespace
+from uuid import UUID
 
 import pytest
 
@@ -46,6 +47,7 @@ class Member:
 
     def __init__(self, world, name):
         self.world, self.name, self.epoch, self.on_lost = world, name, 0, {}
+        self.is_authorized = True
 
     def _common(self, acknowledged):
         epoch, self.epoch = self.epoch, self.epoch + 1
@@ -59,7 +61,7 @@ class Member:
             if acknowledged
             else {},
             "on_lost": self.on_lost,
-            "may_read": lambda _topic: True,
+            "may_read": lambda _topic: self.is_authorized,
         }
 
     async def fetch(
@@ -369,5 +371,32 @@ def test_topic_deletion_drops_the_share_partition(with_world):
         await world.room.manager.delete("t", 0, 1)
         assert await member.acknowledge((0, 9, ACCEPT)) is ErrorCode.UNKNOWN_TOPIC_ID
         assert not world.leader._share_partitions
+
+    with_world(scenario)
+
+
+def test_error_in_one_partition_does_not_end_the_wait_for_the_others(with_world):
+    async def scenario(world):
+        await partition_with_batches(world, 2)
+        unknown = TopicIdPartition(UUID(int=404), 0)
+        # The first read finds only the error, because the share-partition's state is still loading.
+        response, acquired = await world.member().fetch(wait_ms=30_000, topic_partitions=(unknown, PARTITION))
+        assert acquired == [(0, 1, 1)]
+        assert response.topic_partitions[unknown].error is ErrorCode.UNKNOWN_TOPIC_ID
+
+    with_world(scenario)
+
+
+@pytest.mark.parametrize(("is_authorized", "bytes_max"), [(False, 1 << 20), (True, 0)])
+def test_fetch_does_not_spin_on_records_that_it_cannot_acquire(with_world, is_authorized, bytes_max):
+    async def scenario(world):
+        await partition_with_batches(world, 1, 1)
+        member = world.member()
+        await member.fetch_until_acquired(records=1)
+        member.is_authorized = is_authorized
+        reads = count_reads(world)
+        _, acquired = await member.fetch(wait_ms=100, bytes_max=bytes_max)
+        assert acquired == []
+        assert next(reads) < 10
 
     with_world(scenario)
