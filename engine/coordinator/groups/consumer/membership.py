@@ -168,11 +168,15 @@ class Membership:
         ):
             self._reports.get(request.group_id, {}).pop(member_id, None)
             static_members.rejoin(draft, member_id, request.member_id)
-        is_changed = _subscribe(draft, request)
+        member = draft.group.members.get(request.member_id)
+        changes_vote = member is not None and _requested_assignor(member, request) != member.assignor
+        assignor_before = self.assignor(draft.group) if changes_vote else None  # counting visits every member
+        is_changed = _subscribe(draft, request) or (
+            changes_vote and self.assignor(draft.group) != assignor_before
+        )
         if is_changed and member_id is not None:
-            self._batches.end(
-                request.group_id
-            )  # its target may contain topics that it no longer subscribes to
+            # The member's target may contain topics that it no longer subscribes to, or be another assignor's.
+            self._batches.end(request.group_id)
         self.bump_epoch_if_changed(draft, is_changed=is_changed)
 
     def reconcile_member(self, draft: Draft, request: ConsumerHeartbeat) -> ConsumerHeartbeatResponse:
@@ -270,8 +274,8 @@ class Membership:
             draft.put(TargetEpochKey(group_id), draft.group.epoch)
 
     def bump_epoch_if_changed(self, draft: Draft, *, is_changed: bool) -> None:
-        """Bump the group epoch if members or subscriptions (`is_changed`) or the subscribed topics' metadata
-        changed.
+        """Bump the group epoch if members, subscriptions or the assignor (`is_changed`), or the subscribed topics'
+        metadata changed.
         """
         group = draft.group
         if not is_changed and self._checked_versions.get(group.group_id) == (
@@ -317,8 +321,8 @@ class Membership:
     def assignor(self, group: ConsumerGroup) -> str:
         """Return the assignor that most members request, or the broker's default."""
         votes = Counter(member.assignor for member in group.members.values() if member.assignor in ASSIGNORS)
-        requested = votes.most_common(1)[0][0] if votes else None
-        return requested or self._config().consumer_assignor
+        # Ties are broken by name, because the order of members changes without a new group epoch.
+        return max(sorted(votes), key=votes.__getitem__, default=self._config().consumer_assignor)
 
 
 # --- members -----------------------------------------------------------------------------------------------------
@@ -343,6 +347,11 @@ def _find_member(group: ConsumerGroup, request: ConsumerHeartbeat) -> str | None
     return member_id
 
 
+def _requested_assignor(member: Subscription, request: ConsumerHeartbeat) -> str | None:
+    """Return the member's assignor after a heartbeat, in which None means unchanged unless the member is joining."""
+    return request.assignor if request.member_epoch == JOINING_EPOCH else request.assignor or member.assignor
+
+
 def _subscribe(draft: Draft, request: ConsumerHeartbeat) -> bool:
     """Update the member's subscription from a heartbeat. Return whether a new target assignment may be needed."""
     group, member_id = draft.group, request.member_id
@@ -352,6 +361,7 @@ def _subscribe(draft: Draft, request: ConsumerHeartbeat) -> bool:
         client_id=request.client_id,
         client_host=request.client_host,
         classic=request.classic,
+        assignor=_requested_assignor(before or _NEW, request),
     )
     if request.instance_id is not None:
         after = replace(after, instance_id=request.instance_id)
@@ -359,8 +369,6 @@ def _subscribe(draft: Draft, request: ConsumerHeartbeat) -> bool:
         after = replace(after, rack_id=request.rack_id)
     if request.rebalance_timeout_ms != -1:
         after = replace(after, rebalance_timeout_ms=request.rebalance_timeout_ms)
-    if request.assignor is not None:
-        after = replace(after, assignor=request.assignor)
     if request.topics is not None:
         after = replace(after, topics=request.topics)
     if request.regex is not None:
