@@ -222,7 +222,7 @@ class ClassicMemberHandler:
     # --- LeaveGroup ----------------------------------------------------------------------------------------------
 
     def leave(self, token: int, request: LeaveRequest, classic: Callable[[int, LeaveRequest], None]) -> None:
-        """Process a LeaveGroup. An admin client may name a static member of either protocol by its instance id."""
+        """Process a LeaveGroup. An admin client may remove a member of either protocol, by member or instance id."""
 
         def on_error(code: ErrorCode) -> None:
             self._state.reply(token, LeaveResponse(error=code))
@@ -246,23 +246,27 @@ class ClassicMemberHandler:
         group, member_id = draft.group, leaving.member_id
         if leaving.group_instance_id is not None and not member_id:
             member_id = group.static_members.get(leaving.group_instance_id, "")
-            error = ErrorCode.NONE if member_id else ErrorCode.UNKNOWN_MEMBER_ID
-        else:
-            error = _member_error(group, member_id, leaving.group_instance_id)
+        error = _identity_error(group, member_id, leaving.group_instance_id)
         if error is ErrorCode.NONE:
             self._membership.remove(draft, member_id)
         return error
 
 
-def _member_error(group: ConsumerGroup, member_id: str, instance_id: str | None) -> ErrorCode:
-    """Return NONE if the ids identify a classic-protocol member, else the error code."""
+def _identity_error(group: ConsumerGroup, member_id: str, instance_id: str | None) -> ErrorCode:
+    """Return NONE if the ids identify a member of either protocol, else the error code."""
     if instance_id is not None:
         current = group.static_members.get(instance_id)
         if current is not None and current != member_id:
             return ErrorCode.FENCED_INSTANCE_ID
-    member = group.members.get(member_id)
-    is_known = member is not None and member.classic is not None
-    return ErrorCode.NONE if is_known else ErrorCode.UNKNOWN_MEMBER_ID
+    return ErrorCode.NONE if member_id in group.members else ErrorCode.UNKNOWN_MEMBER_ID
+
+
+def _member_error(group: ConsumerGroup, member_id: str, instance_id: str | None) -> ErrorCode:
+    """Return NONE if the ids identify a classic-protocol member, else the error code."""
+    error = _identity_error(group, member_id, instance_id)
+    if error is ErrorCode.NONE and group.members[member_id].classic is None:
+        return ErrorCode.UNKNOWN_MEMBER_ID
+    return error
 
 
 def _generation_error(group: ConsumerGroup, request: SyncRequest | HeartbeatRequest) -> ErrorCode:

@@ -13,6 +13,8 @@ from engine.coordinator.groups.messages import (
     CommittedOffset,
     GroupType,
     HeartbeatRequest,
+    LeaveRequest,
+    LeavingMember,
     OffsetToCommit,
     SyncRequest,
     TransactionalCommitRequest,
@@ -490,3 +492,43 @@ def test_transactional_commit_validates_the_member_epoch():
     assert commit("m", epoch + 1, is_version_6=True) is ErrorCode.STALE_MEMBER_EPOCH
     assert commit("other", epoch) is ErrorCode.UNKNOWN_MEMBER_ID
     assert commit("", -1) is ErrorCode.NONE
+
+
+@pytest.mark.parametrize(
+    ("member_id", "instance_id", "error"),
+    [
+        ("a", None, ErrorCode.NONE),
+        ("a", "i", ErrorCode.NONE),
+        ("", "i", ErrorCode.NONE),
+        ("b", "i", ErrorCode.FENCED_INSTANCE_ID),
+        ("c", None, ErrorCode.UNKNOWN_MEMBER_ID),
+        ("", "j", ErrorCode.UNKNOWN_MEMBER_ID),
+    ],
+)
+def test_administrator_removes_a_member(member_id, instance_id, error):
+    world = World()
+    world.heartbeat("a", instance_id="i")
+    world.heartbeat("b")
+    leaving = LeavingMember(member_id=member_id, group_instance_id=instance_id)
+    (left,) = world.call(world.shard.leave, LeaveRequest(group_id="g", members=(leaving,))).members
+    assert left.error is error
+    assert world.group.members.keys() == ({"a", "b"} if error else {"b"})
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "other", "bumps"),
+    [
+        ("uniform", "range", None, 1),
+        ("range", None, None, 1),
+        (None, "uniform", None, 0),
+        ("range", "range", "uniform", 0),
+    ],
+)
+def test_static_rejoin_bumps_the_epoch_if_the_groups_assignor_changes(before, after, other, bumps):
+    world = World()
+    world.heartbeat("a", instance_id="i", assignor=before)
+    world.heartbeat("b", assignor=other)
+    epoch = world.group.epoch
+    world.heartbeat("a", -2, instance_id="i")
+    world.heartbeat("c", instance_id="i", assignor=after)
+    assert world.group.epoch == world.group.target_epoch == epoch + bumps
