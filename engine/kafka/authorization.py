@@ -442,12 +442,16 @@ async def _consumer_heartbeat(handle: Handler, request: Decoded, context: Reques
 
 
 async def _streams_heartbeat(handle: Handler, request: Decoded, context: RequestContext) -> Body:
-    """Require DESCRIBE on each source topic of the topology. The handler checks CREATE for internal topics."""
+    """Require DESCRIBE on each topic of the topology. The handler checks CREATE for internal topics."""
     parts = request.topology.subtopologies if request.topology is not None else ()
     topics = {
         name
         for part in parts
-        for name in (*part.source_topics, *(topic.name for topic in part.repartition_source_topics))
+        for name in (
+            *part.source_topics,
+            *part.repartition_sink_topics,
+            *(topic.name for topic in (*part.repartition_source_topics, *part.state_changelog_topics)),
+        )
     }
     if all(context.permissions.require(Operation.DESCRIBE, TOPIC, name) for name in topics):
         return await handle(request, context)
@@ -554,6 +558,14 @@ def _log_dir_errors(request: Decoded, code: ErrorCode, _message: str) -> Body:
             for directory in request.dirs
             for topic in directory.topics
         ]
+    }
+
+
+def _reassignment_errors(request: Decoded, code: ErrorCode, message: str) -> Body:
+    build_error = _partition_errors(error_message=message)
+    return {
+        **_top_level_error(request, code, message),
+        "responses": [build_error(topic, code, message) for topic in request.topics],
     }
 
 
@@ -730,7 +742,7 @@ RULES: Mapping[int, Rule] = {
     ApiKey.CREATE_ACLS: require_on_cluster(Operation.ALTER, _error_per_item("results", "creations")),
     ApiKey.DELETE_ACLS: require_on_cluster(Operation.ALTER, _error_per_item("filter_results", "filters")),
     ApiKey.ALTER_USER_SCRAM_CREDENTIALS: require_on_cluster(Operation.ALTER, _user_errors),
-    ApiKey.ALTER_PARTITION_REASSIGNMENTS: require_on_cluster(Operation.ALTER),
+    ApiKey.ALTER_PARTITION_REASSIGNMENTS: require_on_cluster(Operation.ALTER, _reassignment_errors),
     ApiKey.ALTER_REPLICA_LOG_DIRS: require_on_cluster(Operation.ALTER, _log_dir_errors),
     ApiKey.ELECT_LEADERS: require_on_cluster(Operation.ALTER, _election_errors),
     ApiKey.UPDATE_FEATURES: require_on_cluster(Operation.ALTER),

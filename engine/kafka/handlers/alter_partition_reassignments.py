@@ -45,9 +45,10 @@ async def handle(
         outcomes = await controller.move_replicas(reassignments, timeout_ms=request.timeout_ms)
     except ControllerError as error:
         top_level_error, outcomes = (error.code, str(error)), []
-    results = {
-        (outcome.topic, outcome.partition): (outcome.error, outcome.message) for outcome in outcomes
-    } | refused
+    # The Java client expects a result for each partition, even with a top-level error.
+    results = {(move.topic, move.partition): top_level_error for move in reassignments}
+    results |= {(outcome.topic, outcome.partition): (outcome.error, outcome.message) for outcome in outcomes}
+    results |= refused
     return {
         "throttle_time_ms": 0,
         "error_code": top_level_error[0],
@@ -62,7 +63,6 @@ async def handle(
                         "error_message": results[topic.name, requested.partition_index][1],
                     }
                     for requested in topic.partitions
-                    if (topic.name, requested.partition_index) in results
                 ],
             }
             for topic in request.topics

@@ -162,6 +162,35 @@ def test_subscribing_requires_describe_on_every_topic():
         assert (response.error_code, response.member_epoch) == (code, 0 if code else 3)
 
 
+@pytest.mark.parametrize(
+    "topics",
+    [
+        {"source_topics": ["t"]},
+        {"repartition_sink_topics": ["t"]},
+        {"repartition_source_topics": [{"name": "t"}]},
+        {"state_changelog_topics": [{"name": "t"}]},
+    ],
+)
+def test_streams_heartbeat_requires_describe_on_every_topic_of_the_topology(topics):
+    async def handler(_request, _context):
+        return {}
+
+    body = {"group_id": "g", "topology": {"subtopologies": [topics]}}
+    for name, code in ("t", 0), ("u", TOPIC):
+        allowed = permissions((Resource.GROUP, "g", Operation.READ), (Resource.TOPIC, name, Operation.WRITE))
+        assert (
+            authorize_and_handle(ApiKey.STREAMS_GROUP_HEARTBEAT, 0, body, allowed, handler).error_code == code
+        )
+
+
+def test_denied_reassignment_has_an_error_for_each_partition():
+    body = {"topics": [{"name": "t", "partitions": [{"partition_index": 0}, {"partition_index": 2}]}]}
+    (topic,) = authorize_and_handle(
+        ApiKey.ALTER_PARTITION_REASSIGNMENTS, 0, body, permissions(), unreachable_handler
+    ).responses
+    assert {item.partition_index: item.error_code for item in topic.partitions} == {0: CLUSTER, 2: CLUSTER}
+
+
 def test_offset_fetch_hides_unauthorized_topics():
     partition = {"partition_index": 0, "committed_offset": 7, "committed_leader_epoch": 1, "metadata": ""}
 
