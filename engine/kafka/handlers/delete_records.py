@@ -57,4 +57,10 @@ def _result(index: int, low_watermark: int, code: ErrorCode) -> dict[str, object
     return {"partition_index": index, "low_watermark": low_watermark, "error_code": int(code)}
 
 
-API = ColdApi(key=ApiKey.DELETE_RECORDS, versions=(0, 2), handle=handle, kips=(107,))
+API = ColdApi(
+    key=ApiKey.DELETE_RECORDS,
+    versions=(0, 2),
+    handle=handle,
+    kips=(107,),
+    deviations=("timeout_ms is ignored: the broker responds when each deletion has finished or failed",),
+)

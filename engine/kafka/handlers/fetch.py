@@ -737,5 +737,6 @@ API = HotApi(
         "replica fetches return CLUSTER_AUTHORIZATION_FAILED: replication does not use this API",
         "follower fetching requires client.rack and enable_rack_awareness",
         "a session keyed by topic ids returns UNKNOWN_TOPIC_ID for a recreated topic, never INCONSISTENT_TOPIC_ID",
+        "the fields that only replicas set, such as cluster_id, replica_epoch and log_start_offset, are ignored",
     ),
 )

@@ -118,6 +118,10 @@ API = ColdApi(
     versions=(1, 11),
     handle=handle,
     kips=(79, 98, 207, 320, 405, 734, 1005, 1023),
-    deviations=("a stale read replica returns an error for the latest tiered offset (-5)",),
+    deviations=(
+        "a stale read replica returns an error for the latest tiered offset (-5)",
+        "replica_id is ignored: every request is treated as a consumer's",
+        "timeout_ms is ignored: it does not limit a lookup in object storage",
+    ),
     starts_inline=True,
 )

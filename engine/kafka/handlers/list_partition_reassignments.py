@@ -45,4 +45,10 @@ async def handle(
     return {"throttle_time_ms": 0, "error_code": 0, "error_message": None, "topics": topics}
 
 
-API = ColdApi(key=ApiKey.LIST_PARTITION_REASSIGNMENTS, versions=(0, 0), handle=handle, kips=(455,))
+API = ColdApi(
+    key=ApiKey.LIST_PARTITION_REASSIGNMENTS,
+    versions=(0, 0),
+    handle=handle,
+    kips=(455,),
+    deviations=("timeout_ms is ignored: the broker responds from its own metadata",),
+)

@@ -52,4 +52,10 @@ async def _look_up(
     return {"partition": index, "error_code": 0, "leader_epoch": epoch, "end_offset": end_offset}
 
 
-API = ColdApi(key=ApiKey.OFFSET_FOR_LEADER_EPOCH, versions=(2, 4), handle=handle, kips=(101, 279, 320))
+API = ColdApi(
+    key=ApiKey.OFFSET_FOR_LEADER_EPOCH,
+    versions=(2, 4),
+    handle=handle,
+    kips=(101, 279, 320),
+    deviations=("replica_id is ignored: every request is treated as a consumer's",),
+)

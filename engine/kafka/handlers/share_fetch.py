@@ -82,5 +82,8 @@ API = ColdApi(
     versions=(1, 2),
     handle=handle,
     kips=(932, 1206, 1222),
-    deviations=("min_bytes is a hint: the broker responds as soon as it has a record",),
+    deviations=(
+        "min_bytes is a hint: the broker responds as soon as it has a record",
+        "batch_size is ignored: acquired ranges are not split to that size",
+    ),
 )

@@ -55,5 +55,6 @@ API = ColdApi(
     deviations=(
         "feature levels are raised automatically and never lowered",
         "the feature metadata.version, which consoles show as the broker's version, is 4.2-IV1",
+        "timeout_ms, validate_only, allow_downgrade and upgrade_type are ignored, because no request changes a level",
     ),
 )
