@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from engine.model.config_value import (
     INT_MAX,
+    LONG_MAX,
     ConfigValue,
     InvalidConfig,
     Validator,
@@ -95,6 +96,7 @@ def _inert(
 
 
 _AT_ONCE = "the coordinator computes each assignment immediately"
+_NO_WARMUP = "the coordinator assigns no warm-up tasks"
 _DELAY_MS = integer(0, INT_MAX)
 
 GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
@@ -229,6 +231,18 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             "",
             matching(r".{0,1000}", "a list of client tags"),
             "tasks are assigned without regard to client tags",
+        ),
+        _inert(
+            "streams.assignor.offload.enable", "boolean", default=False, validate=boolean, reason=_AT_ONCE
+        ),
+        _inert("streams.num.warmup.replicas", "int", 0, integer(0, INT_MAX), _NO_WARMUP),
+        _inert("streams.acceptable.recovery.lag", "long", 10_000, integer(0, LONG_MAX), _NO_WARMUP),
+        _inert(
+            "streams.task.offset.interval.ms",
+            "int",
+            60_000,
+            integer(1, INT_MAX),
+            "the interval at which members report task offsets is fixed",
         ),
     )
 }

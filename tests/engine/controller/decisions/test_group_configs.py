@@ -78,3 +78,14 @@ def test_group_configs_are_rejected_at_an_older_cluster_version():
     state = ClusterState()
     state.replay(ClusterVersionSet(version=FEATURES[GROUP_CONFIGS] - 1, original=BASELINE))
     assert "upgrade all brokers first" in alter(state, "g", (SESSION, SET, "60000"))
+
+
+def test_streams_configs_without_effect_are_stored(state):
+    configs = {
+        "streams.acceptable.recovery.lag": str(2**40),
+        "streams.assignor.offload.enable": "true",
+        "streams.num.warmup.replicas": "2",
+        "streams.task.offset.interval.ms": "15000",
+    }
+    assert alter(state, "g", *((name, SET, value) for name, value in configs.items())) == ErrorCode.NONE
+    assert state.group_configs.by_group == {"g": configs}
