@@ -144,14 +144,14 @@ class Truncator:
 
     async def truncate_files(self, log: Log) -> None:
         """Truncate the log's files to match its in-memory state. An error fails the log."""
-        keep = {segment.path for segment in log.segments}
+        keep = set(log.bases)  # not paths: compaction may be renaming a `.swap` file
         active = log.active
 
         def cut() -> None:
             for name, _, _ in self._context.disk.list_directory(log.directory):
                 path = f"{log.directory}/{name}"
                 base = layout.parse_numbered(name, "log")
-                if base is not None and path not in keep:
+                if base is not None and base not in keep:
                     self._context.files.forget(path)
                     self._context.disk.unlink(path)
                     self._context.disk.unlink(f"{log.directory}/{layout.numbered(base, 'index')}")

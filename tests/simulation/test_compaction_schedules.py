@@ -198,3 +198,15 @@ def test_a_failed_checkpoint_after_a_swap_causes_no_damage(is_killed):
         await cluster.until(lambda: not any(path.endswith(".swapped") for path in disk.tree))
 
     run_script(script)
+
+
+@schedule(seeds=[0])
+async def test_a_rollback_during_a_swap_keeps_the_compacted_segment(cluster):
+    await cluster.create_topic((0,), {"cleanup.policy": "delete", "segment.bytes": 200})
+    await write(cluster, *((b"key%d" % number, b"value") for number in range(10)))
+    shard, log = cluster.world.shards[0], cluster.replica(0).log
+    first = log.segments[0]
+    final, first.path = first.path, f"{first.path}.swap"  # the file has its final name already
+    await shard.process.run(cluster.world.loop.create_task, shard.storage.truncator.truncate_files(log))
+    first.path = final
+    assert final in shard.disk.tree
