@@ -238,11 +238,11 @@ class Wal:
         with self._lock:
             keep = []
             for file in self._used:
-                if (
-                    lsn_of(file.sequence, file.end) >= lsn
-                ):  # keep the file with the floor, which recovery expects
+                end = lsn_of(file.sequence, file.end)
+                # Recovery expects the file with the floor. A later one whose first write failed has no frames.
+                if end == lsn or (file.end and end > lsn):
                     keep.append(file)
-                elif pinned_from is not None and lsn_of(file.sequence, file.end) > pinned_from:
+                elif pinned_from is not None and file.end and end > pinned_from:
                     self._disk.close(file.handle)
                 elif (
                     file.size < self._config.wal_file_bytes or len(self._spares) >= self._config.wal_files_max

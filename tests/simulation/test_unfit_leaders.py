@@ -1,6 +1,7 @@
 """Leadership leaves a broker that is unfit to lead, and returns after a healthy period."""
 
 import asyncio
+import errno
 
 from engine.base.conditions import TABLE
 from engine.controller.decisions.commands import NewTopic
@@ -152,3 +153,22 @@ async def test_a_broker_with_a_hung_disk_forwards_commands_and_the_controller_re
     assert controller.route.is_stalled
     await cluster.until(lambda: any("broker 2 reports" in each.cause for each in TABLE.active()))
     cluster.resume(2)
+
+
+@schedule(seeds=[0])
+async def test_writes_resume_after_every_write_ahead_file_has_failed(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce()
+    shard, errors = cluster.world.shards[0], []
+
+    def fail(*_):
+        raise OSError(errno.ENOSPC, "a copy-on-write file system is full")
+
+    shard.disk.write_durable = fail
+    for _ in range(4):
+        shard.process.run(shard.storage.key_value.put, 999, {1: b"value"}, errors.append)
+        await asyncio.sleep(0.1)
+    assert all(errors)
+    del shard.disk.write_durable
+    await asyncio.sleep(2)
+    await cluster.produce()
