@@ -186,4 +186,9 @@ class Checks:
             earlier = (group.high_watermark for group in self._groups[history.log_id, shard.node])
             end = min(max((partition.high_watermark, *earlier)), partition.end_offset)
             log = history.model.prefix(_last_term(partition, end), end)
+            if shard.disk.was_full:  # so do those whose committed markers a full disk lost (ADR 62)
+                later = (each for each in history.model.acknowledged if each.offset >= end)
+                log += sorted(
+                    (each for each in later if each.batch.commits is not None), key=lambda each: each.offset
+                )
             check_served(name, consume(partition, max_bytes)[0], log)

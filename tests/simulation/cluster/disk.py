@@ -11,6 +11,8 @@ FREE_BYTES = 1 << 40
 class HostDisk(SimulatedDisk):
     """A `SimulatedDisk` that never sleeps, and calls `on_last_step` before the write that `steps_left` counts down to."""
 
+    was_full = False
+
     def __init__(self, image: SimulatedDisk) -> None:
         vars(self).update(vars(image))
         self.on_last_step: Callable[[], None] = lambda: None
@@ -32,7 +34,7 @@ class HostDisk(SimulatedDisk):
 
     def fill(self) -> None:
         """Fail every write with ENOSPC until `free`."""
-        self.space = 0
+        self.space, self.was_full = 0, True
 
     def free(self) -> None:
         self.space = self.space or FREE_BYTES
