@@ -9,6 +9,7 @@ from functools import partial
 from engine.base.os_conditions import report_cause
 from engine.storage.background import Background
 from engine.storage.disk import Disk
+from engine.storage.reserve import NO_SPACE
 from engine.storage.snapshots import Snapshot, read_newest, write_snapshot
 
 logger = logging.getLogger(__name__)
@@ -22,6 +23,8 @@ class SnapshotWriter:
         self._background = background
         self._waiting: dict[str, tuple[Snapshot, int | None]] = {}
         """Directory of a log → its newest state that is not saved, and the settled offset."""
+        self._attempted: dict[str, tuple[Snapshot, int | None]] = {}
+        """The same for the write in flight, and for those that found the disk full."""
         self._is_writing = False
 
     def save(self, directory: str, snapshot: Snapshot, settled_offset: int | None = None) -> None:
@@ -31,27 +34,38 @@ class SnapshotWriter:
             self._is_writing = True
             self._background.spawn(self._write_all)
 
+    def retry(self) -> None:
+        """Queue the snapshots again that found the disk full, because retention may delete their records."""
+        if not self._is_writing:
+            for directory, waiting in self._attempted.items():
+                self.save(directory, *waiting)
+
     async def _write_all(self) -> None:
         try:
             while self._waiting:
                 directory = next(iter(self._waiting))
-                waiting = self._waiting.pop(directory)
+                waiting = self._attempted[directory] = self._waiting.pop(directory)
                 try:
                     await self._background.run(partial(write_snapshot, self._disk, directory, *waiting))
                 except OSError as error:
                     if not report_cause(error, f"saving the producers' state in {directory}"):
                         logger.warning("cannot save the producers' state in %s: %s", directory, error)
+                    if error.errno in NO_SPACE:
+                        continue
+                self._attempted.pop(directory, None)
         finally:
             self._is_writing = False
 
     def forget(self, directory: str) -> None:
         """Drop the queued snapshot of a deleted log."""
         self._waiting.pop(directory, None)
+        self._attempted.pop(directory, None)
 
     def forget_above(self, directory: str, end_offset: int) -> None:
         """Drop the queued snapshot of a log that now ends before it."""
-        if directory in self._waiting and self._waiting[directory][0].offset > end_offset:
-            self.forget(directory)
+        for queue in (self._waiting, self._attempted):
+            if directory in queue and queue[directory][0].offset > end_offset:
+                del queue[directory]
 
     async def newest(self, directory: str, end_offset: int) -> Snapshot | None:
         """Return the newest saved snapshot; see `read_newest`."""
@@ -60,3 +74,4 @@ class SnapshotWriter:
     def forget_all(self) -> None:
         """Drop all queued snapshots. `Storage.close` writes the final ones itself."""
         self._waiting.clear()
+        self._attempted.clear()

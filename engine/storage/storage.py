@@ -655,6 +655,7 @@ class Storage:
 
     def _poll(self) -> None:
         self.space.poll()
+        self._snapshots.retry()
         self._report_failures()
         for log in self._take_grown():
             if not log.deleted:

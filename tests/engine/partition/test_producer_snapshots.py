@@ -84,3 +84,20 @@ def test_a_truncation_keeps_the_aborted_transactions_that_follow_undetected_dama
         assert partition.all_aborted(0, 4) == [(5, 1, 2)]
 
     with_cluster(scenario)
+
+
+def test_a_snapshot_that_found_the_disk_full_is_saved_later(with_cluster):
+    async def scenario(cluster):
+        node, *_ = await cluster.start()
+        log = node.partition.log
+        await outcome(
+            node.partition.when_durable, node.partition.append(batch(producer_id=9, sequence=0)).next_offset
+        )
+        node.disk.full = True
+        log.save_snapshot()
+        await until(lambda: node.disk.failed_writes)
+        node.disk.full = False
+        await until(lambda: log.reload_snapshot() or log.snapshot, "the snapshot")
+        assert log.snapshot.offset == 1
+
+    with_cluster(scenario)
