@@ -1,10 +1,10 @@
 """The subset of WASI preview 1 available to transforms: arguments, environment, clocks, and output to the
 logs.
 
-All other functions return ENOSYS. Clocks and random numbers depend only on the input, so the same records
-produce the same output.
+All other functions return ENOSYS. Clocks depend only on the input; random bytes come from the operating system.
 """
 
+import os
 import struct
 from collections import deque
 from collections.abc import Callable, Mapping
@@ -16,7 +16,6 @@ from engine.transforms.worker.logs import ERR, OUT
 
 SUCCESS, BAD_DESCRIPTOR, INVALID, NO_SYSTEM_CALL = 0, 8, 28, 52
 _REALTIME = 0
-_RANDOM_BYTE = b"\x09"
 _LINE_BYTES_MAX = 64 << 10
 _ERROR_LINES_KEPT = 50
 
@@ -218,7 +217,7 @@ class Wasi:
     def _random_get(self, at: int, size: int) -> int:
         size &= 0xFFFFFFFF
         for done in range(0, size, 1 << 16):
-            self._memory.write(at + done, _RANDOM_BYTE * min(1 << 16, size - done))
+            self._memory.write(at + done, os.urandom(min(1 << 16, size - done)))
         return SUCCESS
 
     def _sched_yield(self) -> int:

@@ -122,18 +122,22 @@ def test_invalid_modules_fail_to_load(source, message):
         transform(source, [])
 
 
-def test_wasi_clock_random_and_environment_are_deterministic():
-    """Unknown system calls return ENOSYS, random bytes are 9, the clock shows the record's time, and
-    variables are set.
-    """
+def test_random_bytes_differ_between_records_and_workers():
+    # A record ends with its value and one byte for the number of headers.
+    value = "(i32.sub (i32.add (i32.const 1024) (local.get $size)) (i32.const 17))"
+    source = module(f"(drop (call $random {value} (i32.const 16))){IDENTITY}")
+    values = {each[2] for _ in range(2) for each in written(transform(source, [bytes(16)] * 2))}
+    assert len(values) == 4
+
+
+def test_wasi_clock_and_environment_are_deterministic():
+    """Unknown system calls return ENOSYS, the clock shows the record's time, and variables are set."""
     must = "(if (i32.eqz {}) (then unreachable))".format
     body = "".join(
         (
             must(
                 "(i32.eq (call $path_open (i32.const 3) (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 0) (i64.const 0) (i64.const 0) (i32.const 0) (i32.const 0)) (i32.const 52))"
             ),
-            "(drop (call $random (i32.const 400) (i32.const 4)))",
-            must("(i32.eq (i32.load (i32.const 400)) (i32.const 0x09090909))"),
             "(drop (call $clock (i32.const 0) (i64.const 0) (i32.const 408)))",
             must(
                 "(i64.eq (i64.load (i32.const 408)) (i64.mul (i64.load (i32.const 72)) (i64.const 1000000)))"
