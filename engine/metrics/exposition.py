@@ -63,7 +63,7 @@ async def render_sections(families: Iterable[Family], *, prefix: str, shard: int
     pacer = Pacer(SAMPLES_PER_SLICE)
     for family in all_families:
         head = _text(family, ())
-        slices = sections.setdefault(head, [])
+        slices = sections.setdefault(_with_sample_name(head, family), [])
         samples = family.samples()
         while chunk := list(islice(samples, SAMPLES_PER_SLICE)):
             if shard is not None:
@@ -72,6 +72,14 @@ async def render_sections(families: Iterable[Family], *, prefix: str, shard: int
             slices.append(_text(family, chunk).removeprefix(head))
             await pacer.spend(len(chunk))
     return sections
+
+
+def _with_sample_name(head: bytes, family: Family) -> bytes:
+    """Make the HELP and TYPE lines name the samples: the library declares every counter as NAME_total."""
+    for keyword in ("HELP", "TYPE"):
+        start = f"# {keyword} {family.name}".encode()
+        head = head.replace(start + b"_total ", start + b" ", 1)
+    return head
 
 
 def _text(family: Family, samples: Iterable[Sample]) -> bytes:

@@ -12,6 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.compatibility.facts import Fact, Facts, json_values
 from tests.compatibility.program import Program
 from tests.support.fakes.machines import ec2_ena
+from tests.support.prometheus import scraped_samples
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 SCRIPT = Path(__file__).with_name("session.txt")
@@ -141,7 +142,7 @@ class Session:
             text = requests.get(url + action.split()[1], timeout=WAIT_SECONDS_MAX).text
             for family in text_string_to_metric_families(text):
                 self.facts.add(action, f"{family.name} {family.type}")
-                for sample in family.samples:
-                    self.facts.add(action, *(f"{sample.name} has the label {each}" for each in sample.labels))
-                    self.facts.add(action, f"{sample.name} has samples", implied=bool(sample.labels))
+            for sample in scraped_samples(text):
+                self.facts.add(action, *(f"{sample.name} has the label {each}" for each in sample.labels))
+                self.facts.add(action, f"{sample.name} has samples", implied=bool(sample.labels))
         return ""

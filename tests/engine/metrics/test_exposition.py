@@ -25,6 +25,7 @@ from engine.metrics.sources import (
     ReplicationSample,
     TopicSample,
 )
+from tests.support.prometheus import scraped_samples
 from tests.support.turns import max_work_per_iteration
 
 
@@ -68,8 +69,7 @@ def internal(metric_sources, api_name):
 def parsed(text):
     return {
         (sample.name, tuple(sorted(sample.labels.items()))): sample.value
-        for scraped in text_string_to_metric_families(text.decode())
-        for sample in scraped.samples
+        for sample in scraped_samples(text.decode())
     }
 
 
@@ -141,6 +141,13 @@ def test_the_low_water_mark_remembers_memory_that_was_freed():
     )
     assert allocated + available == 1 << 40
     assert 0 < lowest < available
+
+
+def test_every_sample_has_a_type_and_help():
+    text = (public(sources()) + internal(sources(), str)).decode()
+    families = list(text_string_to_metric_families(text))
+    assert [each.name for each in families if each.type == "unknown" or not each.documentation] == []
+    assert "# TYPE redpanda_rpc_sent_bytes counter\nredpanda_rpc_sent_bytes{" in text
 
 
 def test_help_and_type_lines():
