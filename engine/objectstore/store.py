@@ -108,6 +108,9 @@ class StoreSettings:
     @property
     def is_path_style(self) -> bool:
         """Whether URLs name the bucket (on Azure, the account) in the path instead of the host name."""
+        if self.provider is AZURE and self.url_style == "path" and self.api_endpoint is not None:
+            # Azure's own endpoints start with the account, and have no path style.
+            return not self.api_endpoint.lower().startswith(f"{self.azure_storage_account}.")
         return self.provider.is_path_style(self.api_endpoint, self.url_style)
 
     @property

@@ -62,3 +62,20 @@ def test_azure_blob_endpoint_is_derived_from_the_properties(api, adls, url):
     )
     config = ClusterConfig({f"cloud_storage_{name}": value for name, value in values.items()}, 1)
     assert store_settings(config).endpoint_url == url
+
+
+@pytest.mark.parametrize(
+    ("host", "url_style", "is_in_path"),
+    [
+        ("azurite", "path", True),
+        ("azurite.test.svc", "path", True),
+        ("blobs.example", None, False),
+        ("localhost", None, True),
+        ("127.0.0.1", "virtual_host", True),
+        ("a.privatelink.blob.core.windows.net", "path", False),
+        (None, "path", False),
+    ],
+)
+def test_azure_account_is_in_the_path_only_for_an_emulator(host, url_style, is_in_path):
+    settings = StoreSettings(bucket="c", azure_storage_account="a", api_endpoint=host, url_style=url_style)
+    assert settings.is_path_style == is_in_path
