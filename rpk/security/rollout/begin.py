@@ -14,6 +14,7 @@ from rpk.client.kafka.client import KafkaClient
 from rpk.client.members import Member, members
 from rpk.client.same_cluster import ADMIN, KAFKA, require_same_cluster
 from rpk.config import rpk_yaml
+from rpk.config.endpoints import join_host_port
 from rpk.config.passwords import new_password
 from rpk.config.run import Run
 from rpk.config.settings import GSSAPI, Settings, split_address
@@ -203,10 +204,23 @@ def update_members(access: RolloutClients) -> None:
     try:
         data["brokers"] = _addresses(at, access.kafka(access.run.settings.brokers if is_outdated else ()))
     except RpkError as error:  # for example, with expired certificates that are about to be replaced
-        if not all(str(node) in known for node in at):
-            raise
         access.run.debug(f"cannot get broker addresses from the Kafka API: {error.message}")
-        data["brokers"] = {str(node): {**known[str(node)], "admin": address} for node, address in at.items()}
+        data["brokers"] = {}
+        for node_id, address in at.items():
+            entry = known.get(str(node_id)) or {"kafka": advertised_address(client, address)}
+            data["brokers"][str(node_id)] = {**entry, "admin": address}
+
+
+def advertised_address(client: AdminClient, admin_address: str) -> str:
+    """Return a broker's Kafka address from its configuration, which is readable with expired certificates.
+
+    A listener on the host of `admin_address` is preferred, because the others may be on a private network.
+    """
+    node = client.brokers.node_config(admin_address)
+    listeners = node.get("advertised_kafka_api") or node["kafka_api"]
+    host = split_address(admin_address)[0]
+    listener = next((each for each in listeners if each["address"] == host), listeners[0])
+    return join_host_port(listener["address"], listener["port"])
 
 
 def adopt_initial_tls(access: RolloutClients) -> None:

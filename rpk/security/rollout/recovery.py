@@ -8,7 +8,6 @@ from typing import Any
 
 from rpk.client.admin import Json
 from rpk.client.members import members
-from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run
 from rpk.out.errors import OperationFailed
 from rpk.security.rollout import begin
@@ -67,7 +66,7 @@ def _recover(access: RolloutClients) -> None:
         brokers = {
             str(each.node_id): {
                 "admin": each.address,
-                "kafka": _advertised(client.brokers.node_config(each.address)),
+                "kafka": begin.advertised_address(client, each.address),
             }
             for each in listed
         }
@@ -92,12 +91,6 @@ def _own_authority(status: Json, cluster: str) -> str | None:
     return next(
         (each["sha256"] for each in authorities if status.get("signs") or cluster in each["subject"]), None
     )
-
-
-def _advertised(node: Json) -> str:
-    """Return the Kafka address in a broker's configuration. The Kafka API is unusable once certificates have expired."""
-    listener = (node.get("advertised_kafka_api") or node["kafka_api"])[0]
-    return join_host_port(listener["address"], listener["port"])
 
 
 def _in_effect(statuses: Mapping[int, Json], config: Mapping[str, Any]) -> dict[str, PreviousState]:

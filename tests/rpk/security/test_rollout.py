@@ -13,6 +13,7 @@ from engine.security import authority
 from rpk.config.resolve import resolve
 from rpk.declarative.agent.service import HOST_CA, host_variables
 from rpk.security.rollout.access import RolloutClients
+from rpk.security.rollout.begin import advertised_address
 from rpk.security.rollout.certificates import InstallSigningKey
 from rpk.security.rollout.journal import Journal
 from tests.support.brokers.broker import BrokerProcess
@@ -180,7 +181,7 @@ def test_certificates_and_password_are_renewed(broker, invoke, home, monkeypatch
     assert invoke("security", "disable").status == 0
 
 
-def test_rotate_replaces_expired_certificates(broker, invoke, monkeypatch):
+def test_rotate_replaces_expired_certificates(broker, invoke, home, monkeypatch):
     """The broker cannot renew its own certificate, because the release that secured it gave it no signing key."""
     monkeypatch.setattr(InstallSigningKey, "do", lambda *_: None)
     assert invoke("security", "enable").status == 0
@@ -189,10 +190,28 @@ def test_rotate_replaces_expired_certificates(broker, invoke, monkeypatch):
         invoke("security", "rotate", "certificates")
     wait_until(lambda: "expired" in invoke("topic", "list").stderr)
     assert "rpk security rotate certificates" in invoke("security", "status").stderr
+    assert invoke("security", "rotate", "certificates", "--dry-run").status == 0
+    # Rewrite the journal as if this broker had joined later, in place of broker 7.
+    (path,) = home.rglob("journal.json")
+    original = path.read_text()
+    journal = json.loads(original)
+    ((node, addresses),) = journal["brokers"].items()
+    journal["brokers"] = {"7": addresses}
+    for step in journal["steps"]:
+        step["name"] = step["name"].replace(f" {node}", " 7")
+    path.write_text(json.dumps(journal))
     result = invoke("security", "rotate", "certificates")
+    path.write_text(original)
     assert result.status == 0, result.stderr
     assert_profile_has_access(invoke)
     assert invoke("security", "disable").status == 0
+
+
+@pytest.mark.parametrize(("admin", "kafka"), [("public:9644", "public:9093"), ("other:9644", "private:9092")])
+def test_advertised_address_prefers_the_host_of_the_admin_api(admin, kafka):
+    listeners = [{"address": "private", "port": 9092}, {"address": "public", "port": 9093}]
+    brokers = SimpleNamespace(node_config=lambda _: {"advertised_kafka_api": listeners})
+    assert advertised_address(SimpleNamespace(brokers=brokers), admin) == kafka
 
 
 def test_disable_works_after_a_broker_lost_its_certificate(broker, invoke, home, monkeypatch):
