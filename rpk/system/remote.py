@@ -37,6 +37,8 @@ _OUTPUT_START = "-- rpk output --"
 """Separates a script's output from text that the host's shell start-up files print."""
 _SOCKET_PARENT_MAX = 55
 """The longest directory that leaves room for ssh's control socket in a socket address of 104 bytes."""
+_PROXY_LINES = 4
+"""The proxy and ssh each end a failed connection with up to two lines."""
 _SUDO_WARNING = "sudo: unable to resolve host"
 _SSH_HINTS = (
     (
@@ -67,6 +69,33 @@ class _Connection:
         with self._lock:
             self._sharing = self._sharing or self._share()
         return [*self._ssh, *self._sharing, "--", self._name]
+
+    def proxy_failure(self) -> TransientError | None:
+        """Return why connecting through the host's proxy fails, or None if it has no proxy or the proxy works.
+
+        With ControlPersist, ssh discards the proxy's stderr, so this connects once more without sharing.
+        """
+        settings = _settings(_evaluate(self._ssh, self._name).stdout) if self._ssh else {}
+        if "proxyjump" not in settings and "proxycommand" not in settings:
+            return None
+        try:
+            done = subprocess.run(
+                [*self._ssh, "-S", "none", "--", self._name, "exit"],
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                timeout=CONNECT_S + 1,
+                check=False,
+            )
+        except subprocess.TimeoutExpired:
+            return None
+        if done.returncode != FAILED:
+            return None
+        proxy = f"the jump host {settings['proxyjump']}" if "proxyjump" in settings else "the ProxyCommand"
+        return TransientError(
+            f"cannot connect to {self._name} over SSH",
+            cause="; ".join(done.stderr.decode(errors="replace").splitlines()[-_PROXY_LINES:]) or None,
+            hint=f"check that {proxy} works without a prompt and can reach {self._name}",
+        )
 
     def _share(self) -> list[str]:
         # The user's open connection may have needed a second factor, which a new one cannot ask for.
@@ -186,8 +215,10 @@ class Remote:
         # sudo warns about a host name that is missing from /etc/hosts, but runs the script.
         lines = [line.strip() for line in stderr.splitlines() if line.strip() and _SUDO_WARNING not in line]
         if status == FAILED:
-            hints = (hint for symptom, hint in _SSH_HINTS if symptom in stderr)
-            hint = next(hints, "check that the host is running and that ssh {name} works without a prompt")
+            hint = next((hint for symptom, hint in _SSH_HINTS if symptom in stderr), None)
+            if hint is None and (failure := self._connection.proxy_failure()):
+                return failure
+            hint = hint or "check that the host is running and that ssh {name} works without a prompt"
             return TransientError(
                 f"cannot connect to {self.name} over SSH",
                 cause=lines[-1] if lines else None,

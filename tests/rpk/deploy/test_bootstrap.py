@@ -8,6 +8,7 @@ import os
 import shlex
 import shutil
 import signal
+import socket
 import tarfile
 
 import pytest
@@ -21,7 +22,7 @@ from rpk.deploy.plan import first_properties, make_plan
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, open_release
 from rpk.deploy.servers import Program
 from rpk.deploy.stages import Stages
-from rpk.out.errors import OperationFailed, Unhealthy, UsageError
+from rpk.out.errors import OperationFailed, TransientError, Unhealthy, UsageError
 from rpk.out.output import Output
 from rpk.system import remote
 from rpk.system.default_address import default_interfaces
@@ -351,6 +352,24 @@ def test_an_ssh_failure_gets_a_hint_for_its_cause(invoke, tools, home, message, 
     assert (done.status, error["message"].startswith("cannot connect to a over SSH")) == (3, True)
     assert message in done.stderr
     assert hint in error["hint"]
+
+
+@pytest.mark.skipif(not shutil.which("ssh"), reason="ssh is not installed")
+@pytest.mark.parametrize(
+    ("proxy", "cause", "hint"),
+    [
+        ("ProxyJump 127.0.0.1:{port}", "Connection refused", "the jump host"),
+        ("ProxyCommand sh -c 'echo token expired >&2'", "token expired", "the ProxyCommand"),
+    ],
+)
+def test_an_ssh_failure_includes_the_error_of_the_proxy(home, proxy, cause, hint):
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        (home / "config").write_text(f"Host a\n {proxy.format(port=refusing.getsockname()[1])}\n")
+        with pytest.raises(TransientError) as raised:
+            remotes(["a"], str(home / "config"))[0].run("true", timeout_s=60)
+    assert cause in raised.value.cause
+    assert hint in raised.value.hint
 
 
 def test_terminal_shows_stage_progress(home):
