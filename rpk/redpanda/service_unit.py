@@ -76,6 +76,8 @@ LimitMEMLOCK=infinity
 LimitNICE=+5
 TasksMax=infinity
 OOMScoreAdjust=-900
+# The broker restarts a worker or shard that the OOM killer ends. By default, systemd would stop them all.
+OOMPolicy=continue
 NoNewPrivileges=yes
 ProtectSystem={"full" if _is_writable_with_full(data_directory) else "no"}
 

@@ -20,6 +20,7 @@ Before=redpanda.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
+OOMPolicy=continue
 {{commands}}
 [Install]
 WantedBy=multi-user.target

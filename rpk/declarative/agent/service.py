@@ -47,6 +47,8 @@ RestartSec=10
 # Exit status 2 is an invalid agent file.
 RestartPreventExitStatus=2
 SuccessExitStatus=143
+# Keep running if the OOM killer ends a child process, such as git.
+OOMPolicy=continue
 NoNewPrivileges=yes
 PrivateTmp=yes
 ProtectSystem=full

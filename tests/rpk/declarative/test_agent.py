@@ -221,3 +221,4 @@ def test_documented_settings_generate_a_systemd_unit(invoke):
     unit = invoke("cluster", "agent", "-f", "100% agent.yaml", "--install", "--dry-run").stdout
     assert f'cluster agent -f "{Path.cwd()}/100%% agent.yaml"' in unit
     assert "User=rpk-agent" in unit
+    assert "\nOOMPolicy=continue\n" in unit

@@ -46,6 +46,7 @@ def test_generated_unit_passes_systemd_analyze(home, config, tmp_path):
     unit.write_text(done.stdout)
     assert verify(unit) == ""
     assert f"\nExecStart={RPK} redpanda start --config {config}\n" in done.stdout
+    assert "\nOOMPolicy=continue\n" in done.stdout
     unit.write_text(done.stdout.replace("WatchdogSec", "WatchdogSeconds"))
     assert "WatchdogSeconds" in verify(unit)
 
