@@ -221,7 +221,14 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
         _inert("share.assignment.interval.ms", "int", 0, _DELAY_MS, _AT_ONCE),
         _inert("share.assignor.offload.enable", "boolean", default=False, validate=boolean, reason=_AT_ONCE),
         _inert("streams.assignment.interval.ms", "int", 0, _DELAY_MS, _AT_ONCE),
-        _inert("streams.initial.rebalance.delay.ms", "int", 0, _DELAY_MS, _AT_ONCE),
+        GroupProperty(
+            name="streams.initial.rebalance.delay.ms",
+            type="int",
+            default=3_000,
+            validate=_DELAY_MS,
+            documentation="The time that an empty streams group waits for more members before it assigns tasks.",
+            cluster_default="group_initial_rebalance_delay",
+        ),
         _inert(
             "streams.assignor.name", "string", "sticky", one_of("sticky"), "there is only one task assignor"
         ),

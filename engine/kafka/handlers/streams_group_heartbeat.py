@@ -7,6 +7,7 @@ from engine.controller.tables.versions import FEATURES, STATIC_STREAMS_MEMBERS, 
 from engine.coordinator.groups.errors import GroupRecordError
 from engine.coordinator.groups.streams.messages import StreamsHeartbeat
 from engine.coordinator.groups.streams.records import task_lists, tasks_of, topology_of
+from engine.coordinator.groups.streams.tasks import Role, Task
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
 from engine.security.acls import Operation, Resource
@@ -68,6 +69,12 @@ async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContex
             if request.client_tags is None
             else tuple((tag.key, tag.value) for tag in request.client_tags),
             owned=None if request.active_tasks is None else tasks_of(request),
+            offsets=None
+            if request.task_offsets is None
+            else {
+                Task(Role.ACTIVE, task.subtopology_id, task.partition): task.offset
+                for task in request.task_offsets
+            },
             endpoints_epoch=request.endpoint_information_epoch,
             wants_shutdown=request.shutdown_application,
             may_create=may_create,
@@ -115,5 +122,5 @@ API = ColdApi(
     versions=(0, 1),
     handle=handle,
     kips=(1071,),
-    deviations=("tasks are assigned at once, not after streams.initial.rebalance.delay.ms",),
+    deviations=("there are no warm-up tasks, so task_end_offsets is ignored",),
 )

@@ -1,9 +1,10 @@
 """The task assignor of streams groups: balanced, sticky, and with standby replicas in different processes."""
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from heapq import heapify, heappop, heappush
 
+from engine.coordinator.groups.streams.quotas import Claim, quotas
 from engine.coordinator.groups.streams.tasks import NO_TASKS, Role, Task, Tasks
 
 
@@ -14,6 +15,8 @@ class Candidate:
     process_id: str
     target: Tasks = NO_TASKS
     """The member's previous target assignment."""
+    offsets: Mapping[Task, int] = field(default_factory=dict)
+    """The changelog offset of each task whose state the member reports. The keys have the active role."""
 
 
 class _Loads:
@@ -26,16 +29,12 @@ class _Loads:
         """A min-heap of (count, member id). Outdated entries are dropped when they are popped."""
         heapify(self._heap)
 
-    def add(self, member_id: str) -> None:
-        self.counts[member_id] += 1
+    def add(self, member_id: str, count: int = 1) -> None:
+        self.counts[member_id] += count
         heappush(self._heap, (self.counts[member_id], member_id))
 
-    def least_loaded(self, preferred: Collection[str], excluded_processes: Collection[str] = ()) -> str:
-        """Return the least loaded member of `preferred` or, if that is empty, of all members outside the
-        processes `excluded_processes`.
-        """
-        if preferred:
-            return min(preferred, key=lambda candidate_id: (self.counts[candidate_id], candidate_id))
+    def least_loaded(self, excluded_processes: Collection[str]) -> str:
+        """Return the least loaded member outside `excluded_processes`."""
         skipped: list[tuple[int, str]] = []
         while True:
             count, member_id = entry = heappop(self._heap)
@@ -58,83 +57,115 @@ def assign(
     """Return each member's target assignment.
 
     `tasks` is the task count per subtopology. Each task of a `stateful` subtopology gets up to `standbys`
-    standby replicas.
+    standby replicas. Active tasks are balanced across the processes, and then across the threads of each.
     """
-    active = _assign_active(
-        members, sorted(_active_tasks(tasks), key=lambda task: (task.partition, task.subtopology))
+    threads: dict[str, list[str]] = {}
+    for member_id in sorted(members):
+        threads.setdefault(members[member_id].process_id, []).append(member_id)
+    claims = _claims(members, stateful)
+    by_process = _distribute(
+        [Task(Role.ACTIVE, name, number) for name in sorted(tasks) for number in range(tasks[name])],
+        {process_id: len(member_ids) for process_id, member_ids in threads.items()},
+        [(members[member_id].process_id, task) for member_id, task in claims],
     )
-    targets = {member_id: set(assigned) for member_id, assigned in active.items()}
-    loads = _Loads(members, active)
-    standbys = min(standbys, len({member.process_id for member in members.values()}) - 1)
-    holders: dict[Task, list[str]] = {}
-    for member_id, member in members.items():
-        for task in member.target:
-            holders.setdefault(task, []).append(member_id)
-    for member_id, assigned in active.items():
-        for task in assigned:
-            if task.subtopology not in stateful:
-                continue
-            standby_task, used = task._replace(role=Role.STANDBY), {members[member_id].process_id}
-            for _ in range(standbys):
-                previous_holders = [
-                    candidate_id
-                    for candidate_id in holders.get(standby_task, ())
-                    if members[candidate_id].process_id not in used
-                ]
-                chosen = loads.least_loaded(previous_holders, excluded_processes=used)
-                targets[chosen].add(standby_task)
-                loads.add(chosen)
-                used.add(members[chosen].process_id)
+    local_claims: dict[str, list[Claim]] = {process_id: [] for process_id in threads}
+    for member_id, task in claims:
+        local_claims[members[member_id].process_id].append((member_id, task))
+    targets: dict[str, list[Task]] = {}
+    for process_id, member_ids in threads.items():
+        targets |= _distribute(by_process[process_id], dict.fromkeys(member_ids, 1), local_claims[process_id])
+    if standbys := min(standbys, len(threads) - 1):
+        _add_standbys(members, targets, claims, stateful, standbys)
     return {member_id: frozenset(assigned) for member_id, assigned in targets.items()}
 
 
-def _active_tasks(tasks: Mapping[str, int]) -> list[Task]:
-    return [
-        Task(Role.ACTIVE, subtopology, number)
-        for subtopology, count in tasks.items()
-        for number in range(count)
-    ]
+def _claims(members: Mapping[str, Candidate], stateful: Collection[str]) -> list[Claim]:
+    """Return the members' claims, strongest first: active tasks, standby replicas, then state on disk.
 
-
-def _assign_active(members: Mapping[str, Candidate], tasks: Collection[Task]) -> dict[str, list[Task]]:
-    """Assign the active tasks so that the members' counts differ by at most one.
-
-    A member keeps its previous tasks where possible. Other tasks preferably go to a process that has a
-    standby replica.
+    Within each kind, stateful tasks come first, and then those whose state lags least. A member therefore
+    gives up the tasks for which another has newer state.
     """
-    share, larger = divmod(len(tasks), len(members))
-    assigned: dict[str, list[Task]] = {}
-    free = dict.fromkeys(tasks)
-    for member_id in sorted(members):
-        previous = sorted(task for task in members[member_id].target if task in free)
-        limit = share
-        if len(previous) > share and larger:
-            limit, larger = share + 1, larger - 1
-        assigned[member_id] = previous[:limit]
-        for task in assigned[member_id]:
-            del free[task]
-    standby_processes: dict[Task, set[str]] = {}
-    threads: dict[str, list[str]] = {}
+    newest: dict[Task, int] = {}
+    for member in members.values():
+        for task, offset in member.offsets.items():
+            newest[task] = max(offset, newest.get(task, 0))
+    ranked = []
     for member_id, member in members.items():
-        threads.setdefault(member.process_id, []).append(member_id)
-        for task in member.target:
-            if task.role is not Role.ACTIVE:
-                standby_processes.setdefault(task._replace(role=Role.ACTIVE), set()).add(member.process_id)
-    loads = _Loads(members, assigned)
-    for task in sorted(free, key=lambda candidate_id: candidate_id not in standby_processes):
-        warm_members = (
-            candidate_id
-            for process_id in standby_processes.get(task, ())
-            for candidate_id in threads[process_id]
-        )
-        chosen = loads.least_loaded(
-            [
-                candidate_id
-                for candidate_id in warm_members
-                if len(assigned[candidate_id]) < share + bool(larger)
-            ]
-        )
-        loads.add(chosen)
-        larger -= len(assigned[chosen]) == share
-        assigned[chosen].append(task)
+        kinds = dict.fromkeys(member.offsets, len(Role))
+        kinds.update((Task(Role.ACTIVE, name, number), role) for role, name, number in member.target)
+        for task, kind in kinds.items():
+            lag = newest.get(task, 0) - member.offsets.get(task, -1)
+            ranked.append((kind, task.subtopology not in stateful, lag, task.partition, member_id, task))
+    return [entry[-2:] for entry in sorted(ranked)]
+
+
+def _distribute(
+    tasks: Sequence[Task], weights: Mapping[str, int], claims: Sequence[Claim]
+) -> dict[str, list[Task]]:
+    """Give each owner its quota of each subtopology, starting with the tasks that it claims."""
+    if len(weights) == 1:
+        return {owner: list(tasks) for owner in weights}
+    room = quotas(tasks, weights, claims)
+    assigned: dict[str, list[Task]] = {owner: [] for owner in weights}
+    free = dict.fromkeys(tasks)
+    for owner, task in claims:
+        if task in free and room[owner, task.subtopology]:
+            room[owner, task.subtopology] -= 1
+            assigned[owner].append(task)
+            del free[task]
+    receivers: dict[str | None, list[str]] = {}
+    for owner, name in room.elements():
+        receivers.setdefault(name, []).append(owner)
+    for task in reversed(free):
+        assigned[receivers[task.subtopology].pop()].append(task)
     return assigned
+
+
+def _add_standbys(
+    members: Mapping[str, Candidate],
+    targets: dict[str, list[Task]],
+    claims: Sequence[Claim],
+    stateful: Collection[str],
+    standbys: int,
+) -> None:
+    """Add standby replicas to `targets`, on members that have the state where the balance permits."""
+    loads = _Loads(members, targets)
+    processes = {
+        task: {members[member_id].process_id}
+        for member_id, assigned in targets.items()
+        for task in assigned
+        if task.subtopology in stateful
+    }
+
+    def place(member_id: str, task: Task) -> Claim:
+        processes[task].add(members[member_id].process_id)
+        loads.add(member_id)
+        return member_id, task
+
+    replicas = []
+    for member_id, task in claims:
+        used = processes.get(task)
+        if used and len(used) <= standbys and members[member_id].process_id not in used:
+            replicas.append(place(member_id, task))
+    for task, used in processes.items():
+        while len(used) <= standbys:
+            replicas.append(place(loads.least_loaded(used), task))
+    replicas.reverse()  # move the weakest claims first
+    # Lowering the limit in steps takes replicas from the busiest members first, which avoids needless moves.
+    limit = max(loads.counts.values())
+    while True:
+        has_moved = False
+        for at, (member_id, task) in enumerate(replicas):
+            if loads.counts[member_id] > limit:
+                others = processes[task] - {members[member_id].process_id}
+                receiver = loads.least_loaded(others)
+                if loads.counts[member_id] - loads.counts[receiver] > 1:
+                    processes[task], has_moved = others, True
+                    loads.add(member_id, -1)
+                    replicas[at] = place(receiver, task)
+        balanced = min(loads.counts.values()) + 1
+        if limit <= balanced and not has_moved:
+            break
+        limit = (limit + balanced) // 2
+    for member_id, task in replicas:
+        targets[member_id].append(Task(Role.STANDBY, task.subtopology, task.partition))

@@ -28,6 +28,7 @@ from engine.coordinator.groups.streams.messages import (
 from engine.coordinator.groups.streams.tasks import Role
 from engine.coordinator.groups.streams.topology import InternalTopicSpec, Status
 from engine.coordinator.groups.timer_key import TimerKey, TimerKind
+from engine.model.group_config import group_integer
 from engine.model.ids import TopicPartition
 from engine.wire.error_codes import ErrorCode
 
@@ -48,7 +49,11 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
         self._start_topic_creation = start_topic_creation
         self._groups = state.streams_groups.groups
         self._membership = StreamsMembership(
-            topics, state.streams_standbys, state.streams_heartbeat_interval_ms, state.clock
+            topics,
+            state.streams_standbys,
+            state.streams_heartbeat_interval_ms,
+            self._initial_delay_ms,
+            state.clock,
         )
         self._timers = MemberTimers(
             state,
@@ -63,6 +68,10 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
         self._shutdowns: set[str] = set()
         """The groups in which a member has requested an application shutdown."""
         self._endpoints_epochs: dict[str, int] = {}
+
+    def _initial_delay_ms(self, group_id: str) -> int:
+        delay_ms = group_integer(self._state.configs_of(group_id), "streams.initial.rebalance.delay.ms")
+        return self._state.config.initial_rebalance_delay_ms if delay_ms is None else delay_ms
 
     def _new_draft(self, group_id: str) -> StreamsDraft:
         return StreamsDraft(self._groups.get(group_id) or StreamsGroup(group_id))
@@ -242,6 +251,8 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
         """Return the group's state, which is NOT_READY while topics are missing or incorrectly partitioned."""
         if group.members and self._membership.plan(group).not_ready_status is not None:
             return StreamsGroupState.NOT_READY
+        if group.members and group.group_id in self._membership.delays:
+            return StreamsGroupState.ASSIGNING
         return group.state
 
     def describe(self, group_id: str) -> StreamsGroupDescription:

@@ -4,11 +4,11 @@ I/O.
 Source: KIP-1071. Tasks are reconciled like the partitions of consumer groups (`modern/reconciliation.py`).
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from uuid import UUID
 
-from engine.base.clock import Clock, SystemClock
+from engine.base.clock import Clock
 from engine.coordinator.groups.modern import static_members
 from engine.coordinator.groups.modern.assignment_batches import AssignmentBatches, heartbeat_interval_ms
 from engine.coordinator.groups.modern.errors import HeartbeatRejected
@@ -30,17 +30,24 @@ from engine.coordinator.groups.modern.records import (
 from engine.coordinator.groups.modern.topics import KnownTopic, Topics, existing_topics, metadata_hash_of
 from engine.coordinator.groups.streams.assignor import Candidate, assign
 from engine.coordinator.groups.streams.group import StreamsDraft, StreamsGroup
+from engine.coordinator.groups.streams.initial_delay import InitialDelays
 from engine.coordinator.groups.streams.member import StreamsMember
 from engine.coordinator.groups.streams.messages import StreamsHeartbeat, StreamsHeartbeatResponse
 from engine.coordinator.groups.streams.records import TopologyKey
-from engine.coordinator.groups.streams.tasks import Tasks
+from engine.coordinator.groups.streams.tasks import Task, Tasks
 from engine.coordinator.groups.streams.topology import Status, TopologyPlan, plan
 from engine.wire.error_codes import ErrorCode
 
 NOT_READY_INTERVAL_MS = 500
-"""The heartbeat interval while the group's topics are not ready."""
+"""The heartbeat interval while the group's topics are not ready, or its first assignment is delayed."""
 
 _NEW = StreamsMember()
+_DELAYED = TopologyPlan(
+    not_ready_status=(
+        Status.ASSIGNMENT_DELAYED,
+        "waiting for more members (streams.initial.rebalance.delay.ms)",
+    )
+)
 
 
 def check(request: StreamsHeartbeat) -> None:
@@ -67,11 +74,13 @@ class StreamsMembership:
         topics: Topics,
         standbys: Callable[[str], int],
         interval_ms: Callable[[str], int],
-        clock: Clock | None = None,
+        initial_delay_ms: Callable[[str], int],
+        clock: Clock,
     ) -> None:
-        """`standbys` and `interval_ms` return a group's number of standby replicas and its heartbeat interval."""
+        """`standbys`, `interval_ms` and `initial_delay_ms` return the configs of a group, given its id."""
         self._topics = topics
-        self._batches = AssignmentBatches(clock or SystemClock())
+        self._batches = AssignmentBatches(clock)
+        self.delays = InitialDelays(clock, initial_delay_ms)
         self._standbys = standbys
         self._interval_ms = interval_ms
         self.assignments = 0
@@ -80,6 +89,8 @@ class StreamsMembership:
         """The last reported owned tasks, by group and member. They are not stored: a new coordinator requests
         them again.
         """
+        self._offsets: dict[str, dict[str, Mapping[Task, int]]] = {}
+        """The last reported task offsets, by group and member. They are only hints, and are not stored."""
 
     # --- heartbeats ----------------------------------------------------------------------------------------------
 
@@ -100,9 +111,15 @@ class StreamsMembership:
         if request.member_epoch > JOINING_EPOCH:
             check_epoch(group.current_assignment(member_id), request.member_epoch, request.owned)
         elif stored_id is not None and (stored_id != member_id or group.has_left_temporarily(member_id)):
-            self._reports.get(group.group_id, {}).pop(stored_id, None)
+            self._forget_member(group.group_id, stored_id)
             static_members.rejoin(draft, stored_id, member_id)
         topology, is_known = draft.group.topology, member_id in draft.group.members
+        if not draft.group.members:
+            self.delays.start(group.group_id)
+        elif not is_known:
+            self.delays.extend(group.group_id, request.rebalance_timeout_ms)
+        if request.offsets is not None:
+            self._offsets.setdefault(group.group_id, {})[member_id] = request.offsets
         is_changed = _update_member(draft, request)
         if is_changed and (is_known or draft.group.topology is not topology):
             self._batches.end(group.group_id)  # the targets may not fit the tasks or processes any more
@@ -122,6 +139,8 @@ class StreamsMembership:
                 message="the member left the group after sending this request",
             )
         topology_plan = self.plan(draft.group)
+        if topology_plan.not_ready_status is None and request.group_id in self.delays:
+            topology_plan = _DELAYED
         if draft.group.target_epoch < draft.group.epoch and not self._batches.can_defer(draft.group):
             self._assign(draft, topology_plan)
         group = draft.group
@@ -178,7 +197,7 @@ class StreamsMembership:
     def remove(self, draft: StreamsDraft, member_id: str) -> None:
         """Remove a member, which frees its tasks at once."""
         group_id = draft.group.group_id
-        self._reports.get(group_id, {}).pop(member_id, None)
+        self._forget_member(group_id, member_id)
         draft.delete_member(member_id)
         self.bump_epoch_if_changed(draft, is_changed=True)
         if not draft.group.members:
@@ -189,8 +208,12 @@ class StreamsMembership:
         group = draft.group
         names = group.topology.topics() if group.topology is not None else frozenset()
         # Hash the number of standby replicas as a pseudo-topic, so that changing it triggers a new assignment.
-        standbys_entry = KnownTopic("", UUID(int=0), self._standbys(group.group_id))
-        topics_hash = metadata_hash_of([*existing_topics(self._topics, names), standbys_entry])
+        entries = [KnownTopic("", UUID(int=0), self._standbys(group.group_id))]
+        self.delays.end_if_due(group.group_id)
+        if group.group_id in self.delays:
+            # The end of the delay must trigger an assignment too, even on another coordinator.
+            entries.append(KnownTopic("(delayed)", UUID(int=1), 0))
+        topics_hash = metadata_hash_of([*existing_topics(self._topics, names), *entries])
         if topics_hash != group.topics_hash:
             self._batches.end(group.group_id)
         if is_changed or topics_hash != group.topics_hash:
@@ -201,12 +224,23 @@ class StreamsMembership:
     def forget(self, group_id: str) -> None:
         """Drop the in-memory state of a deleted group."""
         self._reports.pop(group_id, None)
+        self._offsets.pop(group_id, None)
+        self.delays.end(group_id)
         self._batches.end(group_id)
+
+    def _forget_member(self, group_id: str, member_id: str) -> None:
+        self._reports.get(group_id, {}).pop(member_id, None)
+        self._offsets.get(group_id, {}).pop(member_id, None)
 
     def _assign(self, draft: StreamsDraft, topology_plan: TopologyPlan) -> None:
         group = draft.group
+        offsets = self._offsets.get(group.group_id, {})
         members = {
-            member_id: Candidate(process_id=member.process_id, target=group.target(member_id))
+            member_id: Candidate(
+                process_id=member.process_id,
+                target=group.target(member_id),
+                offsets=offsets.get(member_id, {}),
+            )
             for member_id, member in group.members.items()
         }
         topology = group.topology

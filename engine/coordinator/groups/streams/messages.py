@@ -32,6 +32,8 @@ class StreamsHeartbeat:
     tags: tuple[tuple[str, str], ...] | None = None
     owned: Tasks | None = None
     """All tasks that the member owns."""
+    offsets: Mapping[Task, int] | None = None
+    """The changelog offset of each task whose state the member has. The keys have the active role."""
     endpoints_epoch: int = -1
     """The epoch of the endpoint information that the member has."""
     wants_shutdown: bool = False

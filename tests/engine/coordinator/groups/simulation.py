@@ -112,11 +112,11 @@ class World:
     CONVERGENCE = (40, 2, 5)
     """The number of fault-free rounds, heartbeats per member and round, and seconds between rounds."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, **config):
         self.random = random.Random(seed)
         self.clock = ManualClock()
         self.cluster = Cluster()
-        self.config = GroupConfig(consumer_session_timeout_ms=45_000, write_timeout_ms=5_000)
+        self.config = GroupConfig(consumer_session_timeout_ms=45_000, write_timeout_ms=5_000, **config)
         self.tokens = count(1)
         self.ids = count(1)
         self.members = []
@@ -302,6 +302,7 @@ class StreamThread(Member):
 
     def __init__(self, member_id, process_id, instance_id=None):
         self.process_id = process_id
+        self.offsets = None
         super().__init__(member_id, instance_id, frozenset())
 
     def request(self):
@@ -315,6 +316,7 @@ class StreamThread(Member):
             rebalance_timeout_ms=60_000 if is_joining else -1,
             topology=TOPOLOGY if is_joining else None,
             process_id=self.process_id if is_joining else None,
+            offsets=self.offsets if is_joining else None,
             owned=owned,
         )
 
@@ -326,8 +328,8 @@ class StreamThread(Member):
 
 
 class StreamsWorld(World):
-    def __init__(self, seed):
-        super().__init__(seed)
+    def __init__(self, seed, initial_delay_ms=0):
+        super().__init__(seed, initial_rebalance_delay_ms=initial_delay_ms)
         self.cluster.partitions = {"a": 3, "b": 2}
         find = self.cluster.find
         # The changelog topic has as many partitions as its source topic.

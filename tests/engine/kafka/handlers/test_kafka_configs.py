@@ -118,7 +118,7 @@ def test_min_insync_replicas_has_a_cluster_default_from_version_24(world):
 
 def test_a_group_config_without_effect_is_stored_with_a_warning(world):
     async def scenario(w):
-        name = "streams.initial.rebalance.delay.ms"
+        name = "streams.assignment.interval.ms"
         code, message = await set_configs(w, GROUP, "g", {name: "500"})
         assert (code, message.startswith(f"{name} is accepted without effect")) == (0, True)
         assert (await describe(w, GROUP, "g"))[name] == "500"

@@ -18,7 +18,7 @@ from tests.support.seeds import seeds
 @pytest.mark.parametrize("seed", seeds(12, 60))
 def test_task_ownership_stays_exclusive_under_faults_and_converges(seed, monkeypatch):
     monkeypatch.setattr(ShardState, "streams_standbys", lambda _state, _group_id: seed % 2)
-    world = StreamsWorld(seed)
+    world = StreamsWorld(seed, initial_delay_ms=0 if seed % 3 else 1_000)
     world.run(300)
     (listed,) = world.shard.list()
     assert listed.state is StreamsGroupState.STABLE
