@@ -21,7 +21,7 @@ from engine.storage.disk import FREE_STEP_BYTES, Disk
 from engine.storage.errors import UnreadableFile
 from engine.storage.readers import NotCached, Readers
 
-SMALL_READ_BYTES = 16 * 1024
+SMALL_READ_BYTES = 64 * 1024
 """Up to this size, trying a read is cheaper than checking the page cache first."""
 LOAD_STEP_BYTES = 512 * 1024
 """The least that a load reads, and the size of its buffer."""

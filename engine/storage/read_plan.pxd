@@ -16,6 +16,8 @@ cdef class FileSlice:
 
     cpdef require_cached(self)
 
+    cpdef confirm(self)
+
     cdef bint _is_confirmed(self) except -1
 
     cpdef read_cached(self, long long offset, long long count)

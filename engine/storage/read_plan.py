@@ -13,7 +13,7 @@ import engine.wire.batch_header as batch_header
 import engine.wire.buffers as buffers
 from engine.base import platform
 from engine.storage.errors import CorruptFile
-from engine.storage.open_files import OpenFile
+from engine.storage.open_files import SMALL_READ_BYTES, OpenFile
 from engine.storage.readers import NotCached
 from engine.storage.segment_index import SegmentIndex
 from engine.wire.batch_header import HEADER_BYTES, LAST_OFFSET_DELTA_AT, LOG_OVERHEAD_BYTES
@@ -25,8 +25,7 @@ _OVERHEAD_BYTES = LOG_OVERHEAD_BYTES
 _LAST_DELTA_AT = LAST_OFFSET_DELTA_AT
 _FIRST_WINDOW_BYTES = 4 * 1024
 _WINDOW_BYTES = 64 * 1024
-_SMALL_READ_BYTES = 16 * 1024
-"""Up to this size, a connection copies a slice instead of calling sendfile."""
+_SMALL_READ_BYTES = SMALL_READ_BYTES
 COPIED_BYTES_MAX = 1 << 20
 """A larger read keeps its files even if descriptors are scarce: a response has few of them."""
 CONFIRMED_S = 0.02
@@ -58,6 +57,10 @@ class FileSlice:
         """Raise `NotCached` unless the whole slice is in the page cache."""
         if not self.file.is_cached(self.length, self.position):
             raise self.file.miss(self.length, self.position)
+        self.confirm()
+
+    def confirm(self) -> None:
+        """Note that the whole slice has just been found in the page cache."""
         self._cached_until = monotonic() + CONFIRMED_S
 
     def _is_confirmed(self) -> bool:
@@ -145,8 +148,10 @@ class LogRead:
 
         Raises `CorruptFile`, or `NotCached` if any of the bytes are not in the page cache.
         """
-        if self.bytes <= _SMALL_READ_BYTES and len(self.slices) == 1:
+        if self.data is None and self.bytes <= _SMALL_READ_BYTES and len(self.slices) == 1:
             self.copy_cached()
+            part = self.slices[0]
+            part.confirm()
         offset = self.first_base_offset
         if self.data is not None:
             position, offset, self.has_empty = batch_header.scan_headers(

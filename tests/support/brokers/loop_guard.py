@@ -115,14 +115,14 @@ class Guard:
         self._thread = None
         self._seen = set()
         self._confirmed = defaultdict(lambda: deque(maxlen=256))
-        """By descriptor, the latest ranges that `is_cached` confirmed."""
+        """By descriptor, the latest ranges that were confirmed as cached."""
 
     def install(self):
         from engine.base import platform
         from engine.node.host import _ShardRunner
         from engine.storage.open_files import OpenFile
 
-        serve, is_cached = _ShardRunner._serve, OpenFile.is_cached
+        serve = _ShardRunner._serve
 
         async def guarded_serve(runner):
             self._thread = threading.get_ident()
@@ -131,12 +131,19 @@ class Guard:
             finally:
                 self._thread = None
 
-        def recording_is_cached(file, length, position):
-            if result := is_cached(file, length, position):
-                self._confirmed[file.fd].append((position, position + length))
-            return result
+        def recording(confirm):
+            def method(file, length, position):
+                if result := confirm(file, length, position):
+                    self._confirmed[file.fd].append((position, position + length))
+                return result
 
-        _ShardRunner._serve, OpenFile.is_cached = guarded_serve, recording_is_cached
+            return method
+
+        _ShardRunner._serve = guarded_serve
+        OpenFile.is_cached, OpenFile.read_cached = (
+            recording(OpenFile.is_cached),
+            recording(OpenFile.read_cached),
+        )
         for name in WRAPPED:
             setattr(os, name, self._wrap(name, getattr(os, name)))
         platform.send_file = os.sendfile
