@@ -52,7 +52,7 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
             topics,
             state.streams_standbys,
             state.streams_heartbeat_interval_ms,
-            self._initial_delay_ms,
+            lambda group_id, has_state: self._initial_delay_ms(group_id, has_state=has_state),
             state.clock,
         )
         self._timers = MemberTimers(
@@ -69,9 +69,11 @@ class StreamsGroups(ModernGroups[StreamsGroup, StreamsDraft]):
         """The groups in which a member has requested an application shutdown."""
         self._endpoints_epochs: dict[str, int] = {}
 
-    def _initial_delay_ms(self, group_id: str) -> int:
+    def _initial_delay_ms(self, group_id: str, *, has_state: bool) -> int:
         delay_ms = group_integer(self._state.configs_of(group_id), "streams.initial.rebalance.delay.ms")
-        return self._state.config.initial_rebalance_delay_ms if delay_ms is None else delay_ms
+        if delay_ms is not None:
+            return delay_ms
+        return self._state.config.initial_rebalance_delay_ms if has_state else 0
 
     def _new_draft(self, group_id: str) -> StreamsDraft:
         return StreamsDraft(self._groups.get(group_id) or StreamsGroup(group_id))

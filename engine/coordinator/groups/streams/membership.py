@@ -74,7 +74,7 @@ class StreamsMembership:
         topics: Topics,
         standbys: Callable[[str], int],
         interval_ms: Callable[[str], int],
-        initial_delay_ms: Callable[[str], int],
+        initial_delay_ms: Callable[[str, bool], int],
         clock: Clock,
     ) -> None:
         """`standbys`, `interval_ms` and `initial_delay_ms` return the configs of a group, given its id."""
@@ -115,7 +115,7 @@ class StreamsMembership:
             static_members.rejoin(draft, stored_id, member_id)
         topology, is_known = draft.group.topology, member_id in draft.group.members
         if not draft.group.members:
-            self.delays.start(group.group_id)
+            self.delays.start(group.group_id, has_state=bool(request.offsets))
         elif not is_known:
             self.delays.extend(group.group_id, request.rebalance_timeout_ms)
         if request.offsets is not None:

@@ -9,6 +9,7 @@ import pytest
 
 from engine.coordinator.groups.shard_state import ShardState
 from engine.coordinator.groups.streams.group import StreamsGroupState
+from engine.coordinator.groups.streams.manager import StreamsGroups
 from engine.coordinator.groups.streams.tasks import NO_TASKS, Role
 from engine.wire.error_codes import ErrorCode
 from tests.engine.coordinator.groups.simulation import GROUP, StreamsWorld, defer_all_assignments
@@ -18,7 +19,8 @@ from tests.support.seeds import seeds
 @pytest.mark.parametrize("seed", seeds(12, 60))
 def test_task_ownership_stays_exclusive_under_faults_and_converges(seed, monkeypatch):
     monkeypatch.setattr(ShardState, "streams_standbys", lambda _state, _group_id: seed % 2)
-    world = StreamsWorld(seed, initial_delay_ms=0 if seed % 3 else 1_000)
+    monkeypatch.setattr(StreamsGroups, "_initial_delay_ms", lambda *_, **__: 0 if seed % 3 else 1_000)
+    world = StreamsWorld(seed)
     world.run(300)
     (listed,) = world.shard.list()
     assert listed.state is StreamsGroupState.STABLE
