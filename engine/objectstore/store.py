@@ -41,6 +41,7 @@ _NO_BULK_DELETE = (400, 405, 501)
 """The statuses of a store that does not support DeleteObjects. Google's returns 400."""
 _STATUS = re.compile(r"status code: (\d{3})\b")
 _RETRIES = 5
+_AZURITE_ACCOUNT = "devstoreaccount1"
 _TRIAL_PREFIX = "conditional-write-trial."
 _TRIAL_INTERVAL_S = 300.0
 """How long a store is taken to lack conditional writes before they are tried again."""
@@ -108,8 +109,9 @@ class StoreSettings:
     @property
     def is_path_style(self) -> bool:
         """Whether URLs name the bucket (on Azure, the account) in the path instead of the host name."""
-        if self.provider is AZURE and self.url_style == "path" and self.api_endpoint is not None:
-            # Azure's own endpoints start with the account, and have no path style.
+        is_emulator = self.provider is AZURE and self.azure_storage_account == _AZURITE_ACCOUNT
+        if is_emulator and self.url_style == "path" and self.api_endpoint is not None:
+            # Azure itself has no path style, and only the account tells its custom domains from the emulator.
             return not self.api_endpoint.lower().startswith(f"{self.azure_storage_account}.")
         return self.provider.is_path_style(self.api_endpoint, self.url_style)
 

@@ -72,10 +72,18 @@ def test_azure_blob_endpoint_is_derived_from_the_properties(api, adls, url):
         ("blobs.example", None, False),
         ("localhost", None, True),
         ("127.0.0.1", "virtual_host", True),
-        ("a.privatelink.blob.core.windows.net", "path", False),
+        ("devstoreaccount1.blob.test", "path", False),
         (None, "path", False),
     ],
 )
 def test_azure_account_is_in_the_path_only_for_an_emulator(host, url_style, is_in_path):
-    settings = StoreSettings(bucket="c", azure_storage_account="a", api_endpoint=host, url_style=url_style)
+    settings = StoreSettings(
+        bucket="c", azure_storage_account="devstoreaccount1", api_endpoint=host, url_style=url_style
+    )
     assert settings.is_path_style == is_in_path
+
+
+@pytest.mark.parametrize("host", ["blobs.example", "gateway", "a.privatelink.blob.core.windows.net"])
+def test_real_azure_account_ignores_the_url_style(host):
+    settings = StoreSettings(bucket="c", azure_storage_account="a", api_endpoint=host, url_style="path")
+    assert not settings.is_path_style
