@@ -226,7 +226,8 @@ GROUP_PROPERTIES: Mapping[str, GroupProperty] = {
             type="int",
             default=3_000,
             validate=_DELAY_MS,
-            documentation="The time that an empty streams group waits for more members before it assigns tasks.",
+            documentation="The time that an empty streams group waits for more members before it assigns tasks. "
+            "The default applies only if the first member reports local state.",
             cluster_default="group_initial_rebalance_delay",
         ),
         _inert(
