@@ -376,6 +376,8 @@ class SeededRun:
 
     async def all_in_sync(self, history: History) -> bool:
         """Require three copies during a stall. The setting must not stay, because hosts may be lost."""
+        if self.loses_most_hosts:
+            return False  # such a run awaits its events before healing, perhaps without a controller
         if is_set := await self._admin.set_config("min.insync.replicas", 3):
             self._faults.resume(await self._stall_leader(history))
         while self.world.histories:
