@@ -21,6 +21,7 @@ from benchmarks.cells import (
     object_storage,
     on_write,
     partitions,
+    replay,
     startup,
     tails,
     transforms,
@@ -49,10 +50,10 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
 GROUPS = {
     "comparison": list(WORKLOADS),
     "published": list(PUBLISHED),
-    "perf_tools": [name for name in WORKLOADS if name.startswith("perf_")],
+    "bad_day": ["replay", *failover.FAULT_SECONDS],
     "growth": list(growth.COSTS),
 }
-NAMES = [*WORKLOADS, *CELLS, "tails", "many_shards", *growth.COSTS]
+NAMES = [*WORKLOADS, *CELLS, *GROUPS["bad_day"], "tails", "many_shards", *growth.COSTS]
 
 
 def _cell_names(text: str) -> list[str]:
@@ -91,6 +92,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--rounds", type=_count, default=3, help="windows of each side, alternating (%(default)s)")
     add("--output", type=Path, default="build/bench/latest.json", help="saved after each cell (%(default)s)")
     add("--tail-seconds", type=_seconds, default=600.0, help="of each side in tails (%(default)s)")
+    add("--fault-seconds", type=_seconds, help="of each fault in bad_day (30 for slow_disk, otherwise 75)")
     add("--shards", type=_count, default=16, help="per host in many_shards, 10 partitions each (%(default)s)")
     add = parser.add_argument_group("comparison").add_argument
     add("--brokers", type=_counts, default="1,3", help="cluster sizes, also the replica counts (%(default)s)")
@@ -99,7 +101,7 @@ def _parser() -> argparse.ArgumentParser:
         "--warm-up",
         type=_seconds,
         default=60.0,
-        help="most seconds that Kafka warms up in a cell; up to four times that in some (%(default)s)",
+        help="most seconds that Kafka warms up in a cell; up to five times that in some (%(default)s)",
     )
     add("--time-limit", type=_seconds, help="shorten the warm-ups to finish in about this many seconds")
     add("--kafka-fsync", action="store_true", help="also measure Kafka with flush.messages=1")
@@ -117,9 +119,9 @@ def _guarded(name: str, cells: Callable[[], Iterator[Cell]]) -> Iterator[Cell]:
         yield Cell(name, failures={name: f"{type(error).__name__}: {error}"})
 
 
-def _tails(seconds: float, output: Path) -> Iterator[Cell]:
+def _tails(seconds: float, warm_up_seconds: float, output: Path) -> Iterator[Cell]:
     """Run the tails cell, tag its result for `publish`, and write its plot to the directory of `output`."""
-    for cell in tails.steady_load(seconds, output.with_name("tails.svg")):
+    for cell in tails.steady_load(seconds, warm_up_seconds, output.with_name("tails.svg")):
         yield replace(cell, facts={**cell.facts, "tails": seconds})
 
 
@@ -129,7 +131,13 @@ def _run(arguments: argparse.Namespace, plan: Plan) -> Iterator[Cell]:
         if name in CELLS:
             yield from _guarded(name, partial(CELLS[name], arguments.rounds))
         elif name == "tails":
-            yield from _guarded(name, partial(_tails, arguments.tail_seconds, arguments.output))
+            yield from _guarded(
+                name, partial(_tails, arguments.tail_seconds, arguments.warm_up, arguments.output)
+            )
+        elif name == "replay":
+            yield from _guarded(name, partial(replay.from_disk, arguments.rounds, arguments.warm_up))
+        elif name in failover.FAULT_SECONDS:
+            yield from _guarded(name, partial(failover.lasting_fault, name, arguments.fault_seconds))
         elif name == "many_shards":
             yield from _guarded(name, partial(many_shards.three_hosts, arguments.shards))
         elif name in growth.COSTS:

@@ -12,7 +12,6 @@ from benchmarks.tables import by_size, number, size_name
 PLOTTED = {
     "paced": "produce, 1,000/s",
     "catch_up": "the same beside a catch-up read",
-    "end_to_end": "end to end, 2,000/s",
 }
 STROKES = {
     FSYNC: 'stroke="#0072b2"',
@@ -20,8 +19,8 @@ STROKES = {
     KAFKA: 'stroke="#d55e00" stroke-dasharray="2 3"',
     KAFKA_FSYNC: 'stroke="#777" stroke-dasharray="8 3 2 3"',
 }
-PANEL_WIDTH, PANEL_HEIGHT, LEGEND_HEIGHT = 320, 230, 40
-LEFT, RIGHT, TOP, BOTTOM = 70, 300, 30, 195
+PANEL_WIDTH, PANEL_HEIGHT, LEGEND_HEIGHT = 400, 230, 40
+LEFT, RIGHT, TOP, BOTTOM = 70, 380, 30, 195
 """The axes within a panel."""
 
 
@@ -36,7 +35,7 @@ def latency_plot(results: Sequence[Result]) -> str:
         f'<rect width="{width}" height="{height}" fill="white"/>',
     ]
     for at, side in enumerate(side for side in STROKES if any(side in result.medians for result in results)):
-        x, label = LEFT + 220 * at, f"this broker, {side}" if side in (FSYNC, CACHED) else side
+        x, label = LEFT + 190 * at, f"this broker, {side}" if side in (FSYNC, CACHED) else side
         elements += [_curve(side, [(x, 20), (x + 30, 20)]), _text(x + 36, 24, label, "start")]
     for row, group in enumerate(rows.values()):
         for result in group:

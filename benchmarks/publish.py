@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks import results, tables
-from benchmarks.comparison.workloads import PUBLISHED, PUBLISHED_BROKERS
+from benchmarks.comparison.workloads import PUBLISHED
 from benchmarks.plot import latency_plot
 from benchmarks.report import load
 
@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[1]
 
 
 def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
-    """Replace the comparison, the tail latencies and each growth cost if a run measured them. Return the files written.
+    """Replace the published results that the runs measured. Return the files written.
 
     Raises ValueError, before it writes anything, if a run has nothing to publish or only a part of the comparison, or
     if a document lacks its markers.
@@ -45,8 +45,11 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
         image = "\n\n![Latency by percentile at fixed rates](latency.svg)"
         fill(page, "comparison", tables.comparison(compared) + image)
         fill(readme, "comparison", tables.summary(compared))
+    if bad_day := [result for result in merged if "bad_day" in result.facts]:
+        fill(readme, "bad day", tables.bad_day(bad_day))
+        fill(page, "bad day", f"{tables.bad_day(bad_day)}\n\n{tables.conditions(bad_day)}")
     if grown:
-        fill(page, "growth", tables.growth(grown))
+        fill(root / "docs" / "reference" / "benchmark-results.md", "growth", tables.growth(grown))
     for result in merged:
         if "tails" in result.facts:
             fill(page, "tails", tables.tails(result) + "\n\n![The worst latency of each second](tails.svg)")
@@ -61,15 +64,18 @@ def _read_run(path: Path) -> list[results.Result]:
     except (KeyError, TypeError, ValueError) as error:
         raise ValueError(f"{path} is not the --output of this version of make bench: {error!r}") from error
     if not measured:
-        raise ValueError(f"{path} has no results to publish: run the comparison, tails or growth cells")
+        raise ValueError(
+            f"{path} has no results to publish: run the comparison, bad_day, tails or growth cells"
+        )
     compared = {
         (each.facts["workload"], each.facts["brokers"]) for each in measured if "workload" in each.facts
     }
-    if compared and (missing := [name for name in PUBLISHED if (name, PUBLISHED_BROKERS) not in compared]):
-        raise ValueError(
-            f"{path} would replace the whole comparison, but lacks {', '.join(missing)}: "
-            f"run make bench with --cells published --brokers {PUBLISHED_BROKERS}"
-        )
+    for brokers in {size for _, size in compared}:
+        if missing := [name for name in PUBLISHED if (name, brokers) not in compared]:
+            raise ValueError(
+                f"{path} would replace a whole table, but lacks {', '.join(missing)}: "
+                f"run make bench with --cells published --brokers {brokers}"
+            )
     return measured
 
 

@@ -1,19 +1,22 @@
 """Markdown tables of the published results."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, TOPIC_CONFIGS
+from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, KAFKA_FSYNC, TOPIC_CONFIGS
 from benchmarks.comparison.windows import CLIENT_CPU, CPU, PERCENTILES, RATE
 from benchmarks.comparison.workloads import WORKLOADS
 from benchmarks.growth import COSTS
-from benchmarks.results import Result
+from benchmarks.results import BAD_DAY, Result
 
 P50, P99 = PERCENTILES[50], PERCENTILES[99]
 COLUMNS = {RATE: "operations/s", CPU: "broker CPU per operation, µs", P50: "p50, ms", P99: "p99, ms"}
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
+WIN, TIE, LOSS = "win", "tie", "loss"
+NOT_STEADY = " (Kafka not steady: not compared)"
 
 
 def number(value: float) -> str:
@@ -28,84 +31,126 @@ def size_name(brokers: int) -> str:
 
 
 def by_size(results: Iterable[Result]) -> dict[int, list[Result]]:
-    """Group the results of the comparison by number of brokers."""
+    """Group the results of the comparison by number of brokers, the largest first."""
     grouped: dict[int, list[Result]] = {}
     for result in results:
         grouped.setdefault(result.facts["brokers"], []).append(result)
-    return grouped
+    return dict(sorted(grouped.items(), reverse=True))
 
 
-def is_loss(result: Result, side: str, figure: str) -> bool:
-    """Whether a bundled side is worse than default Kafka in a figure, as printed."""
-    ours, theirs = result.medians.get(side, {}), result.medians.get(KAFKA, {})
-    if (
-        side not in (FSYNC, CACHED)
-        or figure not in ours
-        or figure not in theirs
-        or number(ours[figure]) == number(theirs[figure])
-    ):
-        return False
-    if figure != RATE:
-        return ours[figure] > theirs[figure]
-    share = FIXED_RATE_SHARE_MIN if WORKLOADS[result.facts["workload"]].has_fixed_rate else 1
-    return ours[RATE] < share * theirs[RATE]
+def verdict(result: Result, side: str, figure: str) -> str | None:
+    """Compare a bundled side with default Kafka. Ranges that overlap, as printed, are a tie.
+
+    Return None if either side failed, or Kafka was not steady.
+    """
+    if side not in (FSYNC, CACHED) or not {side, KAFKA} <= result.medians.keys() or _is_unsteady(result):
+        return None
+    if figure == RATE and WORKLOADS[result.facts["workload"]].has_fixed_rate:
+        return (
+            LOSS if result.medians[side][RATE] < FIXED_RATE_SHARE_MIN * result.medians[KAFKA][RATE] else TIE
+        )
+    (low, high), (kafka_low, kafka_high) = (_range(result, each, figure) for each in (side, KAFKA))
+    if low <= kafka_high and kafka_low <= high:
+        return TIE
+    return WIN if (low > kafka_high) == (figure == RATE) else LOSS
 
 
 def comparison(results: Sequence[Result]) -> str:
-    """Return a table for each cluster size, followed by the conditions of the runs."""
-    sides = [side for side in TOPIC_CONFIGS if any(side in result.medians for result in results)]
-    parts = [f"Each entry is **{' / '.join(sides)}**. {_score(results)}"]
+    """Return a table for each cluster size, with its score and the conditions of its run."""
+    parts = []
     for brokers, group in by_size(results).items():
         rows = [
             [
-                _title(result),
-                *(_entry(result, sides, figure) for figure in COLUMNS),
-                _warm_up(result),
+                "" if at else _title(result),
+                f"{side}, warmed for {result.facts.get('warm_up_seconds', 0):.0f} s"
+                if side == KAFKA
+                else side,
+                *(_value(result, side, figure) + _spread(result, side, figure) for figure in COLUMNS),
             ]
             for result in group
+            for at, side in enumerate(
+                each for each in TOPIC_CONFIGS if each != KAFKA_FSYNC or each in result.medians
+            )
         ]
-        parts.append(_table([size_name(brokers), *COLUMNS.values(), "Kafka's warm-up"], rows))
-    failures = [
-        f"- Failed: {_title(result)}, {size_name(result.facts['brokers'])}, {side}: {reason.splitlines()[0]}"
-        for result in results
-        for side, reason in result.failures.items()
-    ]
-    return "\n\n".join(filter(None, [*parts, "\n".join(failures), _runs(results)]))
+        parts += [
+            _table([size_name(brokers), "side", *COLUMNS.values()], rows),
+            _score(group),
+            conditions(group),
+        ]
+    return "\n\n".join(parts)
 
 
 def summary(results: Sequence[Result]) -> str:
     """Return the README's table: every cell of the largest cluster, with default settings."""
     brokers, group = max(by_size(results).items())
-    run = results[0].run
+    run = group[0].run
     rows = [
-        [_title(result), *(_entry(result, (FSYNC, KAFKA), figure) for figure in COLUMNS)] for result in group
+        [
+            _title(result),
+            *(" / ".join(_value(result, side, figure) for side in (FSYNC, KAFKA)) for figure in COLUMNS),
+        ]
+        for result in group
     ]
     introduction = (
         f"Each entry is **this broker / Apache Kafka {run['kafka']}**, with default settings on "
-        f"{run['cores']} cores. This broker syncs every write to disk, and Kafka does not. Bold marks a loss."
+        f"{run['cores']} cores. This broker syncs every write to disk, and Kafka does not. Bold marks a loss, "
+        "and ≈ a tie: a difference within the spread of the run."
     )
-    table = _table([size_name(brokers), *COLUMNS.values()], rows)
-    caveats = _score(group)
-    unsteady = sum(not result.facts.get("steady") for result in group)
-    if unsteady:
-        caveats += (
-            f" In {unsteady} of them Kafka was not steady after its warm-up, which can favor this broker."
-        )
-    return f"{introduction}\n\n{table}\n\n{caveats}"
+    return f"{introduction}\n\n{_table([size_name(brokers), *COLUMNS.values()], rows)}\n\n{_score(group)}"
+
+
+def bad_day(results: Sequence[Result]) -> str:
+    """Return a table of the live latency during a replay, and the longest wait for a write during each fault."""
+    rows = []
+    for result in results:
+        title, sides = BAD_DAY[result.facts["bad_day"]], [result.medians.get(side) for side in (FSYNC, KAFKA)]
+        if result.facts["bad_day"] == "replay":
+            title += NOT_STEADY if _is_unsteady(result) else ""
+            rows.append(
+                [title, "live p50 / p99", *(_replay(each) if each else "no result" for each in sides)]
+            )
+        else:
+            title += f" for {result.facts['seconds']:g} s"
+            waits = (
+                f"{_wait(each, 'raw')} / {_wait(each, 'confluent')}" if each else "no result"
+                for each in sides
+            )
+            rows.append([title, "longest wait", *waits])
+    return (
+        f"{_table(['on a bad day', 'writes', 'this broker', 'Kafka'], rows)}\n\n"
+        "A wait is **the broker's share / what a default librdkafka producer sees**, in a single trial. "
+        '"Over" marks a write that still waited when the fault ended.'
+    )
+
+
+def _replay(figures: Mapping[str, float]) -> str:
+    return f"{number(figures[P50])} / {number(figures[P99])} ms, replaying {number(figures[RATE])} MiB/s"
+
+
+def _wait(figures: Mapping[str, float], client: str) -> str:
+    seconds = figures[f"{client} s"]
+    return (
+        f"over {int(seconds)} s"
+        if figures[f"{client} cut off"] and seconds >= 1
+        else f"{number(round(seconds, 2))} s"
+    )
 
 
 def tails(result: Result) -> str:
     """Return a table of the latencies of each side."""
+    unsteady = {KAFKA, KAFKA_FSYNC}.difference(result.facts.get("steady_sides", ()))
     figures = list(dict.fromkeys(figure for side in result.medians.values() for figure in side))
     rows = [
         [
-            "this broker, fsync" if side == FSYNC else side,
+            "this broker, fsync"
+            if side == FSYNC
+            else side + (" (not steady: do not compare)" if side in unsteady else ""),
             *(number(medians[figure]) if figure in medians else "" for figure in figures),
         ]
         for side, medians in result.medians.items()
     ]
     table = _table(["ms", *(figure.removesuffix(" ms") for figure in figures)], rows)
-    return f"{table}\n\n{_runs([result])}"
+    return f"{table}\n\n{conditions([result])}"
 
 
 def growth(results: Sequence[Result]) -> str:
@@ -125,19 +170,19 @@ def growth(results: Sequence[Result]) -> str:
                 ]
             )
     table = _table(["cost", "usual size", "figure", "usual", "ten times", "factor"], rows)
-    return f"{table}\n\n{_runs(results)}"
+    return f"{table}\n\n{conditions(results)}"
 
 
-def _runs(results: Sequence[Result]) -> str:
+def conditions(results: Sequence[Result]) -> str:
     """Describe each run that has a result in the tables, the latest first."""
     runs: list[Mapping[str, Any]] = []
     for result in results:
         if result.run not in runs:
             runs.append(result.run)
-    return "\n\n".join(map(_conditions, sorted(runs, key=lambda run: run["date"], reverse=True)))
+    return "\n\n".join(map(_run_conditions, sorted(runs, key=lambda run: run["date"], reverse=True)))
 
 
-def _conditions(run: Mapping[str, Any]) -> str:
+def _run_conditions(run: Mapping[str, Any]) -> str:
     modules = "compiled modules" if run["is_compiled"] else "no compiled modules"
     return (
         f"{_origin(run)}: {run['cores']} cores ({run['processor']}), {run['python']} with {modules}, "
@@ -152,37 +197,40 @@ def _origin(run: Mapping[str, Any]) -> str:
 
 
 def _score(results: Sequence[Result]) -> str:
-    compared = [result for result in results if {FSYNC, KAFKA} <= result.medians.keys()]
-    cpu, p50, p99 = (sum(is_loss(result, FSYNC, figure) for result in compared) for figure in (CPU, P50, P99))
-    return (
-        f"With its defaults, this broker uses more CPU than Kafka in {cpu} of {len(compared)} cases, "
-        f"and has a higher p50 in {p50} and a higher p99 in {p99}."
-    )
+    compared = [result for result in results if verdict(result, FSYNC, CPU)]
+    if not compared:
+        return "No row can be compared."
+    scores = []
+    for figure, name in {CPU: "CPU", P50: "p50", P99: "p99"}.items():
+        counts = Counter(verdict(result, FSYNC, figure) for result in compared)
+        scores.append(f"{counts[WIN]} / {counts[TIE]} / {counts[LOSS]} in {name}")
+    return f"In the {len(compared)} compared loads, this broker's default wins / ties / loses {', '.join(scores)}."
+
+
+def _is_unsteady(result: Result) -> bool:
+    return KAFKA in result.medians and not result.facts.get("steady")
 
 
 def _title(result: Result) -> str:
-    return WORKLOADS[result.facts["workload"]].title
+    return WORKLOADS[result.facts["workload"]].title + (NOT_STEADY if _is_unsteady(result) else "")
 
 
-def _entry(result: Result, sides: Sequence[str], figure: str) -> str:
-    if result.medians and not any(figure in figures for figures in result.medians.values()):
-        return "not reported"
-    texts = []
-    for side in sides:
-        figures = result.medians.get(side, {})
-        text = number(figures[figure]) if figure in figures else "no result"
-        if is_loss(result, side, figure):
-            text = f"**{text}**"
-        if figure == RATE and figures.get(CLIENT_CPU, 0) >= BUSY_CLIENT_PERCENT:
-            text += "†"
-        texts.append(text)
-    return " / ".join(texts)
+def _range(result: Result, side: str, figure: str) -> list[float]:
+    ends = result.ranges[side][figure] if side in result.ranges else [result.medians[side][figure]] * 2
+    return [float(f"{end:.3g}") for end in ends]
 
 
-def _warm_up(result: Result) -> str:
-    if "steady" not in result.facts:
-        return "none"
-    return f"{result.facts['warm_up_seconds']:.0f} s" + ("" if result.facts["steady"] else ", not steady")
+def _spread(result: Result, side: str, figure: str) -> str:
+    return f" ({'-'.join(map(number, _range(result, side, figure)))})" if side in result.ranges else ""
+
+
+def _value(result: Result, side: str, figure: str) -> str:
+    if side not in result.medians:
+        return "no result"
+    text = number(result.medians[side][figure])
+    return {LOSS: f"**{text}**", TIE: f"≈{text}"}.get(verdict(result, side, figure) or "", text) + (
+        "†" if figure == RATE and result.medians[side][CLIENT_CPU] >= BUSY_CLIENT_PERCENT else ""
+    )
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

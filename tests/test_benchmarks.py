@@ -3,7 +3,6 @@
 import shutil
 import socket
 import struct
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
@@ -15,13 +14,11 @@ import pytest
 
 from benchmarks import __main__ as bench
 from benchmarks import frames, tables
+from benchmarks.cells.failover import longest_wait
 from benchmarks.comparison import clusters, raw_loads, run
 from benchmarks.comparison.generator import Request, Sample, generator
-from benchmarks.comparison.probes import VERSIONS, expecting
-from benchmarks.comparison.request_loads import staggered
 from benchmarks.comparison.run import CACHED, FSYNC, KAFKA, KAFKA_FSYNC
 from benchmarks.comparison.schedule import Plan
-from benchmarks.comparison.tool_loads import parse_producer
 from benchmarks.comparison.topics import Topic
 from benchmarks.comparison.windows import CLIENT_CPU, CPU, JIT, PERCENTILES, RATE, WarmUp, is_steady
 from benchmarks.comparison.workloads import PUBLISHED
@@ -51,9 +48,9 @@ def figures(rate=1000, cpu=50, latency=1, jit=0):
 
 
 @contextmanager
-def canned_server(key, body, version=frames.VERSION):
+def canned_server(key, body):
     """Yield the port of a server that gives one connection the same response to every request."""
-    response = bytes(5) + cold.encode_response(key, version, body)
+    response = bytes(5) + cold.encode_response(key, frames.VERSION, body)
 
     def serve():
         connection, _ = server.accept()
@@ -103,51 +100,14 @@ def test_keyed_sends_each_leader_its_partitions_and_counts_batches(monkeypatch):
     assert (sample.operations, len(sample.latencies)) == (40, 20)
 
 
-def offsets(*errors):
-    partitions = [{"partition_index": at, "error_code": error} for at, error in enumerate(errors)]
-    return {"topics": [{"name": "t", "partitions": partitions}]}
-
-
-def commit(*errors):
-    """Return a commit that was probed with two partitions, and a server that responds with these errors."""
-    key = ApiKey.OFFSET_COMMIT
-    return [expecting(key, {}, offsets(0, 0))], canned_server(key, offsets(*errors), VERSIONS[key])
-
-
-def test_a_probe_rejects_an_error_in_any_partition():
-    with pytest.raises(RuntimeError, match="OFFSET_COMMIT returned error code 3"):
-        expecting(ApiKey.OFFSET_COMMIT, {}, offsets(0, 3))
-
-
 @needs_compiler
 def test_each_request_has_its_own_expectations():
-    (accepted,), server = commit(0, 0)
+    (accepted,), server = produce(0)
     requests = [accepted, replace(accepted, response_bytes_min=999)]
     with server as port, generator(requests, port, connections=1, rate=8) as load:
         assert load.run(0.125).operations == 1
         with pytest.raises(RuntimeError, match="expected at least 999"):
             load.run(0.125)
-
-
-def test_each_idle_consumer_sends_five_heartbeats_and_three_commits_in_its_turns():
-    keys = ApiKey.HEARTBEAT, ApiKey.OFFSET_COMMIT
-    requests = staggered([{key: (member, key) for key in keys} for member in range(16)])
-    assert Counter(requests[3::16]) == {(3, ApiKey.HEARTBEAT): 5, (3, ApiKey.OFFSET_COMMIT): 3}
-    assert Counter(key for _, key in requests[:8]) == {ApiKey.HEARTBEAT: 5, ApiKey.OFFSET_COMMIT: 3}
-
-
-def test_only_the_summary_of_a_complete_producer_run_counts():
-    progress = "60 records sent, 12.0 records/sec (0.01 MB/sec), 5.0 ms avg latency, 9.0 ms max latency.\n"
-    summary = (
-        "100 records sent, 50.0 records/sec (0.05 MB/sec), 5.00 ms avg latency, 9.00 ms max latency, "
-        "4 ms 50th, 6 ms 95th, 8 ms 99th, 9 ms 99.9th.\n"
-    )
-    sample = parse_producer(progress + summary, 100)
-    assert (sample.seconds, sample.percentiles_ms) == (2, {50: 4, 99: 8})
-    with pytest.raises(RuntimeError, match="delivered 100 of 101"):
-        parse_producer(progress + summary, 101)
-    with pytest.raises(RuntimeError, match="no summary"):
-        parse_producer(progress, 100)
 
 
 @needs_compiler
@@ -158,8 +118,6 @@ def test_only_the_summary_of_a_complete_producer_run_counts():
         (lambda: produce(*[0] * 98, 7, partitions=99), "error code 7$"),
         (lambda: produce(0, 0, partitions=3), "expected at least"),
         (lambda: fetch(error=1), "error code 1$"),
-        (lambda: commit(22, 22), "error code 22$"),
-        (lambda: commit(0), "expected at least"),
         (lambda: fetch(size=10), "expected at least 1000"),
     ],
 )
@@ -175,37 +133,57 @@ def test_the_generator_counts_no_failed_request(exchange, message):
 
 @pytest.mark.parametrize(
     ("last", "expected"),
-    [(figures(), True), (figures(rate=1200), False), (figures(cpu=40), False), (figures(jit=30), False)],
+    [
+        (figures(), True),
+        (figures(rate=800), True),
+        (figures(rate=1200), False),
+        (figures(cpu=40), False),
+        (figures(jit=30), False),
+    ],
 )
-def test_steady_needs_equal_windows_and_an_idle_compiler(last, expected):
+def test_steady_needs_no_further_gain_and_an_idle_compiler(last, expected):
     assert is_steady([figures(rate=10), figures(), figures(), last]) == expected
 
 
 def test_warm_ups_share_the_remaining_time_limit():
-    timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 20, "limit_seconds": 127}
-    plan = Plan(cells=["small", "smp"], brokers=[1, 3], has_kafka_fsync=False, **timing)
-    # Three cells need 27 s and the second cluster 30 s, which leaves 70 s for 3 + 1 + 3 shares.
+    timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 20, "limit_seconds": 146}
+    plan = Plan(cells=["small", "fetch"], brokers=[1, 3], has_kafka_fsync=False, **timing)
+    # Four cells need 36 s and the second cluster 30 s, which leaves 80 s for 3 + 1 + 3 + 1 shares.
     one, three = plan.stages()
     assert plan.warm_up_bound(one, "small", 0) == 30
     assert [plan.warm_up_bound(three, "small", elapsed) for elapsed in (0, 88, 500)] == [60, 30, 0]
 
 
-def test_secured_and_plain_cells_run_on_separate_clusters():
-    timing = {"rounds": 1, "window_seconds": 1, "warm_up_seconds": 1}
-    plan = Plan(cells=["tls", "keyed", "keyed_tls"], brokers=[3], has_kafka_fsync=False, **timing)
-    stages = [(stage.is_secured, stage.cells) for stage in plan.stages()]
-    assert stages == [(True, ["tls", "keyed_tls"]), (False, ["keyed"])]
+@pytest.fixture
+def fake_clusters(monkeypatch):
+    monkeypatch.setattr(run.os, "sync", lambda: None)
+    monkeypatch.setattr(run.apache_kafka, "missing", lambda: None)
+    monkeypatch.setattr(run.clusters, "bundled", nullcontext)
+    monkeypatch.setattr(run.clusters, "apache", nullcontext)
+    monkeypatch.setattr(run, "temporary_topics", lambda *_: nullcontext([object()]))
 
 
+@pytest.mark.usefixtures("fake_clusters")
+def test_plaintext_and_tls_alternate_on_the_same_topic(monkeypatch):
+    turns = {FSYNC: [], CACHED: [], KAFKA: []}
+
+    def fake_load(workload, side, topic):
+        return nullcontext(lambda seconds: turns[side].append((workload.variant_of, topic)) or figures())
+
+    monkeypatch.setattr(run, "_load", fake_load)
+    timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 60}
+    cells = run.compare(Plan(cells=["keyed", "keyed_tls"], brokers=[3], has_kafka_fsync=False, **timing))
+    assert [cell.facts["steady"] for cell in cells] == [True, True]
+    topic = turns[FSYNC][0][1]
+    assert turns[FSYNC] == [(None, topic), ("keyed", topic)] * 3
+
+
+@pytest.mark.usefixtures("fake_clusters")
 def test_failure_of_one_side_does_not_abort_the_run(monkeypatch):
-    def fake_load(workload, side, cluster, replicas):
+    def fake_load(workload, side, topic):
         return nullcontext(lambda seconds: 1 / 0 if side == FSYNC else figures())
 
     monkeypatch.setattr(run, "_load", fake_load)
-    monkeypatch.setattr(run.os, "sync", lambda: None)
-    monkeypatch.setattr(run.apache_kafka, "missing", lambda: None)
-    monkeypatch.setattr(run.clusters, "bundled", lambda brokers, is_secured: nullcontext())
-    monkeypatch.setattr(run.clusters, "apache", lambda brokers, is_secured: nullcontext())
     timing = {"rounds": 2, "window_seconds": 1, "warm_up_seconds": 60}
     cells = run.compare(Plan(cells=["small", "fetch"], brokers=[1], has_kafka_fsync=False, **timing))
     outcomes = [
@@ -254,8 +232,10 @@ def measured(sides, **facts):
     return cell
 
 
-def published_cells(sides):
-    return [measured(sides, workload=name, brokers=3, steady=False, warm_up_seconds=5) for name in PUBLISHED]
+def published_cells(sides, brokers=3):
+    return [
+        measured(sides, workload=name, brokers=brokers, steady=True, warm_up_seconds=5) for name in PUBLISHED
+    ]
 
 
 @pytest.fixture
@@ -277,18 +257,19 @@ def root(tmp_path):
 def test_publishing_marks_losses_and_keeps_the_other_text(root):
     publish([root / "run.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    row = "| **500** / 990 / 1,000 | **70** / 40 / 50 | **3** / 2 / 2 | **3** / 2 / 2 | 5 s, not steady |"
+    row = "| write.caching | **990** (990-990) | ≈40 (30-900) | ≈2 (2-2) | ≈2 (2-2) |"
     assert row in page
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
     assert "| **500** / 1,000 | **70** / 50 | **3** / 2 | **3** / 2 |" in readme
     assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in readme.split("---")[-1][:80]
-    assert f"more CPU than Kafka in {len(PUBLISHED)} of {len(PUBLISHED)} cases" in readme
-    assert "Kafka was not steady" in readme
+    assert "0 / 0 / 6 in CPU" in readme
     assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 6
 
 
-@pytest.mark.parametrize(("cpu", "entry"), [(500.2, "500"), (501, "**501**"), (None, "no result")])
+@pytest.mark.parametrize(
+    ("cpu", "entry"), [(499, "499"), (500.2, "≈500"), (501, "**501**"), (None, "no result")]
+)
 def test_the_summary_shows_ties_small_losses_and_failed_sides(cpu, entry):
     cell = Cell("paced", facts={"workload": "paced", "brokers": 1, "steady": True})
     for side, value in {FSYNC: cpu, CACHED: 250, KAFKA: 500}.items():
@@ -297,22 +278,36 @@ def test_the_summary_shows_ties_small_losses_and_failed_sides(cpu, entry):
     assert f"| {entry} / 500 |" in tables.summary(summarize(RUN, [cell]))
 
 
-def test_publishing_replaces_the_whole_comparison(root):
-    cells = published_cells({FSYNC: [figures(cpu=7)]})
-    sides = {FSYNC: [{RATE: 9, CPU: 2}], KAFKA: [{RATE: 8, CPU: 4}]}  # one bundled side, and no latencies
-    save(
-        {**RUN, "commit": "def"},
-        [*cells, measured(sides, workload="perf_consume", brokers=1)],
-        root / "old.json",
-    )
-    publish([root / "old.json"], root)
-    page = (root / "docs" / "benchmarks.md").read_text()
-    assert "| 9 / 9 / 8 | 2 / 2 / 4 | not reported | not reported | none |" in page
-    assert "| 7 / no result / no result |" in page
+def test_an_unsteady_row_is_shown_but_not_counted():
+    cells = published_cells({FSYNC: [figures(cpu=7)], KAFKA: [figures()]})
+    cells[-1].facts["steady"] = False
+    text = tables.summary(summarize(RUN, cells))
+    assert "| offset commit (Kafka not steady: not compared) | 1,000 / 1,000 |" in text
+    assert "5 / 0 / 0 in CPU" in text
 
-    publish([root / "run.json"], root)
+
+def test_publishing_replaces_only_the_measured_cluster_size(root):
+    sides = {FSYNC: [figures()]}
+    old = [*published_cells(sides), measured(sides, workload="fetch", brokers=3)]
+    save({**RUN, "commit": "old"}, old, root / "old.json")
+    save({**RUN, "commit": "one"}, published_cells(sides, 1), root / "one.json")
+    for name in ("old", "one", "run"):
+        publish([root / f"{name}.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    assert "`abc`" in page and "`def`" not in page and "consumer-perf-test" not in page
+    assert "`abc`" in page and "`one`" in page and "`old`" not in page and "small fetch" not in page
+
+
+@pytest.mark.parametrize(
+    ("acked", "expected"), [(14, (3, False)), (21, (9, True)), (float("inf"), (9, True))]
+)
+def test_the_end_of_a_fault_cuts_off_a_wait(acked, expected):
+    assert longest_wait({0: 9, 11: acked, 19: float("inf")}, 10, 20) == expected
+
+
+def test_a_wait_that_was_cut_off_is_published_as_a_lower_bound():
+    waits = {"raw s": 2.5, "raw cut off": 0, "confluent s": 74.9, "confluent cut off": 1}
+    cell = measured({FSYNC: [waits]}, bad_day="hung_disk", seconds=75)
+    assert "| 2.5 s / over 74 s | no result |" in tables.bad_day(summarize(RUN, [cell]))
 
 
 def test_a_part_of_the_comparison_is_not_published(root):
@@ -322,7 +317,7 @@ def test_a_part_of_the_comparison_is_not_published(root):
 
 
 def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
-    def steady_load(seconds, plot):
+    def steady_load(seconds, warm_up_seconds, plot):
         plot.write_text("<svg/>")
         yield measured(
             {side: [{"p99.9 ms": ms}] for side, ms in {FSYNC: 10, KAFKA_FSYNC: 40, "disk": 5}.items()}
@@ -334,14 +329,25 @@ def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
     page = root / "docs" / "benchmarks.md"
     page.write_text(MARKED + MARKED.replace("comparison", "tails"))
     publish([root / "run.json", root / "tails.json"], root)
-    for text in ("| 5 s, not steady |", "| this broker, fsync | 10 |", "| disk | 5 |"):
+    for text in (
+        "warmed for 5 s",
+        "fsync (not steady: do not compare) | 40 |",
+        "| this broker, fsync | 10 |",
+        "| disk | 5 |",
+    ):
         assert text in page.read_text()
     assert "times that of Kafka" not in page.read_text()
     assert page.with_name("tails.svg").read_text() == "<svg/>"
 
 
 def test_the_page_shows_the_published_results(tmp_path):
-    names = ("README.md", "docs/benchmarks.md", "docs/latency.svg", "benchmarks/published.jsonl")
+    names = (
+        "README.md",
+        "docs/benchmarks.md",
+        "docs/latency.svg",
+        "docs/reference/benchmark-results.md",
+        "benchmarks/published.jsonl",
+    )
     project = Path(__file__).parents[1]
     for name in names:
         (tmp_path / name).parent.mkdir(exist_ok=True)

@@ -1,185 +1,113 @@
-"""Failover benchmark: the time from `kill -9` of a busy partition's leader to the next acknowledged record.
+"""Failover benchmarks: how long writes wait after `kill -9` of a leader, a power cut, or a fault of its disk."""
 
-Two clients produce continuously. `confluent` is an idempotent librdkafka producer with default settings.
-`raw` sends one request at a time over a plain socket and refreshes its metadata every 10 ms after a failure,
-so it shows the recovery time of the cluster itself. Only records submitted after the kill count as a
-recovery.
-
-Also runs as ``python -m benchmarks.cells.failover [KILLS]``.
-"""
-
-import logging
+import json
 import statistics
-import sys
 import tempfile
-import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
-from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
+import requests
+from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
 
-from benchmarks.machine import Window, measure
+from benchmarks import faults
+from benchmarks.cells.writers import SILENT, Librdkafka, Raw, Writer
+from benchmarks.comparison import clusters
+from benchmarks.comparison.run import FSYNC, KAFKA, recording_failure
+from benchmarks.comparison.topics import create_topics
+from benchmarks.machine import Figures, Window, measure
 from benchmarks.report import Cell
-from engine.wire.api_keys import ApiKey
-from engine.wire.records import build_batch
 from tests.support.brokers.cluster import ClusterProcesses
-from tests.support.clients.raw_kafka import Closed, RawKafka
 
 BROKERS = 3
 TOPIC = "failover"
 KILLS_PER_ROUND = 25
 BOUND_SECONDS = 2.0
-RECORDS_PER_SECOND = 1000
-TIMEOUT_SECONDS = 60.0
-PRODUCE_VERSION, METADATA_VERSION = 9, 9
-NONE = 0
-
-_silent = logging.getLogger("benchmarks.failover.client")
-_silent.addHandler(logging.NullHandler())
-_silent.propagate = False
+FAULT_SECONDS = {"power_cut": 75, "slow_disk": 30, "hung_disk": 75}
+"""A fault that stops all responses outlasts librdkafka's request timeout of 60 s."""
+FAULT_PARTITIONS, FAULT_INTERVAL_SECONDS, LEAD_IN_SECONDS = 12, 0.05, 5
 
 
-class _Client:
-    """A client that produces on its own thread until stopped, and records every acknowledgement."""
+def lasting_fault(fault: str, seconds: float | None) -> Iterator[Cell]:
+    """Inject a fault into a new cluster of each system. The load is light, so both are measured at once."""
+    length = seconds or FAULT_SECONDS[fault]
+    cell = Cell(
+        f"{fault} for {length:g} s: the longest wait for a write", facts={"bad_day": fault, "seconds": length}
+    )
 
-    name = ""
+    def run() -> None:
+        with (
+            clusters.apache(BROKERS, is_secured=False, disk=faults.stallable_disk) as kafka,
+            clusters.bundled(BROKERS, is_secured=False, disk=faults.stallable_disk, properties={}) as ours,
+            ThreadPoolExecutor() as pool,
+        ):
+            windows = {
+                side: pool.submit(measure, _longest_waits, cluster, fault, length)
+                for side, cluster in ((FSYNC, ours), (KAFKA, kafka))
+            }
+            for side, window in windows.items():
+                with recording_failure(cell, side):
+                    cell.add(side, [window.result()])
 
-    def __init__(self, bootstrap: str) -> None:
-        self.bootstrap = bootstrap
-        self.acked: dict[int, bytes] = {}
-        """Acknowledged values by offset."""
-        self.acked_without_offset: set[bytes] = set()
-        self.error: BaseException | None = None
-        self.stopping = threading.Event()
-        self._killed_at = float("inf")
-        self._recovered = threading.Event()
-        self._recovery_seconds = 0.0
-        self._thread = threading.Thread(target=self._guard, daemon=True)
-        self._thread.start()
+    with recording_failure(cell, "setup or cleanup"):
+        faults.isolated(run)
+    yield cell
 
-    def killed(self, at: float) -> None:
-        """Record the monotonic time at which the leader was killed."""
-        self._recovered.clear()
-        self._killed_at = at
 
-    def next_ack(self) -> float:
-        """Wait for the first ack of a record submitted after the kill, and return the seconds since the kill."""
-        if not self._recovered.wait(TIMEOUT_SECONDS):
-            raise RuntimeError(f"{self.name}: nothing was acked in {TIMEOUT_SECONDS} s ({self.error!r})")
-        return self._recovery_seconds
-
-    def stop(self) -> None:
-        """Stop producing, and wait for the records in flight."""
-        self.stopping.set()
-        self._thread.join(TIMEOUT_SECONDS)
-
-    def record_ack(self, value: bytes, offset: int | None, submitted_at: float) -> None:
-        """Record an acknowledgement. `offset` is None if librdkafka lost the response and inferred success
-        from a later one.
-        """
-        if offset is None:
-            self.acked_without_offset.add(value)
+def _longest_waits(cluster: clusters.Cluster, fault: str, seconds: float) -> Figures:
+    (topic,) = create_topics(cluster, 1, FAULT_PARTITIONS, BROKERS, {"min.insync.replicas": "2"})
+    victim, others = _controller(cluster), cluster.bootstrap.split(",")
+    led = topic.leader_ports.index(int(others.pop(victim).rpartition(":")[2]))
+    clients = [
+        Raw(",".join(others), topic.name, [led], FAULT_INTERVAL_SECONDS),
+        Librdkafka(cluster.bootstrap, topic.name, range(FAULT_PARTITIONS), FAULT_INTERVAL_SECONDS),
+    ]
+    with ExitStack() as stack:
+        for client in clients:
+            stack.callback(client.stop, 0)
+        for client in clients:
+            client.killed(time.monotonic())
+            client.next_ack()
+        time.sleep(LEAD_IN_SECONDS)
+        began = time.monotonic()
+        if fault == "power_cut":
+            faults.cut_power(cluster.pids[victim])
+            time.sleep(seconds)
         else:
-            self.acked[offset] = value
-        if submitted_at > self._killed_at:
-            self._recovery_seconds = time.monotonic() - self._killed_at
-            self._killed_at = float("inf")
-            self._recovered.set()
-
-    def _guard(self) -> None:
-        try:
-            self.write()
-        except BaseException as error:
-            self.error = error
-            raise
-
-    def write(self) -> None:
-        """Produce records until `stopping` is set."""
-        raise NotImplementedError
+            inject = faults.slow_disk if fault == "slow_disk" else faults.hang_disk
+            inject(cluster.directories[victim], seconds)
+        figures = {}
+        for client in clients:
+            if client.error is not None:
+                raise client.error
+            wait, is_cut_off = longest_wait(client.ack_times.copy(), began, began + seconds)
+            figures |= {f"{client.name} s": wait, f"{client.name} cut off": float(is_cut_off)}
+        return figures
 
 
-class _Confluent(_Client):
-    name = "confluent"
-
-    def write(self) -> None:
-        producer = Producer({"bootstrap.servers": self.bootstrap, "enable.idempotence": True}, logger=_silent)
-
-        def delivered(error: KafkaError | None, message: Message) -> None:
-            if error is not None:
-                raise RuntimeError(f"a record was refused: {error}")
-            value, offset = message.value(), message.offset()
-            assert isinstance(value, bytes)
-            self.record_ack(value, offset, float(value.split()[2]))
-
-        number = 0
-        while not self.stopping.is_set():
-            value = f"confluent {number} {time.monotonic():.6f}".encode()
-            try:
-                producer.produce(TOPIC, value, partition=0, on_delivery=delivered)
-                number += 1
-            except BufferError:
-                pass
-            producer.poll(1 / RECORDS_PER_SECOND)
-        producer.flush(TIMEOUT_SECONDS)
+def longest_wait(ack_times: Mapping[float, float], began: float, ended: float) -> tuple[float, bool]:
+    """Return the longest wait of a write during a fault, and whether that write still waited at the fault's end."""
+    return max((min(acked, ended) - max(sent, began), acked > ended) for sent, acked in ack_times.items())
 
 
-class _Raw(_Client):
-    name = "raw"
-
-    def write(self) -> None:
-        number = 0
-        leader: RawKafka | None = None
-        while not self.stopping.is_set():
-            number += 1
-            submitted_at = time.monotonic()
-            value = f"raw {number} {submitted_at:.6f}".encode()
-            while not self.stopping.is_set():
-                try:
-                    leader = leader or self._leader()
-                    if leader is not None and (offset := _produce(leader, value)) is not None:
-                        self.record_ack(value, offset, submitted_at)
-                        break
-                except (OSError, Closed):
-                    pass
-                if leader is not None:
-                    leader.close()
-                    leader = None
-                time.sleep(0.01)
-            time.sleep(0.002)
-
-    def _leader(self) -> RawKafka | None:
-        """Connect to the leader named by the first broker that knows one; return None if none does."""
-        for bootstrap in self.bootstrap.split(","):
-            with RawKafka(bootstrap, seconds=1) as connection:
-                try:
-                    metadata = connection.ask(
-                        ApiKey.METADATA, METADATA_VERSION, {"topics": [{"name": TOPIC}]}
-                    )
-                except (OSError, Closed):
-                    continue
-                addresses = {each.node_id: f"{each.host}:{each.port}" for each in metadata.brokers}
-                partition = metadata.topics[0].partitions[0]
-                if partition.error_code == NONE and partition.leader_id in addresses:
-                    return RawKafka(addresses[partition.leader_id], seconds=1)
-        return None
+def _controller(cluster: clusters.Cluster) -> int:
+    """Return the index of the broker that leads the controller quorum."""
+    if cluster.admin_urls:
+        return int(
+            requests.get(f"{cluster.admin_urls[0]}/v1/cluster/health_overview", timeout=20).json()[
+                "controller_id"
+            ]
+        )
+    # Kafka's Metadata response names a random broker as the controller.
+    state = cluster.directories[0] / "__cluster_metadata-0" / "quorum-state"
+    return int(json.loads(state.read_text())["leaderId"]) - 1
 
 
-def _produce(leader: RawKafka, value: bytes) -> int | None:
-    """Produce one record and return its offset, or None if it was rejected."""
-    batch = bytes(build_batch([(None, value)], timestamp_ms=time.time_ns() // 1_000_000))
-    body = {
-        "acks": -1,
-        "timeout_ms": 1000,
-        "topic_data": [{"name": TOPIC, "partition_data": [{"index": 0, "records": batch}]}],
-    }
-    response = leader.ask(ApiKey.PRODUCE, PRODUCE_VERSION, body).responses[0].partition_responses[0]
-    return int(response.base_offset) if response.error_code == NONE else None
-
-
-def _kill(cluster: ClusterProcesses, admin: AdminClient, clients: list[_Client]) -> dict[str, float]:
+def _kill(cluster: ClusterProcesses, admin: AdminClient, clients: list[Writer]) -> dict[str, float]:
     """Kill the leader, wait for both clients to recover, and restart it. Return each client's recovery time
     in seconds.
     """
@@ -195,10 +123,10 @@ def _kill(cluster: ClusterProcesses, admin: AdminClient, clients: list[_Client])
     return took
 
 
-def _check(bootstrap: str, clients: list[_Client]) -> list[str]:
+def _check(bootstrap: str, clients: list[Writer]) -> list[str]:
     """Read the whole log, and return a description of any lost or duplicated records."""
     consumer = Consumer(
-        {"bootstrap.servers": bootstrap, "group.id": "check", "check.crcs": True}, logger=_silent
+        {"bootstrap.servers": bootstrap, "group.id": "check", "check.crcs": True}, logger=SILENT
     )
     _, end = consumer.get_watermark_offsets(TopicPartition(TOPIC, 0), timeout=30)
     consumer.assign([TopicPartition(TOPIC, 0, 0)])
@@ -226,19 +154,19 @@ def _check(bootstrap: str, clients: list[_Client]) -> list[str]:
 
 def leader_kills(rounds: int) -> Iterator[Cell]:
     """Kill the leader repeatedly in each round. The cell fails if a record is lost or duplicated."""
-    yield from _kills(KILLS_PER_ROUND * rounds)
-
-
-def _kills(kills: int) -> Iterator[Cell]:
+    kills = KILLS_PER_ROUND * rounds
     cell = Cell(f"failover: seconds from kill -9 of the leader to the next ack, {kills} kills")
     times: dict[str, list[float]] = {"confluent": [], "raw": []}
     with tempfile.TemporaryDirectory(prefix="bench-failover-") as directory:
         cluster = ClusterProcesses(Path(directory), BROKERS)
         try:
             cluster.start().wait_healthy(brokers=BROKERS)
-            admin = AdminClient({"bootstrap.servers": cluster.bootstrap}, logger=_silent)
+            admin = AdminClient({"bootstrap.servers": cluster.bootstrap}, logger=SILENT)
             admin.create_topics([NewTopic(TOPIC, 1, BROKERS)])[TOPIC].result(30)
-            clients: list[_Client] = [_Confluent(cluster.bootstrap), _Raw(cluster.bootstrap)]
+            clients: list[Writer] = [
+                Librdkafka(cluster.bootstrap, TOPIC, settings={"enable.idempotence": True}),
+                Raw(cluster.bootstrap, TOPIC, interval=0.002),
+            ]
             for client in clients:
                 client.killed(time.monotonic())
                 client.next_ack()
@@ -276,11 +204,3 @@ def _distribution(seconds: list[float]) -> dict[str, float]:
         "p90 s": ordered[int(0.9 * (len(ordered) - 1) + 0.5)],
         "max s": ordered[-1],
     }
-
-
-if __name__ == "__main__":
-    from benchmarks.report import render
-
-    for done in _kills(int(sys.argv[1]) if len(sys.argv) > 1 else 2 * KILLS_PER_ROUND):
-        sys.stdout.write(render([done]) + "\n")
-        sys.stdout.flush()

@@ -4,77 +4,107 @@ import os
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
-import psutil
 import requests
 from confluent_kafka import Producer
 
 from benchmarks.comparison import clusters, raw_loads
-from benchmarks.comparison.run import FSYNC, KAFKA, KAFKA_FSYNC, TOPIC_CONFIGS
-from benchmarks.comparison.topics import Topic, temporary_topics
-from benchmarks.machine import Figures, measure
+from benchmarks.comparison.generator import Sample
+from benchmarks.comparison.run import FSYNC, KAFKA, KAFKA_FSYNC, TOPIC_CONFIGS, recording_failure
+from benchmarks.comparison.topics import Topic, evict, temporary_topics
+from benchmarks.comparison.windows import STEADY_JIT_PERCENT, WarmUp, run_window
+from benchmarks.machine import Figures, jit_seconds, measure
 from benchmarks.plot import timeline_plot
 from benchmarks.report import Cell
 from engine.storage.disk import HostDisk
 
-RATE, RECORD_BYTES, WARM_UP_S, CYCLE_S = 500, 1024, 40, 15
-SETTLE_S = 10
+RATE, RECORD_BYTES, WARM_UP_WINDOW_S, CYCLE_S = 500, 1024, 3, 15
+SETTLE_S = 5
 """Unmeasured load before each side. A hypervisor that reclaims freed memory stalls the disk for seconds after the setup."""
 DISK = "the disk alone"
 ROLLING = {"segment.bytes": str(4 << 20), "retention.bytes": str(8 << 20)}
 COMPACTED = {"cleanup.policy": "compact", "segment.bytes": str(1 << 20), "min.cleanable.dirty.ratio": "0.1"}
 
 
-def steady_load(seconds: float, plot: Path) -> Iterator[Cell]:
+def steady_load(seconds: float, warm_up_seconds: float, plot: Path) -> Iterator[Cell]:
     """Measure the disk and each side for `seconds`, alone on the machine, and plot each side's worst latency of each second."""
     cell = Cell(f"tails: {RATE} records of 1 KiB a second for {seconds:g} s; 3 replicas, TLS and SASL")
     worst: dict[str, list[float]] = {}
+    cell.facts["steady_sides"] = []
     cell.add(DISK, [measure(disk_floor, seconds)])
     for start, sides in ((clusters.bundled, (FSYNC,)), (clusters.apache, (KAFKA, KAFKA_FSYNC))):
         with start(3) as cluster:
-            with (
-                temporary_topics(cluster, 1, 1, 3, {}) as (topic,),
-                raw_loads.produce(topic, tls=True, connections=4) as run,
-            ):
-                run(WARM_UP_S if KAFKA in sides else 1)
             for side in sides:
-                cell.add(
-                    side, [measure(_side, cluster, TOPIC_CONFIGS[side], seconds, worst.setdefault(side, []))]
-                )
+                with recording_failure(cell, side):
+                    worst[side] = _measure_side(cell, cluster, side, seconds, warm_up_seconds)
     plot.parent.mkdir(parents=True, exist_ok=True)
     plot.write_text(timeline_plot(worst))
-    if cell.median(FSYNC)["p99.9 ms"] > cell.median(KAFKA_FSYNC)["p99.9 ms"] / 2:
+    is_comparable = not cell.failures and KAFKA_FSYNC in cell.facts["steady_sides"]
+    if is_comparable and cell.median(FSYNC)["p99.9 ms"] > cell.median(KAFKA_FSYNC)["p99.9 ms"] / 2:
         cell.missed_targets.append("p99.9 is above half of Kafka's with fsync")
     yield cell
 
 
-def _side(
-    cluster: clusters.Cluster, durability: Mapping[str, str], seconds: float, worst: list[float]
-) -> Figures:
-    done = threading.Event()
+def _measure_side(
+    cell: Cell, cluster: clusters.Cluster, side: str, seconds: float, warm_up_seconds: float
+) -> list[float]:
+    """Add a side's window to the cell, and return its worst latency of each second."""
+    produce = partial(raw_loads.produce, size=RECORD_BYTES, tls=True, connections=4)
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+    latencies: list[float] = []
     with (
-        temporary_topics(cluster, 1, 1, 3, {**ROLLING, **durability}) as (live,),
-        temporary_topics(cluster, 1, 1, 3, {**COMPACTED, **durability}) as (keyed,),
+        temporary_topics(cluster, 1, 1, 3, {**ROLLING, **TOPIC_CONFIGS[side]}) as (live,),
+        temporary_topics(cluster, 1, 1, 3, {**COMPACTED, **TOPIC_CONFIGS[side]}) as (keyed,),
         temporary_topics(cluster, 1, 1, 3, {}) as (backlog,),
         raw_loads.backlog_reader(backlog, rate=20) as read,
-        raw_loads.produce(live, size=RECORD_BYTES, tls=True, connections=4, depth=64, rate=RATE) as run,
+        produce(live, depth=64, rate=RATE) as paced,
         ThreadPoolExecutor() as pool,
     ):
+
+        def whole_load(run: raw_loads.RunWindow, length: float) -> Sample:
+            done = threading.Event()
+            others = [
+                pool.submit(_update_keys, producer, keyed, done),
+                pool.submit(_read_and_scrape, backlog, read, min(CYCLE_S, length / 2), done),
+            ]
+            try:
+                sample = run(length)
+            finally:
+                done.set()
+            for each in others:
+                each.result()
+            return sample
+
+        def warm(run: raw_loads.RunWindow, seconds_max: float) -> bool:
+            warm_up = WarmUp(
+                partial(run_window, partial(whole_load, run), cluster.pids), WARM_UP_WINDOW_S, seconds_max
+            )
+            warm_up.run()
+            cell.notes.append(f"{side} warmed up for {warm_up.seconds:.0f} s")
+            return warm_up.is_steady
+
+        def window() -> Figures:
+            latencies.extend(each * 1000 for each in whole_load(paced, seconds).latencies)
+            return _percentiles(latencies)
+
+        if side == KAFKA:
+            with produce(live) as unpaced:  # a fixed rate warms a cold JVM slowly
+                warm(unpaced, warm_up_seconds)
+        is_warm = side == FSYNC or warm(paced, warm_up_seconds)
         os.sync()
-        _evict(backlog.name, cluster.pids)
-        run(SETTLE_S)
-        others = [pool.submit(_update_keys, keyed, done), pool.submit(_read_and_scrape, backlog, read, done)]
-        try:
-            latencies = [each * 1000 for each in run(seconds).latencies]
-        finally:
-            done.set()
-        for each in others:
-            each.result()
-    worst += [max(latencies[at : at + RATE]) for at in range(0, len(latencies), RATE)]
-    return _percentiles(latencies)
+        evict(backlog)
+        paced(min(SETTLE_S, seconds))
+        jit = jit_seconds(cluster.pids)
+        cell.add(side, [measure(window)])
+        if is_warm and (jit_seconds(cluster.pids) - jit) / seconds * 100 <= STEADY_JIT_PERCENT:
+            cell.facts["steady_sides"].append(side)
+        else:
+            cell.notes.append(f"{side} was NOT steady")
+    return [max(latencies[at : at + RATE]) for at in range(0, len(latencies), RATE)]
 
 
 def disk_floor(seconds: float) -> Figures:
@@ -109,8 +139,7 @@ def _percentiles(latencies: Sequence[float]) -> Figures:
     }
 
 
-def _update_keys(topic: Topic, done: threading.Event) -> None:
-    producer = Producer({"bootstrap.servers": topic.cluster.bootstrap})
+def _update_keys(producer: Producer, topic: Topic, done: threading.Event) -> None:
     while not done.wait(0.5):
         for key in range(100):
             producer.produce(topic.name, bytes(1024), str(key))
@@ -118,18 +147,9 @@ def _update_keys(topic: Topic, done: threading.Event) -> None:
             raise RuntimeError("the compacted topic accepts no records")
 
 
-def _read_and_scrape(topic: Topic, read: raw_loads.RunWindow, done: threading.Event) -> None:
-    while not done.wait(CYCLE_S):
-        _evict(topic.name, topic.cluster.pids)
-        read(3)
+def _read_and_scrape(topic: Topic, read: raw_loads.RunWindow, pause: float, done: threading.Event) -> None:
+    while not done.wait(pause):
+        evict(topic)
+        read(max(pause / 5, 0.1))
         for url in topic.cluster.admin_urls:
             requests.get(f"{url}/public_metrics", timeout=60).raise_for_status()
-
-
-def _evict(topic: str, pids: Sequence[int]) -> None:
-    """Drop a topic's files from the page cache, so that the reader needs the disk."""
-    for path in (
-        each.path for pid in pids for each in psutil.Process(pid).open_files() if topic in each.path
-    ):
-        with Path(path).open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

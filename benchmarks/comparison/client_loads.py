@@ -1,11 +1,7 @@
 """Loads that librdkafka sends. Each connects, then yields the function that runs a window."""
 
-import json
-import random
-import struct
 import time
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from functools import partial
 
@@ -22,69 +18,6 @@ COORDINATOR_STARTING = {
     KafkaError.COORDINATOR_NOT_AVAILABLE,
     KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
 }
-DUE_TIME = struct.Struct("d")
-
-
-@contextmanager
-def end_to_end(topic: Topic, *, rate: int) -> Iterator[RunWindow]:
-    """Produce keyed 1 KiB records at a fixed rate, and time each from its scheduled send until it is consumed."""
-    producer = _producer(topic, {"enable.idempotence": True, "linger.ms": 1})
-    partitions = range(len(topic.leader_ports))
-
-    def send(start: float, count: int) -> None:
-        for number in range(count):
-            due = start + number / rate
-            if (early := due - time.perf_counter()) > 0:
-                time.sleep(early)
-            producer.produce(topic.name, DUE_TIME.pack(due).ljust(1024), b"%d" % number)
-        _flush(producer)
-
-    with closing(_consumer(topic)) as consumer, ThreadPoolExecutor(1) as sender:
-
-        def run(seconds: float) -> Sample:
-            start, count = time.perf_counter(), int(rate * seconds)
-            sent = sender.submit(send, start, count)
-            latencies = _receive(consumer, count)
-            elapsed = time.perf_counter() - start
-            sent.result()
-            return Sample(operations=count, seconds=elapsed, latencies=latencies)
-
-        consumer.assign([TopicPartition(topic.name, partition, 0) for partition in partitions])
-        for partition in partitions:
-            producer.produce(topic.name, DUE_TIME.pack(0), partition=partition)
-        _flush(producer)
-        _receive(consumer, len(partitions))
-        yield run
-
-
-def _receive(consumer: Consumer, count: int) -> list[float]:
-    latencies: list[float] = []
-    while len(latencies) < count:
-        message = consumer.poll(TIMEOUT_SECONDS)
-        if message is None or message.error():
-            cause = "timed out" if message is None else message.error()
-            raise RuntimeError(f"the consumer received {len(latencies)} of {count} records: {cause}")
-        latencies.append(time.perf_counter() - DUE_TIME.unpack_from(message.value())[0])
-    return latencies
-
-
-@contextmanager
-def compressed(topic: Topic, *, records: int) -> Iterator[RunWindow]:
-    """Produce `records` JSON documents per operation, in zstd batches of 16 KiB, and wait for all acknowledgements."""
-    producer = _producer(topic, {"compression.type": "zstd", "batch.size": 16_384})
-    draw = random.Random(0)
-    agent = "Mozilla/5.0 (X11; Linux x86_64) " * 5
-    values = [
-        json.dumps({"session": f"{draw.getrandbits(64):x}", "page": number, "agent": agent}).encode()
-        for number in range(records)
-    ]
-
-    def operation() -> None:
-        for value in values:
-            producer.produce(topic.name, value)
-        _flush(producer)
-
-    yield partial(_repeat, operation)
 
 
 @contextmanager

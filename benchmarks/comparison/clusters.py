@@ -1,19 +1,18 @@
 """The clusters under comparison, either plain or secured.
 
 A secured cluster replicates over TLS, and each broker has a listener with TLS and SASL/SCRAM for the load. Its plaintext
-listener serves the benchmark's setup.
+listener serves the setup and the plaintext loads.
 """
 
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
 
-from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.data.authority import write_server_files
 from tests.support.external.apache_kafka import (
@@ -28,6 +27,8 @@ from tests.support.external.apache_kafka import (
 )
 from tests.support.ports import free_ports
 
+Disk = Callable[[Path], AbstractContextManager[object]]
+"""Mounts a disk at a broker's data directory."""
 COORDINATOR_PARTITIONS = 3
 """Partition count of the offsets and transaction topics in both systems."""
 PROPERTIES = {
@@ -51,15 +52,25 @@ class Cluster:
     tls_ports: Mapping[int, int] = field(default_factory=dict)
     """Each broker's TLS port, keyed by its plaintext port."""
     admin_urls: tuple[str, ...] = ()
+    directories: tuple[Path, ...] = ()
+    """The data directories, in the order of `bootstrap` and `pids`."""
 
 
 @contextmanager
-def bundled(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
+def bundled(
+    brokers: int,
+    *,
+    is_secured: bool = True,
+    disk: Disk = nullcontext,
+    properties: Mapping[str, object] = PROPERTIES,
+) -> Iterator[Cluster]:
     """Run a cluster of bundled brokers, with developer mode off."""
     with _directory() as directory, ExitStack() as stack:
         cluster = ClusterProcesses(
-            directory, brokers, cluster=PROPERTIES, environment={"RP_BOOTSTRAP_USER": f"{USER}:{PASSWORD}"}
+            directory, brokers, cluster=properties, environment={"RP_BOOTSTRAP_USER": f"{USER}:{PASSWORD}"}
         )
+        for broker in cluster.brokers:
+            stack.enter_context(disk(broker.data_directory))
         stack.callback(cluster.stop)
         tls_ports = {}
         for broker, port in zip(cluster.brokers, free_ports(brokers), strict=True):
@@ -78,6 +89,7 @@ def bundled(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
             bootstrap=cluster.bootstrap,
             pids=pids,
             tls_ports=tls_ports,
+            directories=tuple(each.data_directory for each in cluster.brokers),
             admin_urls=tuple(each.admin_url for each in cluster.brokers),
         )
 
@@ -92,16 +104,7 @@ def _tls_settings(directory: Path) -> dict[str, object]:
 
 
 @contextmanager
-def sharded(shards: int) -> Iterator[Cluster]:
-    """Run one bundled broker with `--smp`."""
-    with _directory() as directory:
-        node, arguments = {"developer_mode": False}, ("--smp", str(shards))
-        with BrokerProcess(directory, cluster=PROPERTIES, node=node, arguments=arguments) as broker:
-            yield Cluster(bootstrap=broker.bootstrap, pids=(broker.pid,))
-
-
-@contextmanager
-def apache(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
+def apache(brokers: int, *, is_secured: bool = True, disk: Disk = nullcontext) -> Iterator[Cluster]:
     """Run Apache Kafka with its default durability and thread counts. Every broker is also a controller."""
     with _directory() as directory, ExitStack() as stack:
         settings: dict[str, object] = {
@@ -136,12 +139,16 @@ def apache(brokers: int, *, is_secured: bool = True) -> Iterator[Cluster]:
             if is_secured:
                 tls_ports[node.kafka_port] = port
                 node.add_listener("TLS", port, "SASL_SSL")
+            stack.enter_context(disk(node.directory / "data"))
             stack.callback(node.kill)
         with ThreadPoolExecutor(brokers) as pool:
             list(pool.map(lambda node: node.start(240), nodes))
         bootstrap = ",".join(node.bootstrap for node in nodes)
         yield Cluster(
-            bootstrap=bootstrap, pids=tuple(node.process.pid for node in nodes), tls_ports=tls_ports
+            bootstrap=bootstrap,
+            pids=tuple(node.process.pid for node in nodes),
+            tls_ports=tls_ports,
+            directories=tuple(node.directory / "data" for node in nodes),
         )
 
 

@@ -8,7 +8,7 @@ import tempfile
 from array import array
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
@@ -32,8 +32,6 @@ class Sample:
     seconds: float
     latencies: Sequence[float] = ()
     """Latencies in seconds."""
-    percentiles_ms: Mapping[int, float] = field(default_factory=dict)
-    """The latency percentiles of a client that does not report each latency."""
     generator_cpu_seconds: float = 0.0
 
 
@@ -116,11 +114,6 @@ def run_together(generators: Sequence[Generator], seconds: float) -> list[Sample
     for each in generators:
         each.start(seconds)
     return [each.finish() for each in generators]
-
-
-def run_combined(generators: Sequence[Generator], seconds: float) -> Sample:
-    """Run one window of several generators at the same time, and combine their samples."""
-    return combine(run_together(generators, seconds))
 
 
 def combine(samples: Sequence[Sample]) -> Sample:

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
-from functools import partial
 
 from benchmarks import frames
 from benchmarks.comparison.generator import (
@@ -12,7 +11,6 @@ from benchmarks.comparison.generator import (
     Sample,
     combine,
     generator,
-    run_combined,
     run_together,
 )
 from benchmarks.comparison.topics import Topic
@@ -81,18 +79,6 @@ def produce(topic: Topic, **options: int) -> Iterator[RunWindow]:
 
 
 @contextmanager
-def produce_to_each(topic: Topic, *, connections: int) -> Iterator[RunWindow]:
-    """Produce to every partition at once, over `connections` in all."""
-    count = len(topic.leader_ports)
-    with ExitStack() as stack:
-        producers = [
-            stack.enter_context(_producer(topic, [partition], connections=connections // count))
-            for partition in range(count)
-        ]
-        yield partial(run_combined, producers)
-
-
-@contextmanager
 def keyed(topic: Topic, *, tls: bool = False) -> Iterator[RunWindow]:
     """Send each broker requests with one small batch for every partition that it leads, as a producer with keys does.
 
@@ -124,11 +110,11 @@ def small_fetch(topic: Topic) -> Iterator[RunWindow]:
         yield fetcher.run
 
 
-def _backlog(topic: Topic) -> range:
+def _backlog(topic: Topic, mib: int = BACKLOG_MIB) -> range:
     """Write a backlog, and return the offset of each MiB."""
     records, size = 64, 1024
-    fill(topic, (BACKLOG_MIB + 1) * MIB // (records * size), records=records, size=size)
-    return range(0, BACKLOG_MIB * MIB // size, MIB // size)
+    fill(topic, (mib + 1) * MIB // (records * size), records=records, size=size)
+    return range(0, mib * MIB // size, MIB // size)
 
 
 @contextmanager
@@ -139,11 +125,13 @@ def backlog_reader(topic: Topic, *, rate: int) -> Iterator[RunWindow]:
 
 
 @contextmanager
-def catch_up(topic: Topic, **live_options: int) -> Iterator[RunWindow]:
+def catch_up(
+    topic: Topic, live_topic: Topic | None = None, *, backlog_mib: int = BACKLOG_MIB, **live_options: int
+) -> Iterator[RunWindow]:
     """Read a backlog in a cycle. The operations are those fetches; the latencies are a live producer's."""
     with (
-        _fetcher(topic, _backlog(topic), MIB, connections=1) as fetcher,
-        _producer(topic, **live_options) as producer,
+        _fetcher(topic, _backlog(topic, backlog_mib), MIB, connections=1) as fetcher,
+        _producer(live_topic or topic, **live_options) as producer,
     ):
 
         def run(seconds: float) -> Sample:

@@ -4,17 +4,18 @@ alternate.
 
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
+from itertools import groupby, product
 
 from benchmarks.comparison import clusters
 from benchmarks.comparison.clusters import Cluster
 from benchmarks.comparison.schedule import Plan, Stage
-from benchmarks.comparison.topics import set_overrides, temporary_topics
+from benchmarks.comparison.topics import Topic, set_overrides, temporary_topics
 from benchmarks.comparison.windows import WarmUp, run_window
 from benchmarks.comparison.workloads import WORKLOADS, Workload
-from benchmarks.machine import Figures, measure
+from benchmarks.machine import Figures, Window, measure
 from benchmarks.report import Cell
 from tests.support.external import apache_kafka
 
@@ -37,85 +38,82 @@ def compare(plan: Plan) -> Iterator[Cell]:
 
 
 def _compare_clusters(plan: Plan, stage: Stage, run_began: float) -> Iterator[Cell]:
-    brokers, is_secured = stage.brokers, stage.is_secured
+    brokers = stage.brokers
     with ExitStack() as stack:
         sides: dict[str, Cluster] = {}
-        start = Cell(f"start of {brokers} {'secured' if is_secured else 'plain'} broker(s)")
-        with _recording_failure(start, "bundled"):
-            sides[FSYNC] = sides[CACHED] = stack.enter_context(
-                clusters.bundled(brokers, is_secured=is_secured)
-            )
+        start = Cell(f"start of {brokers} broker(s)")
+        with recording_failure(start, "bundled"):
+            sides[FSYNC] = sides[CACHED] = stack.enter_context(clusters.bundled(brokers))
         if reason := apache_kafka.missing():
             start.notes.append(f"Apache Kafka left out: {reason}")
         else:
-            with _recording_failure(start, KAFKA):
-                sides[KAFKA] = stack.enter_context(clusters.apache(brokers, is_secured=is_secured))
+            with recording_failure(start, KAFKA):
+                sides[KAFKA] = stack.enter_context(clusters.apache(brokers))
                 if plan.has_kafka_fsync:
                     sides[KAFKA_FSYNC] = sides[KAFKA]
         if start.failures or start.notes:
             yield start
-        for name in stage.cells:
-            cell = Cell(f"{WORKLOADS[name].title}; {brokers} broker(s)")
-            cell.facts = {"workload": name, "brokers": brokers}
-            began = time.monotonic()
-            warm_up_seconds = plan.warm_up_bound(stage, name, began - run_began)
-            with _recording_failure(cell, "setup or cleanup"):
-                _measure_cell(cell, plan, sides, warm_up_seconds)
-            cell.notes.append(f"the cell took {time.monotonic() - began:.0f} s")
-            yield cell
+
+        def warm_up_bound(name: str) -> float:
+            return plan.warm_up_bound(stage, name, time.monotonic() - run_began)
+
+        for _, names in groupby(stage.cells, lambda name: WORKLOADS[name].variant_of or name):
+            cells = [
+                Cell(
+                    f"{WORKLOADS[name].title}; {brokers} broker(s)",
+                    facts={"workload": name, "brokers": brokers},
+                )
+                for name in names
+            ]
+            with recording_failure(cells[0], "setup or cleanup"):
+                _measure_cells(cells, plan, sides, warm_up_bound)
+            yield from cells
 
 
-def _measure_cell(cell: Cell, plan: Plan, sides: Mapping[str, Cluster], warm_up_seconds: float) -> None:
-    workload = WORKLOADS[cell.facts["workload"]]
+def _measure_cells(
+    cells: Sequence[Cell], plan: Plan, sides: Mapping[str, Cluster], warm_up_bound: Callable[[str], float]
+) -> None:
+    """Measure a cell and its variants on the same topics. Each round has a window of every cell and side."""
+    topics: dict[str, Topic] = {}
+    turns: list[tuple[Cell, str, Callable[[], Window]]] = []
     with ExitStack() as stack:
-        if workload.shards > 1:
-            sharded = stack.enter_context(clusters.sharded(workload.shards))
-            sides = {**sides, FSYNC: sharded, CACHED: sharded}
-        if workload.is_read_only:
-            sides = {side: cluster for side, cluster in sides.items() if side in (FSYNC, KAFKA)}
-        windows: dict[str, Callable[[float], Figures]] = {}
-        for side, cluster in sides.items():
-            with _recording_failure(cell, side):
-                windows[side] = stack.enter_context(_load(workload, side, cluster, cell.facts["brokers"]))
-        measurements = {
-            side: partial(measure, window, plan.window_seconds) for side, window in windows.items()
-        }
-        if KAFKA in windows:
-            warm_up = WarmUp(windows[KAFKA], plan.window_seconds, warm_up_seconds)
-            measurements[KAFKA] = warm_up.measure
-            with _recording_failure(cell, KAFKA):
-                warm_up.run()
-        for _ in range(plan.rounds):
-            for side in [side for side in windows if side not in cell.failures]:
+        for cell, (side, cluster) in product(cells, sides.items()):
+            name, replicas = cell.facts["workload"], cell.facts["brokers"]
+            with recording_failure(cell, side):
+                if side not in topics:
+                    (topics[side],) = stack.enter_context(
+                        temporary_topics(
+                            cluster, 1, WORKLOADS[name].partitions, replicas, TOPIC_CONFIGS[side]
+                        )
+                    )
+                window = stack.enter_context(_load(WORKLOADS[name], side, topics[side]))
+                if side == KAFKA:
+                    warm_up = WarmUp(window, plan.window_seconds, warm_up_bound(name))
+                    warm_up.run()
+                    stack.callback(warm_up.record, cell)
+                    turns.append((cell, side, warm_up.measure))
+                else:
+                    window(plan.window_seconds)  # a new topic's first window would widen the range
+                    turns.append((cell, side, partial(measure, window, plan.window_seconds)))
+        for cell, side, measurement in turns * plan.rounds:
+            if side not in cell.failures:
                 os.sync()  # or this side's fsync would wait for the dirty pages of the previous one
-                with _recording_failure(cell, side):
-                    cell.add(side, [measurements[side]()])
-        if KAFKA in cell.windows:
-            cell.facts |= {"warm_up_seconds": warm_up.seconds, "steady": warm_up.is_steady}
-            state = "steady" if warm_up.is_steady else "NOT steady"
-            cell.notes.append(f"Kafka was {state} after {warm_up.seconds:.0f} s")
+                with recording_failure(cell, side):
+                    cell.add(side, [measurement()])
 
 
 @contextmanager
-def _load(
-    workload: Workload, side: str, cluster: Cluster, replicas: int
-) -> Iterator[Callable[[float], Figures]]:
-    with temporary_topics(
-        cluster, workload.topics, workload.partitions, replicas, TOPIC_CONFIGS[side]
-    ) as topics:
-        topic = topics[0]
-        if side in (FSYNC, CACHED) and len(set(topic.leader_ports)) < workload.shards:
-            raise RuntimeError(f"a shard leads no partition of {topic.name}")
-        with workload.load(topic) as run:
-            run(FIRST_WINDOW_SECONDS)
+def _load(workload: Workload, side: str, topic: Topic) -> Iterator[Callable[[float], Figures]]:
+    with workload.load(topic) as run:
+        run(FIRST_WINDOW_SECONDS)
 
-            def window(seconds: float) -> Figures:
-                internal = workload.internal_topic
-                if internal is not None and set_overrides(cluster, internal, _durability(side)):
-                    run(FIRST_WINDOW_SECONDS)
-                return run_window(run, cluster.pids, seconds)
+        def window(seconds: float) -> Figures:
+            internal = workload.internal_topic
+            if internal is not None and set_overrides(topic.cluster, internal, _durability(side)):
+                run(FIRST_WINDOW_SECONDS)
+            return run_window(run, topic.cluster.pids, seconds)
 
-            yield window
+        yield window
 
 
 def _durability(side: str) -> dict[str, str | None]:
@@ -125,7 +123,8 @@ def _durability(side: str) -> dict[str, str | None]:
 
 
 @contextmanager
-def _recording_failure(cell: Cell, side: str) -> Iterator[None]:
+def recording_failure(cell: Cell, side: str) -> Iterator[None]:
+    """Record an exception as the failure of a side, and discard that side's windows."""
     try:
         yield
     except Exception as error:  # noqa: BLE001  # reported with the cell; the rest of the run is still valid

@@ -17,7 +17,6 @@ class Stage:
     """The cells that share one cluster of each system."""
 
     brokers: int
-    is_secured: bool
     cells: Sequence[str]
 
 
@@ -35,13 +34,7 @@ class Plan:
 
     def stages(self) -> list[Stage]:
         """Return the stages in the order in which they run."""
-        stages = []
-        for brokers in self.brokers:
-            names = [name for name in self.cells if brokers == 1 or WORKLOADS[name].shards == 1]
-            for is_secured in (True, False):
-                if cells := [name for name in names if WORKLOADS[name].is_secured == is_secured]:
-                    stages.append(Stage(brokers=brokers, is_secured=is_secured, cells=cells))
-        return stages
+        return [Stage(brokers=brokers, cells=self.cells) for brokers in self.brokers if self.cells]
 
     def warm_up_bound(self, stage: Stage, name: str, elapsed_seconds: float) -> float:
         """Return a cell's maximum warm-up in seconds: at most its share of the time not needed for the
@@ -61,6 +54,5 @@ class Plan:
         return min(bound, WORKLOADS[name].warm_up_seconds_max)
 
     def _seconds_without_warm_up(self, workload: Workload) -> float:
-        sides = 2 if workload.is_read_only else 4 if self.has_kafka_fsync else 3
-        window_seconds = self.window_seconds + workload.window_overhead_seconds
-        return workload.setup_seconds + self.rounds * sides * window_seconds
+        sides = 4 if self.has_kafka_fsync else 3
+        return workload.setup_seconds + self.rounds * sides * self.window_seconds

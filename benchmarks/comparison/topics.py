@@ -1,8 +1,10 @@
 """The topics for one side of one cell, and the configs of the internal topics that the sides share."""
 
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 
 from confluent_kafka.admin import AdminClient, ClusterMetadata, NewTopic
 
@@ -32,28 +34,53 @@ def temporary_topics(
     cluster: Cluster, count: int, partitions: int, replicas: int, config: Mapping[str, str]
 ) -> Iterator[list[Topic]]:
     """Create topics, and delete them afterwards."""
+    topics = create_topics(cluster, count, partitions, replicas, config)
+    try:
+        yield topics
+    finally:
+        admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
+        for future in admin.delete_topics([topic.name for topic in topics]).values():
+            future.result(TIMEOUT_SECONDS)
+
+
+def create_topics(
+    cluster: Cluster, count: int, partitions: int, replicas: int, config: Mapping[str, str]
+) -> list[Topic]:
+    """Create topics, and wait until their leaders serve requests."""
     names = [fresh_topic() for _ in range(count)]
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     wait_until(lambda: len(admin.list_topics(timeout=TIMEOUT_SECONDS).brokers) >= replicas, "all brokers")
     new = [NewTopic(name, partitions, replicas, config=dict(config)) for name in names]
     for future in admin.create_topics(new).values():
         future.result(TIMEOUT_SECONDS)
-    try:
-        ports: dict[str, list[int]] = {}
+    ports: dict[str, list[int]] = {}
 
-        def is_served() -> bool:
-            metadata = admin.list_topics(timeout=TIMEOUT_SECONDS)
-            ports.update({name: _leader_ports(metadata, name) for name in names})
-            return all(
-                len(leaders) == partitions and all(_serves(port, name, leaders) for port in set(leaders))
-                for name, leaders in ports.items()
-            )
+    def is_served() -> bool:
+        metadata = admin.list_topics(timeout=TIMEOUT_SECONDS)
+        ports.update({name: _leader_ports(metadata, name) for name in names})
+        return all(
+            len(leaders) == partitions and all(_serves(port, name, leaders) for port in set(leaders))
+            for name, leaders in ports.items()
+        )
 
-        wait_until(is_served, f"the leaders of {names[0]}")
-        yield [Topic(name=name, cluster=cluster, leader_ports=ports[name]) for name in names]
-    finally:
-        for future in admin.delete_topics(names).values():
-            future.result(TIMEOUT_SECONDS)
+    wait_until(is_served, f"the leaders of {names[0]}")
+    return [Topic(name=name, cluster=cluster, leader_ports=ports[name]) for name in names]
+
+
+def evict(topic: Topic) -> None:
+    """Drop a topic's synced segments from the page cache, so that a reader needs the disk."""
+    segments = [
+        f"{parent}/{name}"
+        for directory in topic.cluster.directories
+        for parent, _, names in os.walk(directory)
+        for name in names
+        if topic.name in parent and name.endswith(".log")
+    ]
+    if not segments:
+        raise RuntimeError(f"found no segments of {topic.name} to evict")
+    for path in segments:
+        with Path(path).open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def connect(port: int) -> RawKafka:

@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping, Sequence
 from benchmarks.comparison.generator import Sample
 from benchmarks.comparison.raw_loads import RunWindow
 from benchmarks.machine import Figures, Window, jit_seconds, measure, tree_cpu_seconds
+from benchmarks.report import Cell
 
 RATE, CPU, CLIENT_CPU, JIT = "operations/s", "broker CPU µs/operation", "client CPU %", "JIT compiler CPU %"
 PERCENTILES = {percent: f"p{percent} ms" for percent in (50, 75, 90, 95, 99)}
 
 STEADY_WINDOWS = 3
-STEADY_SPREAD = 1.1
+STEADY_GAIN = 1.1
 STEADY_JIT_PERCENT = 10
 
 
@@ -35,8 +36,6 @@ def run_window(run: RunWindow, pids: Sequence[int], seconds: float) -> Figures:
 
 
 def _percentiles_ms(sample: Sample) -> Mapping[int, float]:
-    if not sample.latencies:
-        return sample.percentiles_ms
     latencies = sorted(sample.latencies)
     return {each: latencies[math.ceil(len(latencies) * each / 100) - 1] * 1000 for each in PERCENTILES}
 
@@ -47,12 +46,12 @@ def is_jit_quiet(windows: Sequence[Figures]) -> bool:
 
 
 def is_steady(windows: Sequence[Figures]) -> bool:
-    """Whether the last windows agree in rate and CPU time, with the JIT compiler nearly idle."""
+    """Whether rate and CPU time have stopped improving over the last windows, with the JIT compiler nearly idle."""
     last = windows[-STEADY_WINDOWS:]
     if len(last) < STEADY_WINDOWS or not is_jit_quiet(last):
         return False
-    series = ([window[name] for window in last] for name in (RATE, CPU))
-    return all(max(values) <= STEADY_SPREAD * min(values) for values in series)
+    first, latest = last[0], last[-1]
+    return latest[RATE] <= STEADY_GAIN * first[RATE] and first[CPU] <= STEADY_GAIN * latest[CPU]
 
 
 class WarmUp:
@@ -71,6 +70,13 @@ class WarmUp:
         while not is_steady(windows) and (left := start + self._seconds_max - time.monotonic()) > 0.1:
             windows.append(self._window(min(self._window_seconds, left)))
         self.seconds, self.is_steady = time.monotonic() - start, is_steady(windows)
+
+    def record(self, cell: Cell) -> None:
+        """Add the warm-up's length and outcome to a cell."""
+        cell.facts |= {"warm_up_seconds": self.seconds, "steady": self.is_steady}
+        cell.notes.append(
+            f"Kafka was {'steady' if self.is_steady else 'NOT steady'} after {self.seconds:.0f} s"
+        )
 
     def measure(self) -> Window:
         """Measure a window. A JVM can start compiling again: while time remains, such a window counts as warm-up."""
