@@ -116,6 +116,7 @@ wheel:
 
 # The wheel reuses the modules that `install` compiled.
 dist: install
+	@$(ADD) --group dist
 	@$(BIN)/python -m tools.one_file $(EXTRAS)
 
 release: dist

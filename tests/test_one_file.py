@@ -4,6 +4,7 @@ The payload here is a small tree with a fake Python. `tests/servers` tests the r
 Python.
 """
 
+import gzip
 import os
 import shutil
 import signal
@@ -13,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.one_file import make_file, relocate_openssl
+from tools.one_file import compress, make_file, relocate_openssl, requirements_of
 
 PYTHON = """\
 #!/bin/sh
@@ -190,3 +191,18 @@ def test_openssl_paths_leave_the_build_directory_and_keep_their_offsets(tmp_path
     assert library.read_bytes() == b"\0/etc/rpk/ssl" + padding + b'DIR: "/etc/rpk/lib"' + padding + b"next"
     with pytest.raises(SystemExit, match="configuration directory is unknown"):
         relocate_openssl(library, prefix)
+
+
+def test_compression_does_not_depend_on_the_time(monkeypatch):
+    data = os.urandom(1024) * 3000
+    packed = compress(data)
+    assert gzip.decompress(packed) == data
+    monkeypatch.setattr("time.time", lambda: 12345)
+    assert compress(data) == packed
+
+
+def test_extras_add_their_requirements_and_unknown_ones_are_rejected():
+    (added,) = set(requirements_of(["tiered"])) - set(requirements_of([]))
+    assert added.startswith("obstore")
+    with pytest.raises(SystemExit, match="no extra qeury"):
+        requirements_of(["qeury"])

@@ -5,13 +5,14 @@
   rpk-VERSION-….whl       a wheel, for hosts that have Python
 
 Python and its shared libraries come from conda-forge, whose builds are relocatable and run on glibc 2.28 and
-later. micromamba fetches them, so every build has the newest OpenSSL. Downloads are cached in `build/dist`.
+later. Every build resolves them again, so it has the newest OpenSSL. Downloads are cached in `build/dist`.
 
 The `tiered` extra is always included. `make dist EXTRAS=query,iceberg` adds other extras of pyproject.toml.
 """
 
 import gzip
 import hashlib
+import io
 import json
 import os
 import platform
@@ -19,15 +20,21 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from zlib_ng import gzip_ng_threaded
+
+from tools import install
+from tools.conda_forge import create_environment
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD, DIST = (ROOT / "build" / "dist").resolve(), ROOT / "dist"
-LOCK = "requirements.lock"
-LOCKED = {"cwd": ROOT, "env": os.environ | {"PIP_CONSTRAINT": LOCK, "PIP_BUILD_CONSTRAINT": LOCK}}
-"""Options of `run` that make pip use the locked versions. The path is relative because pip splits it at spaces."""
+CONDA_CACHE = BUILD / "conda"
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
+SITE_PACKAGES = Path("lib", PYTHON, "site-packages")
 LIBRARIES = (
     "libbz2.so.1.0", "libcrypto.so.3", "libexpat.so.1", "libffi.so.8", "libgcc_s.so.1", "liblzma.so.5", "libsqlite3.so.0",
     "libssl.so.3", "libuuid.so.1", "libz.so.1",
@@ -47,22 +54,26 @@ DEBIAN = {"x86_64": "amd64", "aarch64": "arm64"}
 
 def main() -> None:
     """Build the wheel, the executable and the Debian package."""
-    if not (micromamba := shutil.which("micromamba") or shutil.which("mamba") or shutil.which("conda")):
-        sys.exit(
-            "error: make dist needs micromamba\nhint: https://mamba.readthedocs.io has one file to download"
-        )
+    os.chdir(ROOT)  # the installers find the lock file by a relative path
+    requirements = requirements_of(["tiered", *",".join(sys.argv[1:]).replace(",", " ").split()])
     DIST.mkdir(exist_ok=True)
-    BUILD.mkdir(parents=True, exist_ok=True)
-    report("1 of 4: building the wheel")
-    wheel = make_wheel()
-    check_glibc(wheel)
-    version = wheel.name.split("-")[1]
     tree = BUILD / "tree"
-    report("2 of 4: downloading Python")
-    python = python_from(micromamba)
-    report("3 of 4: installing the dependencies")
-    make_tree(tree, python, wheel)
-    report("4 of 4: compressing")
+    shutil.rmtree(tree, ignore_errors=True)
+    (tree / SITE_PACKAGES).mkdir(parents=True)
+    report("1 of 3: building the wheel, and downloading Python and the dependencies")
+    with ThreadPoolExecutor() as pool:
+        python = pool.submit(add_python, tree)
+        dependencies = pool.submit(add_packages, tree, *requirements)
+        wheel = make_wheel()
+        check_glibc(wheel)
+        dependencies.result()
+        add_packages(tree, "--no-deps", str(wheel))
+        strip(shared_libraries(tree / SITE_PACKAGES))
+        python.result()
+    report("2 of 3: compiling bytecode")
+    compile_bytecode(tree)
+    report("3 of 3: compressing")
+    version = wheel.name.split("-")[1]
     program = make_file(tree, DIST / "rpk", version)
     packages = (
         [make_package(program, version)] if shutil.which("dpkg-deb") else []
@@ -76,21 +87,32 @@ def report(progress: str) -> None:
     sys.stderr.write(f"{progress}\n")
 
 
+def requirements_of(extras: list[str]) -> list[str]:
+    """Return the requirements of rpk with `extras`, from pyproject.toml so that downloads need not wait for the wheel."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    optional = project["optional-dependencies"]
+    if unknown := [extra for extra in extras if extra.lower() not in optional]:
+        sys.exit(f"error: rpk has no extra {unknown[0]}\nhint: choose EXTRAS from {', '.join(optional)}")
+    return [*project["dependencies"], *(line for extra in extras for line in optional[extra.lower()])]
+
+
 def make_wheel() -> Path:
     """Build the wheel, with the hot-path modules compiled. setup.py reuses those of the checkout if it can."""
     for old in DIST.glob("rpk-*.whl"):
         old.unlink()
-    command = [sys.executable, "-m", "pip", "wheel", "--verbose", "--no-deps", "--wheel-dir", DIST, ROOT]
+    # The dependency group `dist` has the locked build requirements, which saves creating an isolated environment.
+    hook = "import sys, setuptools.build_meta as backend; backend.build_wheel(sys.argv[1])"
+    command = [sys.executable, "-u", "-c", hook, DIST]
     log = []
     with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **LOCKED
-    ) as pip:
-        for line in pip.stdout:
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=ROOT
+    ) as build:
+        for line in build.stdout:
             log.append(line)
             if re.search(r"Cythonizing |building '.*' extension", line):
                 report(line.rstrip())
-    if pip.returncode:
-        sys.exit(f"{''.join(log[-50:])}error: pip wheel failed with {pip.returncode}")
+    if build.returncode:
+        sys.exit(f"{''.join(log[-50:])}error: building the wheel failed with {build.returncode}")
     return next(DIST.glob("rpk-*.whl"))
 
 
@@ -105,25 +127,15 @@ def check_glibc(wheel: Path) -> None:
         )
 
 
-def python_from(micromamba: str) -> Path:
-    """Install conda-forge's latest build of this Python version, and return its prefix."""
-    prefix = BUILD / PYTHON
-    shutil.rmtree(prefix, ignore_errors=True)
-    run(
-        micromamba, "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels", "--channel", "conda-forge",
-        PYTHON.replace("python", "python="), env={**os.environ, "MAMBA_ROOT_PREFIX": str(BUILD / "mamba")},
-    )  # fmt: skip
-    return prefix
-
-
-def make_tree(tree: Path, python: Path, wheel: Path) -> None:
-    """Assemble the tree that the executable unpacks: `bin/python`, its libraries, rpk and its dependencies."""
-    shutil.rmtree(tree, ignore_errors=True)
+def add_python(tree: Path) -> None:
+    """Add conda-forge's latest build of this Python version to the tree: `bin/python` and its libraries."""
+    python = create_environment(BUILD / PYTHON, f"python {PYTHON.removeprefix('python')}.*", CONDA_CACHE)
     library = tree / "lib" / PYTHON
     shutil.copytree(
         python / "lib" / PYTHON,
         library,
         ignore=shutil.ignore_patterns("__pycache__", "site-packages", *UNUSED_PACKAGES),
+        dirs_exist_ok=True,
     )
     for pattern in UNUSED_MODULES:
         for path in (library / "lib-dynload").glob(f"{pattern}.cpython-*"):
@@ -135,19 +147,47 @@ def make_tree(tree: Path, python: Path, wheel: Path) -> None:
     relocate_openssl(tree / "lib" / "libcrypto.so.3", python)
     copy_licenses(python, tree / "share" / "licenses")
     disable_user_site(library / "site.py")
-    packages = library / "site-packages"
-    floors = ("linux", "manylinux2014", "manylinux_2_17", "manylinux_2_28")
-    run(
-        sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--only-binary", ":all:", "--target", packages,
-        *(f"--platform={floor}_{platform.machine()}" for floor in floors), f"{wheel}[{','.join(('tiered', *sys.argv[1:]))}]",
-        **LOCKED,
-    )  # fmt: skip
-    shutil.rmtree(packages / "bin", ignore_errors=True)
-    if strip := shutil.which("strip"):
-        shared = [path for path in tree.rglob("*.so*") if re.search(r"\.so(\.\d+)*$", path.name)]
-        run(strip, "--strip-unneeded", tree / "bin" / "python", *shared)
+    strip([tree / "bin" / "python", *(tree / "lib" / name for name in LIBRARIES)])
+    strip(shared_libraries(library / "lib-dynload"))
+
+
+def add_packages(tree: Path, *arguments: str) -> None:
+    """Install locked wheels that run on GLIBC into the tree. pip takes over where uv cannot, as in tools/install.py."""
+    target, machine = tree / SITE_PACKAGES, platform.machine()
+    common = ("install", "--quiet", "--no-compile", "--only-binary", ":all:", "--target", target, *arguments)
+    pip, uv = install.pip_command(), install.find_uv()
+    variables = install.uv_variables(subprocess.check_output([*pip, "config", "list"], text=True))
+    manylinux = f"manylinux_{GLIBC[0]}_{GLIBC[1]}"
+    # With hard links, strip would change the files in uv's cache.
+    options = ("--link-mode=copy", f"--python={sys.executable}", f"--python-platform={machine}-{manylinux}")
+    if not (uv and variables is not None and install.run(uv, "pip", *common, *options, **variables)):
+        floors = ("linux", "manylinux2014", "manylinux_2_17", manylinux)
+        if not install.run(
+            *pip, *common, "--upgrade", *(f"--platform={floor}_{machine}" for floor in floors)
+        ):
+            sys.exit(f"error: pip could not install the packages into {target}")
+    shutil.rmtree(target / "bin", ignore_errors=True)
+    for path in (target / ".lock", *target.glob("*.dist-info/uv_*.json")):
+        path.unlink(missing_ok=True)
+
+
+def shared_libraries(directory: Path) -> list[Path]:
+    """Return the shared libraries and extension modules below `directory`."""
+    return [path for path in directory.rglob("*.so*") if re.search(r"\.so(\.\d+)*$", path.name)]
+
+
+def strip(binaries: list[Path]) -> None:
+    """Remove unneeded symbols from `binaries`, if strip is installed."""
+    if binaries and (program := shutil.which("strip")):
+        run(program, "--strip-unneeded", *binaries)
+
+
+def compile_bytecode(tree: Path) -> None:
+    """Compile every module of the tree with the tree's own Python, on all cores."""
+    library = tree / "lib" / PYTHON
     # Unchecked bytecode is never compared with source timestamps, so it is never rewritten on the server.
-    run(tree / "bin" / "python", "-I", "-m", "compileall", "-q", "-j", "2", "--invalidation-mode", "unchecked-hash", library)  # fmt: skip
+    # Without -B, the modules that compileall imports would get timestamp-based bytecode, which it then keeps.
+    run(tree / "bin" / "python", "-I", "-B", "-m", "compileall", "-q", "-j", "0", "--invalidation-mode", "unchecked-hash", library)  # fmt: skip
 
 
 def relocate_openssl(library: Path, prefix: Path) -> None:
@@ -192,13 +232,22 @@ def disable_user_site(site: Path) -> None:
     site.write_text(text)
 
 
+def compress(data: bytes) -> bytes:
+    """Compress `data` in the gzip format, on all cores."""
+    packed = io.BytesIO()
+    # Level 9 takes several times as long, to save 1 %.
+    with gzip_ng_threaded.open(packed, "wb", compresslevel=6, threads=-1) as file:
+        shutil.copyfileobj(io.BytesIO(data), file)
+    return packed.getvalue()
+
+
 def make_file(tree: Path, program: Path, version: str) -> Path:
     """Write the executable: the shell stub followed by the compressed tree. The output is reproducible."""
     archive = subprocess.run(
         ["tar", "--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "--directory", tree, "."],
         check=True, stdout=subprocess.PIPE,
     ).stdout  # fmt: skip
-    packed = gzip.compress(archive, 6, mtime=0)  # level 9 takes several times as long, to save 1 %
+    packed = compress(archive)
     stub = (ROOT / "tools" / "one_file.sh").read_text()
     values = {
         "VERSION": f"{version}-{hashlib.sha256(packed).hexdigest()[:10]}",

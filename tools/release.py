@@ -9,7 +9,8 @@ import shutil
 import sys
 from pathlib import Path
 
-from tools.one_file import BUILD, DIST, ROOT, run
+from tools.conda_forge import create_environment
+from tools.one_file import BUILD, CONDA_CACHE, DIST, ROOT, run
 from tools.package_version import identify
 
 
@@ -30,8 +31,8 @@ def find_helm() -> Path:
     if installed := shutil.which("helm"):
         return Path(installed)
     prefix = BUILD / "helm"
-    if not prefix.exists():
-        run("micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--channel", "conda-forge", "kubernetes-helm=4")  # fmt: skip
+    if not (prefix / "bin" / "helm").exists():
+        create_environment(prefix, "kubernetes-helm 4.*", CONDA_CACHE)
     return prefix / "bin" / "helm"
 
 

@@ -43,9 +43,6 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
       - run: make dist
       - uses: actions/upload-artifact@v4
         with:
@@ -67,9 +64,6 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11" # the version that the executable bundles
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
       - uses: actions/download-artifact@v5
         with:
           path: dist/built

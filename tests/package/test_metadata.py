@@ -59,6 +59,11 @@ def test_repeated_requirements_agree():
     assert len(set(RUNTIME)) == len({Requirement(line).name for line in RUNTIME})
 
 
+def test_dist_group_has_the_build_requirements_and_is_locked_through_dev():
+    groups = PYPROJECT["dependency-groups"]
+    assert set(PYPROJECT["build-system"]["requires"]) <= set(groups["dist"]) <= set(groups["dev"])
+
+
 def test_lock_file_pins_every_requirement_within_its_range():
     """If this fails after a change to pyproject.toml, run `make lock PACKAGES=NAME`."""
     lines = [

@@ -1,0 +1,33 @@
+"""Installs packages from conda-forge with py-rattler, so that a build needs no conda program."""
+
+import asyncio
+import shutil
+import sys
+from pathlib import Path
+
+import rattler
+from rattler.exceptions import GatewayError, InstallerError, SolverError
+
+
+def create_environment(prefix: Path, spec: str, cache: Path) -> Path:
+    """Replace `prefix` with the newest package that matches `spec` and its dependencies, and return `prefix`."""
+    shutil.rmtree(prefix, ignore_errors=True)
+    try:
+        asyncio.run(_install(prefix, spec, cache))
+    except (GatewayError, InstallerError, SolverError) as error:
+        sys.exit(
+            f"error: cannot install {spec} from conda-forge: {error}\n"
+            "hint: check the network; behind a proxy, set HTTPS_PROXY and SSL_CERT_FILE"
+        )
+    return prefix
+
+
+async def _install(prefix: Path, spec: str, cache: Path) -> None:
+    client = rattler.Client.default_client(timeout=600)
+    records = await rattler.solve(
+        ["conda-forge"],
+        [spec],
+        gateway=rattler.Gateway(cache / "index", client=client),
+        virtual_packages=rattler.VirtualPackage.detect(),
+    )
+    await rattler.install(records, prefix, cache_dir=cache / "packages", client=client, show_progress=False)
