@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.interop.scenario import go_files
+from tests.interop.scenario import PROGRAMS, go_files
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.directory_scope import shared_in_directory
@@ -91,7 +91,7 @@ def java_class_path(java_installed) -> str:
 @pytest.fixture(scope="session")
 def java_client(java_class_path, tmp_path_factory) -> tuple[str, ...]:
     """The command that runs a program of `JAVA_CLIENTS`. Append its class name and arguments."""
-    programs = [Path(__file__).with_name(f"{name}.java") for name in JAVA_CLIENTS]
+    programs = [PROGRAMS / f"{name}.java" for name in JAVA_CLIENTS]
     class_path = apache_kafka.compiled_together(programs, java_class_path, tmp_path_factory.mktemp("classes"))
     return (*QUICK_JAVA, "-Xmx256m", "-cp", class_path)
 

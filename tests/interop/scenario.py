@@ -3,6 +3,7 @@
 from collections import Counter
 from pathlib import Path
 
+PROGRAMS = Path(__file__).with_name("programs")
 PARTITIONS = 4
 RECORDS = 400
 DEADLINE_SECONDS = 60
@@ -22,5 +23,4 @@ def check_all_arrived(values: list[bytes]) -> None:
 
 def go_files(*names: str) -> list[Path]:
     """Return the paths of the source files of a Go client."""
-    here = Path(__file__).parent
-    return [here / name for name in (*names, "common.go")]
+    return [PROGRAMS / name for name in (*names, "common.go")]

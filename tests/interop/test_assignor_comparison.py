@@ -2,16 +2,16 @@
 
 import json
 import subprocess
-from pathlib import Path
 
 import pytest
 
+from tests.interop.scenario import PROGRAMS
 from tests.support.assignor_quality import KINDS, assign, measure
 from tests.support.external import apache_kafka
 
 pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(900)]
 
-PROGRAM = Path(__file__).parent / "programs" / "Assignors.java"
+PROGRAM = PROGRAMS / "Assignors.java"
 PROMISED = {"range": ("split_pairs",), "streams": ("restart_moves",)}
 """The figures that only one assignor optimizes."""
 

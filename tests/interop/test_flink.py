@@ -1,11 +1,11 @@
 """Flink's exactly-once sink writes each record once across a failed checkpoint and a killed broker."""
 
 from collections import Counter
-from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
 
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.cluster import create_topic
 from tests.support.data.topic_contents import committed_offsets, values
 from tests.support.external.apache_kafka import compiled
@@ -25,7 +25,7 @@ FLINK = (
 
 @pytest.fixture(scope="module")
 def class_path(java_installed, tmp_path_factory):
-    program = Path(__file__).with_name("FlinkCopy.java")
+    program = PROGRAMS / "FlinkCopy.java"
     return compiled(program, f"{jars(*FLINK)}/*", tmp_path_factory.mktemp("classes"))
 
 

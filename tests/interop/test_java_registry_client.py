@@ -4,10 +4,10 @@ The client is not on Maven Central by itself; Flink's format jar contains it, wi
 """
 
 import subprocess
-from pathlib import Path
 
 import pytest
 
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.external.apache_kafka import compiled
 from tests.support.external.java_process import java
@@ -66,7 +66,7 @@ purge subject: [1, 2]
 
 
 def test_each_call_has_its_documented_result(java_installed, tmp_path):
-    program = Path(__file__).with_name("RegistryClient.java")
+    program = PROGRAMS / "RegistryClient.java"
     class_path = compiled(program, f"{jars(CLIENT, LOG_TO_STDERR)}/*", tmp_path / "classes")
     with BrokerProcess(tmp_path / "broker", registry={}) as broker:
         command = java(class_path, "RegistryClient", broker.registry_url)

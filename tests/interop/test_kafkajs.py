@@ -4,11 +4,10 @@ import json
 import os
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
-from tests.interop.scenario import RECORDS
+from tests.interop.scenario import PROGRAMS, RECORDS
 
 pytestmark = [
     pytest.mark.interop,
@@ -19,7 +18,7 @@ pytestmark = [
 
 def test_produce_and_consume_in_a_rebalancing_group(bootstrap, topic, kafkajs_home):
     run = subprocess.run(
-        ["node", str(Path(__file__).with_name("kafkajs.mjs")), bootstrap, topic],
+        ["node", str(PROGRAMS / "kafkajs.mjs"), bootstrap, topic],
         env={**os.environ, "KAFKAJS_HOME": str(kafkajs_home), "KAFKAJS_NO_PARTITIONER_WARNING": "1"},
         capture_output=True,
         text=True,

@@ -4,13 +4,13 @@ import os
 import subprocess
 import sys
 from importlib.util import find_spec
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.external import kerberos
@@ -115,7 +115,7 @@ def test_java_client_logs_in_with_a_keytab(kerberized, java_class_path):
         "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
         f'keyTab="{keytab}" principal="app/carol@{REALM}";'
     )
-    program = Path(__file__).with_name("KerberosClient.java")
+    program = PROGRAMS / "KerberosClient.java"
     config = f"-Djava.security.krb5.conf={kerberized.realm.config}"
     args = ("java", "-Xmx256m", config, str(program), kerberized.broker.bootstrap, login)
     assert run(kerberized, *args, CLASSPATH=java_class_path).splitlines()[-1]

@@ -22,6 +22,7 @@ from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaExcepti
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.chaos.history import read_all, refresh_leaders
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.cluster import ClusterProcesses
 
 PARTITIONS = 3
@@ -99,7 +100,7 @@ def command(client: str, role: str, bootstrap: str, topic: str, java: tuple[str,
         options = ["-X", "auto.offset.reset=earliest", "-f", "%p %o %s\\n", "-u", "-q"]
         return ["kcat", "-G", f"group-{topic}", "-b", bootstrap, *options, topic]
     if client == "kafkajs":
-        return ["node", str(Path(__file__).with_name("rider.mjs")), role, bootstrap, topic]
+        return ["node", str(PROGRAMS / "rider.mjs"), role, bootstrap, topic]
     if client == "java":
         return [*java, "Rider", role, bootstrap, topic]
     if client == "franz-go":

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import time
 import uuid
-from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, Producer
@@ -25,6 +24,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 from engine.schemas.protobuf_schemas import compiled
 from engine.schemas.source import Source
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
 
 pytestmark = pytest.mark.interop
@@ -177,7 +177,7 @@ def test_rpk_reads_a_nested_message_that_is_declared_before_a_map(broker, regist
 @pytest.mark.soak
 def test_javascript_client_round_trips_all_three_formats(broker, schemas_js_home, topic):
     run = subprocess.run(
-        ["node", str(Path(__file__).with_name("schemas.mjs")), broker.registry_url, topic],
+        ["node", str(PROGRAMS / "schemas.mjs"), broker.registry_url, topic],
         env={**os.environ, "CLIENT_HOME": str(schemas_js_home)},
         capture_output=True,
         text=True,

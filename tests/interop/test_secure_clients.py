@@ -9,7 +9,6 @@ import ssl
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -21,7 +20,7 @@ from kafka.net.sasl.oauth import AbstractTokenProvider as PythonTokenProvider
 
 from engine.security.certificates import new_key, new_request
 from tests.interop.sasl_helpers import call
-from tests.interop.scenario import go_files
+from tests.interop.scenario import PROGRAMS, go_files
 from tests.rpk.end_to_end.conftest import RPK
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.data.authority import Authority
@@ -238,5 +237,5 @@ def test_go_client_works_across_session_expiry(secure, go_module, client):
 @pytest.mark.soak
 def test_kafkajs_works_across_session_expiry(secure, kafkajs_home):
     environment = {**os.environ, "KAFKAJS_HOME": str(kafkajs_home), "KAFKAJS_NO_PARTITIONER_WARNING": "1"}
-    program = Path(__file__).with_name("secure_kafkajs.mjs")
+    program = PROGRAMS / "secure_kafkajs.mjs"
     assert run(secure, "node", str(program), env=environment) == EXPECTED_RECORDS

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.http_proxy import Proxy
 from tests.support.cache import locked
@@ -60,7 +61,7 @@ class Browser:
     """A Chromium instance that is driven step by step through tail_page.mjs."""
 
     def __init__(self, home: Path, url: str) -> None:
-        script = Path(__file__).with_name("tail_page.mjs")
+        script = PROGRAMS / "tail_page.mjs"
         self._process = subprocess.Popen(
             ["node", str(script), str(BROWSER), url],
             env={**os.environ, "PLAYWRIGHT_HOME": str(home)},

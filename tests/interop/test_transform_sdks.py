@@ -11,6 +11,7 @@ import pytest
 
 from engine.transforms.runner import Limits, TransformError
 from rpk.wasm.templates import project_files
+from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.transforming import transform, written
 from tests.support.brokers.transforms import Transforms
@@ -47,7 +48,9 @@ def build_rust(directory, replaced=()):
 
 @pytest.fixture(scope="module")
 def rust_module(tmp_path_factory) -> bytes:
-    return build_rust(tmp_path_factory.mktemp("rust"), {"src/main.rs": (HERE / "transform.rs").read_text()})
+    return build_rust(
+        tmp_path_factory.mktemp("rust"), {"src/main.rs": (PROGRAMS / "transform.rs").read_text()}
+    )
 
 
 @pytest.mark.soak
@@ -150,7 +153,7 @@ def test_go_with_the_sdk(tmp_path, replaced, expected):
 def test_go_without_the_sdk(tmp_path):
     """Cover the runtime, memory use and imports of a module from the standard Go compiler."""
     (tmp_path / "go.mod").write_text("module transform\n\ngo 1.21\n")
-    shutil.copy(HERE / "transform.go", tmp_path / "main.go")
+    shutil.copy(PROGRAMS / "transform.go", tmp_path / "main.go")
     module = build_go(tmp_path)
     result = transform(module, [b"x", b"y" * 50_000, b"panic"], environment={"MODE": "test"})
     assert written(result) == [(0, None, b"x"), (0, None, b"y" * 50_000)]

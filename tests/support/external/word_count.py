@@ -1,4 +1,4 @@
-"""A driver for the Kafka Streams application tests/interop/WordCount.java, which also verifies its counts."""
+"""A driver for the Kafka Streams application tests/interop/programs/WordCount.java, which also verifies its counts."""
 
 import random
 import subprocess
@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from tests.support.external import apache_kafka
 
-PROGRAM = Path(__file__).parents[2] / "interop" / "WordCount.java"
+PROGRAM = Path(__file__).parents[2] / "interop" / "programs" / "WordCount.java"
 WORDS = [f"word-{number}" for number in range(40)]
 PARTITIONS = 4
 SESSION_TIMEOUT_MS = 6_000
