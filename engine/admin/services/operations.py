@@ -42,6 +42,9 @@ from engine.model.ids import NodeId
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.wire.error_codes import ErrorCode
 
+_PartitionKey = tuple[str, str, int]
+"""Namespace, topic and partition index."""
+
 
 class MoveView(NamedTuple):
     """A partition move in progress."""
@@ -347,45 +350,80 @@ class ClusterOperations:
                     )
 
     async def force_recover(
-        self, dead: Sequence[int], partitions: Sequence[tuple[str, str, int]]
+        self, dead: Sequence[int], partitions: Sequence[_PartitionKey]
     ) -> Sequence[MoveResult]:
         """Recover partitions from their surviving replicas. A live broker loses only the logs that it reports as lost."""
-        results: list[MoveResult] = []
         # A decommission removes each shard as soon as it is empty, so a repeated command may name removed ones.
-        dead = [node for node in dead if node not in self.controller.state.brokers.removed]
-        alive = [node for node in dead if self.controller.is_running(node)]
-        for node in dead:
+        named = [node for node in dead if node not in self.controller.state.brokers.removed]
+        alive, dead = self._split_alive_and_dead(named)
+        planned = self._recovery_plan(named)
+        self._require_controller_survivors(named)
+        results: list[MoveResult] = []
+        accepted = []
+        for entry in partitions:
+            if entry in planned and (reason := self._absent_survivor(planned[entry], named)):
+                results.append(MoveResult(*entry, reason))
+            else:
+                accepted.append(entry)
+        remaining = await self._recover_by_election(
+            accepted, results, alive=alive, dead=dead, with_majority=self._with_majority(planned, dead)
+        )
+        return results + await self._force_reconfiguration(remaining, dead)
+
+    def _split_alive_and_dead(self, named: Sequence[int]) -> tuple[list[int], list[int]]:
+        """Return the live and the dead brokers. Raises `ChangeRefused` if one is unknown, or alive with all its logs."""
+        alive, dead = [], []
+        for node in named:
             if NodeId(node) not in self.controller.brokers:
                 raise ChangeRefused(400, f"broker with id {node} not found")
-            if node in alive and not self._lost_logs(node):
+            if not self.controller.is_running(node):
+                dead.append(node)
+            elif self._lost_logs(node):
+                alive.append(node)
+            else:
                 raise ChangeRefused(
                     400, f"broker {node} is alive: only a permanently lost broker can be declared dead"
                 )
-        planned = {(view.namespace, view.topic, view.partition): view for view in self.majority_lost(dead)}
-        self._require_controller_survivors(dead)
-        for entry in filter(planned.__contains__, partitions):
-            if reason := self._absent_survivor(planned[entry], dead):
-                results.append(MoveResult(*entry, reason))
-        refused = {(result.namespace, result.topic, result.partition) for result in results}
-        partitions = [entry for entry in partitions if entry not in refused]
-        dead = [node for node in dead if node not in alive]
-        forced = {
+        return alive, dead
+
+    def _recovery_plan(self, named: Sequence[int]) -> dict[_PartitionKey, LostMajorityView]:
+        return {(view.namespace, view.topic, view.partition): view for view in self.majority_lost(named)}
+
+    def _with_majority(self, partitions: Iterable[_PartitionKey], dead: Sequence[int]) -> set[_PartitionKey]:
+        """Return the Kafka partitions that keep a majority of their members without `dead`."""
+        lost = {
             (entry.topic.name, entry.partition.index) for entry in lost_majority(self.controller.state, dead)
         }
-        # Partitions that keep their members also need the votes of their unverified replicas.
-        with_majority = {
-            entry for entry in planned if entry[0] == KAFKA_NAMESPACE and entry[1:] not in forced
-        }
+        return {entry for entry in partitions if entry[0] == KAFKA_NAMESPACE and entry[1:] not in lost}
+
+    async def _recover_by_election(
+        self,
+        partitions: Sequence[_PartitionKey],
+        results: list[MoveResult],
+        *,
+        alive: Sequence[int],
+        dead: Sequence[int],
+        with_majority: Collection[_PartitionKey],
+    ) -> list[_PartitionKey]:
+        """Let incomplete replicas vote, and add to `results`. Returns the partitions that still need new members."""
         if alive:
-            partitions = await self._accept_losses(
-                {node: self._lost_logs(node) for node in alive}, partitions, results
-            )
+            lost_logs = {node: self._lost_logs(node) for node in alive}
+            partitions = await self._accept_losses(lost_logs, partitions, results)
+            if not dead:
+                return []
+        # Partitions that keep their members also need the votes of their unverified replicas.
         if dead and (resumed := [entry for entry in partitions if entry in with_majority]):
             await self._accept_losses(self._unverified_logs(), resumed, results)
-        partitions = [entry for entry in partitions if entry not in with_majority]
         if alive:
-            recoverable = {(view.namespace, view.topic, view.partition) for view in self.majority_lost(dead)}
-            partitions = [entry for entry in partitions if entry in recoverable] if dead else []
+            recoverable = self._recovery_plan(dead)
+            partitions = [entry for entry in partitions if entry in recoverable]
+        return [entry for entry in partitions if entry not in with_majority]
+
+    async def _force_reconfiguration(
+        self, partitions: Sequence[_PartitionKey], dead: Sequence[int]
+    ) -> list[MoveResult]:
+        """Remove `dead` from the partitions' members. The controller comes first, because it commits the other changes."""
+        results = []
         if CONTROLLER_PARTITION in partitions:
             reason = await self.unsafe_recovery.force_controller(dead)
             results.append(MoveResult(*CONTROLLER_PARTITION, reason))
@@ -442,9 +480,9 @@ class ClusterOperations:
     async def _accept_losses(
         self,
         incomplete: Mapping[int, set[int]],
-        partitions: Sequence[tuple[str, str, int]],
+        partitions: Sequence[_PartitionKey],
         results: list[MoveResult],
-    ) -> Sequence[tuple[str, str, int]]:
+    ) -> Sequence[_PartitionKey]:
         """Allow the `incomplete` replicas (log ids by broker) to vote despite their lost records.
 
         Returns the partitions for which every such broker confirmed.
