@@ -169,81 +169,39 @@ class StorageHealth:
         reports = {
             int(node): report for node, report in zip(nodes, responses, strict=True) if report is not None
         }
-        results: list[Mapping[str, object]] = []
+        results = [*self._access_problems(reports), *await self._check_contents(reports)]
+        can_commit = all(each["kind"] != NO_CONDITIONAL_WRITES for each in results)
+        results += _upload_backlog_problems(reports)
+        results += _takeover_problems(reports)
+        results += _read_problems(reports)
+        results += _table_backlog_problems(reports)
+        results += _table_problems(reports, can_commit=can_commit)
+        results += _full_disk_problems(reports)
+        self._checked_s = self._clock.monotonic()
+        return results
+
+    def _access_problems(self, reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
+        """Report each kind of fault that the brokers' probes found."""
         settings = store_settings(self._config)
         provider = {} if settings is None else {"provider": settings.provider.name}
         for kind in dict.fromkeys(report.fault for report in reports.values() if report.fault):
             if kind == KEYS and self._only_reads():
                 continue  # credentials that cannot even read raise read_replica_stale
             affected = {node: report for node, report in reports.items() if report.fault == kind}
-            results.append({**_problem(kind, affected, next(iter(affected.values())).reason), **provider})
+            yield {**_problem(kind, affected, next(iter(affected.values())).reason), **provider}
+
+    async def _check_contents(self, reports: Mapping[int, StorageReport]) -> list[Mapping[str, object]]:
+        """Check the bucket's objects and conditional writes, if this broker can reach it."""
         store, own = self._bucket.store(), reports.get(self._controller.node_id)
-        if store is not None and own is not None and not own.fault:
-            with suppress(
-                StoreError
-            ):  # the bucket was just reachable; the next check reports any lasting error
-                if store.settings.folder is not None:
-                    results += await self._check_shared_directory(store, reports)
-                results += await self._check_manifests(store)
-                results += await self._check_conditional_writes(store)
-        waiting = {node: report for node, report in reports.items() if report.waiting}
-        if waiting:
-            partitions = [each for report in waiting.values() for each in report.waiting]
-            longest = max(partitions, key=lambda each: (bool(each.error), each.seconds))
-            results.append(
-                {
-                    **_problem("waiting", waiting, longest.error),
-                    "waiting_bytes": sum(each.bytes for each in partitions),
-                    "waiting_s": max(each.seconds for each in partitions),
-                    "partitions": [f"{each.topic}/{each.partition}" for each in partitions],
-                }
-            )
-        results += _takeover_problems(reports)
-        stuck = {node: report for node, report in reports.items() if report.unreadable}
-        if stuck:
-            failed = [each for report in stuck.values() for each in report.unreadable]
-            names = [f"{each.topic}/{each.partition}" for each in failed]
-            results.append(
-                {**_problem("unreadable", {}, failed[0].error), "nodes": list(stuck), "partitions": names}
-            )
-        kept = {node: report for node, report in reports.items() if report.unwritten}
-        if kept:
-            unwritten = {
-                f"{each.topic}/{each.partition}": each
-                for report in kept.values()
-                for each in report.unwritten
-            }
-            results.append(
-                {
-                    **_problem("tables", kept, ""),
-                    "waiting_bytes": sum(each.bytes for report in kept.values() for each in report.unwritten),
-                    "partitions": list(unwritten),
-                }
-            )
-        can_commit = all(each["kind"] != NO_CONDITIONAL_WRITES for each in results)
-        for node, report in reports.items():
-            for topic, reason in report.failed_tables if can_commit else ():
-                results.append(
-                    {**_problem("failed_table", {}, reason), "nodes": [node], "partitions": [topic]}
-                )
-            for each in report.misfits:
-                results.append(
-                    {
-                        **_problem("misfits", {}, each.reason),
-                        "nodes": [node],
-                        "partitions": [each.topic],
-                        "records": each.records,
-                        "table": each.table,
-                    }
-                )
-        full = {
-            node: report
-            for node, report in reports.items()
-            if report.disk_full and (report.fault or report.waiting or report.taken_over)
-        }
-        if full:
-            results.append(_problem("full_disk", full, ""))
-        self._checked_s = self._clock.monotonic()
+        if store is None or own is None or own.fault:
+            return []
+        results: list[Mapping[str, object]] = []
+        # The bucket was just reachable; the next check reports any lasting error.
+        with suppress(StoreError):
+            if store.settings.folder is not None:
+                results += await self._check_shared_directory(store, reports)
+            results += await self._check_manifests(store)
+            results += await self._check_conditional_writes(store)
         return results
 
     async def _check_shared_directory(
@@ -314,6 +272,66 @@ class StorageHealth:
                     key = remote.partition(partition_metadata.index).manifest_key(name)
                     names[key] = f"{topic.name}/{partition_metadata.index}"
         return names
+
+
+def _upload_backlog_problems(reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
+    """Report the partitions whose uploads are overdue."""
+    if waiting := {node: report for node, report in reports.items() if report.waiting}:
+        partitions = [each for report in waiting.values() for each in report.waiting]
+        longest = max(partitions, key=lambda each: (bool(each.error), each.seconds))
+        yield {
+            **_problem("waiting", waiting, longest.error),
+            "waiting_bytes": sum(each.bytes for each in partitions),
+            "waiting_s": max(each.seconds for each in partitions),
+            "partitions": [f"{each.topic}/{each.partition}" for each in partitions],
+        }
+
+
+def _read_problems(reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
+    """Report the partitions that cannot be read from the bucket."""
+    if stuck := {node: report for node, report in reports.items() if report.unreadable}:
+        failed = [each for report in stuck.values() for each in report.unreadable]
+        names = [f"{each.topic}/{each.partition}" for each in failed]
+        yield {**_problem("unreadable", {}, failed[0].error), "nodes": list(stuck), "partitions": names}
+
+
+def _table_backlog_problems(reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
+    """Report the partitions that keep records because their tables lack them."""
+    if kept := {node: report for node, report in reports.items() if report.unwritten}:
+        unwritten = [each for report in kept.values() for each in report.unwritten]
+        yield {
+            **_problem("tables", kept, ""),
+            "waiting_bytes": sum(each.bytes for each in unwritten),
+            "partitions": list(dict.fromkeys(f"{each.topic}/{each.partition}" for each in unwritten)),
+        }
+
+
+def _table_problems(
+    reports: Mapping[int, StorageReport], *, can_commit: bool
+) -> Iterator[Mapping[str, object]]:
+    """Report records that do not fit their table and, if the bucket supports commits, failed tables."""
+    for node, report in reports.items():
+        for topic, reason in report.failed_tables if can_commit else ():
+            yield {**_problem("failed_table", {}, reason), "nodes": [node], "partitions": [topic]}
+        for each in report.misfits:
+            yield {
+                **_problem("misfits", {}, each.reason),
+                "nodes": [node],
+                "partitions": [each.topic],
+                "records": each.records,
+                "table": each.table,
+            }
+
+
+def _full_disk_problems(reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
+    """Report the brokers whose disk is full while they cannot upload."""
+    full = {
+        node: report
+        for node, report in reports.items()
+        if report.disk_full and (report.fault or report.waiting or report.taken_over)
+    }
+    if full:
+        yield _problem("full_disk", full, "")
 
 
 def _takeover_problems(reports: Mapping[int, StorageReport]) -> Iterator[Mapping[str, object]]:
