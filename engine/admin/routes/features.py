@@ -3,7 +3,7 @@
 from engine.admin.errors import ApiError
 from engine.admin.routing import Routes
 from engine.admin.services.state import ClusterView
-from engine.controller.tables.versions import FEATURES
+from engine.controller.tables.versions import FEATURES, ROLES, TRANSFORMS
 
 ENTERPRISE_FEATURES = (
     "audit_logging",
@@ -24,12 +24,12 @@ REDPANDA_FEATURES = {
     "membership": True,
     "seeds_driven_bootstrap": True,
     "cluster_topic_manifest_format_v2": True,
-    "data_transforms": False,
     "node_local_core_assignment": False,
     "remote_labels": False,
-    "role_based_access_control": False,
 }
 """Redpanda's feature names that tools check, and whether each is reported as active."""
+REDPANDA_ALIASES = {"data_transforms": TRANSFORMS, "role_based_access_control": ROLES}
+"""Redpanda's names for features that depend on the cluster version."""
 
 routes = Routes()
 
@@ -39,6 +39,7 @@ async def list_features(state: ClusterView) -> object:
     """Report the cluster version and the state of each feature."""
     active, original = state.cluster_versions()
     features = {name: since <= active for name, since in FEATURES.items()}
+    features |= {alias: features[name] for alias, name in REDPANDA_ALIASES.items()}
     return {
         "cluster_version": active,
         "original_cluster_version": original,

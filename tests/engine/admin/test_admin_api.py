@@ -118,6 +118,14 @@ def test_features_follow_the_active_version(api):
         assert feature == {"name": "host_shards", "state": state, "was_active": state == "active"}
 
 
+@pytest.mark.parametrize(("name", "since"), [("role_based_access_control", 17), ("data_transforms", 18)])
+def test_redpanda_feature_names_follow_the_active_version(api, name, since):
+    for active, state in ((since - 1, "unavailable"), (since, "active")):
+        api.version = active
+        features = api.call("GET", "/v1/features")[1]["features"]
+        assert [each["state"] for each in features if each["name"] == name] == [state]
+
+
 def test_partition_move_and_leadership_transfer_routes(api):
     path = "/v1/partitions/kafka/orders/1"
     assert api.call("POST", f"{path}/replicas", [{"node_id": 3, "core": 0}]) == (200, "")
