@@ -89,7 +89,6 @@ def log_bytes(broker):
 
 
 @pytest.mark.timeout(400)  # starts three brokers and restarts one
-@pytest.mark.soak
 def test_acked_records_survive_leader_failure_and_local_logs_stay_small(tmp_path):
     bucket = FolderBucket(tmp_path / "bucket")
     cluster = ClusterProcesses(tmp_path / "cluster", cluster={**bucket.properties, **QUICK})
