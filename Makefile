@@ -47,13 +47,15 @@ $(STAMP): pyproject.toml setup.py $(LOCK)
 # The hot-path modules are compiled if a C compiler is available (setup.py), and again when one of them changes.
 # This is a separate step so that a broker can already run interpreted. Bytecode waits for it too: the first record
 # needs few modules, but sandboxed workers cannot write theirs. Some libraries ship files that do not compile.
+# The stamp has the time of the build's start, so that a source edited meanwhile is compiled again.
 HOT    := $(shell find engine -name '*.pxd')
 
 $(FAST): $(STAMP) $(HOT) $(HOT:.pxd=.py)
 	$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,@echo "Installing, and compiling the broker if a C compiler is available (takes a few minutes).")
+	@touch $@.started
 	@PYTHONWARNINGS=ignore $(ADD) --no-deps --config-settings editable_mode=compat --editable .
 	@$(BIN)/python -m compileall -qq -j 0 engine rpk $(VENV)/lib || true
-	@touch $@
+	@mv $@.started $@
 
 $(DEV): $(STAMP)
 	@$(ADD) --compile --group dev

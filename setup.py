@@ -10,6 +10,8 @@ import gc
 import multiprocessing
 import os
 import sys
+import time
+from importlib.machinery import EXTENSION_SUFFIXES
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -24,6 +26,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 from package_version import identify, stamp  # noqa: E402 - a build does not put the source tree on the path
 
 BUILD = identify(ROOT)
+STARTED = time.time()
 
 HOT_MODULES: list[str] = [
     "engine.wire.varint",
@@ -168,6 +171,15 @@ class BuildExtensions(build_ext):
             self.extensions = others
             super().build_extensions()
         self.extensions = everything
+
+    def copy_extensions_to_source(self):
+        """Replace all of the checkout's modules, whose times engine/__init__.py compares with those of the sources."""
+        pattern = f"engine/**/*{EXTENSION_SUFFIXES[0]}"
+        for path in list(ROOT.glob(pattern)):
+            path.unlink()  # it may have failed to compile, or have left HOT_MODULES
+        super().copy_extensions_to_source()
+        for path in ROOT.glob(pattern):
+            os.utime(path, (STARTED, STARTED))  # a source that was edited during the build is newer
 
     def _is_up_to_date(self):
         """Whether the checkout has every extension, built after the last change to any of their sources."""

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
+from engine import stale_build_notice
 from tests.support import (
     default_ports,
     properties,  # noqa: F401  # registers the profiles
@@ -119,7 +120,9 @@ def _report_and_exit(config: pytest.Config) -> None:
 
 
 def pytest_terminal_summary(terminalreporter) -> None:
-    """List the slowest files of a large run, and say how to replay a failed one."""
+    """List the slowest files of a large run, say how to replay a failed one, and report stale compiled modules."""
+    if notice := stale_build_notice():
+        terminalreporter.write_line(notice, yellow=True)
     if len(_seconds_by_file) > 100:
         for name, seconds in _seconds_by_file.most_common(20):
             terminalreporter.write_line(f"{seconds:5.0f} s  {name}")

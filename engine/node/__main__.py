@@ -4,6 +4,7 @@ import gc
 import sys
 import time
 
+from engine import stale_build_notice
 from engine.base import platform
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
@@ -28,6 +29,8 @@ def main(argv: list[str]) -> int:
         from engine.base.logs import set_up_logs
 
         set_up_logs(arguments.log_level, arguments.logger_levels)
+        if arguments.shard is None and (notice := stale_build_notice()):
+            STDERR.write(notice)
         platform.raise_open_file_limit()
         if (arguments.smp > 1 or arguments.cpus) and (
             refusal := platform.linux_only("--smp above 1 or --cpuset")
