@@ -22,7 +22,7 @@ from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
 
-pytest_plugins = ["tests.support.journal", "tests.support.skips"]
+pytest_plugins = ["tests.support.journal", "tests.support.leaked_clients", "tests.support.skips"]
 
 settings.load_profile("test")
 default_ports.refuse_connections()
