@@ -4,7 +4,6 @@ fresh hosts that acknowledges a record.
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -59,8 +58,6 @@ def three_hosts(rounds: int) -> Iterator[Cell]:
     cell = Cell(f"bootstrap: {HOSTS} fresh hosts to a secured, tuned cluster (target: {TARGET_S} s)")
     prebuilt = os.environ.get("RPK_TEST_FILE")
     reason = servers.missing()
-    if not reason and not (prebuilt or shutil.which("micromamba")):
-        reason = "make dist needs micromamba"
     if reason:
         cell.notes.append(f"not measured: {reason}")
         yield cell

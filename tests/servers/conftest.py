@@ -1,7 +1,6 @@
 """Fixtures for the single-file executable from `make dist` and for test servers without Python."""
 
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -17,8 +16,6 @@ def program():
     """The path of the executable: RPK_TEST_FILE if set, otherwise a fresh build."""
     if prebuilt := os.environ.get("RPK_TEST_FILE"):
         return Path(prebuilt)
-    if not shutil.which("micromamba"):
-        pytest.skip("make dist needs micromamba")
     built = subprocess.run(
         ["make", "--silent", "dist"], cwd=ROOT, capture_output=True, text=True, check=False
     )
