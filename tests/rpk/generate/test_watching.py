@@ -241,7 +241,7 @@ def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
         queries += json.dumps([[each.lines for each in board.panels] for board in DASHBOARDS.values()])
         used = {re.sub(r"_bucket$", "", name) for name in re.findall(r"redpanda_\w+(?=\{)", queries)}
         assert len(used) > 20
-        assert used - exported == {"redpanda_transform_failures"}, "there is no transform"
+        assert used <= exported
         cluster.wait(lambda: under_replicated_count(cluster, 0, 1, 2) == 0, "replicas are filled")
         cluster.rpk("container", "kill", "2")
         cluster.wait(lambda: under_replicated_count(cluster, 0, 1) >= 6, "six partitions miss a replica")
