@@ -34,8 +34,13 @@ def replace_by_copy(path):
     (shutil.copytree if moved.is_dir() else shutil.copy)(moved, path)
 
 
+def remove_at_once(directory):
+    """Remove a directory so that the watcher's thread cannot find it half empty."""
+    shutil.rmtree(Path(directory).rename(f"{directory}.removed"))
+
+
 FAULTS = {
-    "directory removed": (lambda log: shutil.rmtree(log.directory), "its directory .* is missing"),
+    "directory removed": (lambda log: remove_at_once(log.directory), "its directory .* is missing"),
     "directory replaced": (lambda log: replace_by_copy(log.directory), "its active segment .* was replaced"),
     "segment removed": (lambda log: Path(log.active.path).unlink(), "its active segment .* is missing"),
     "segment overwritten": (lambda log: Path(log.active.path).write_bytes(b""), "truncated or replaced"),
