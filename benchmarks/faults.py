@@ -36,7 +36,7 @@ def isolated(function: Callable[[], Value]) -> Value:
 
 @contextmanager
 def loop_disk(directory: Path, image: Path | None = None) -> Iterator[None]:
-    """Mount an empty ext4 file system from a sparse image, which by default is beside the directory."""
+    """Mount an empty ext4 file system from a sparse image, in the parent directory by default."""
     image = image or directory.with_suffix(".img")
     _run("truncate", "-s", "16G", image)
     _run("mkfs.ext4", "-q", "-m", "0", "-N", "40000", "-E", "lazy_journal_init=1", image)
@@ -118,10 +118,10 @@ def _mounted(directory: Path, *source: object) -> Iterator[None]:
 
 
 def _run(*command: object, timeout: float = 60) -> str:
-    words = list(map(str, command))
+    argv = list(map(str, command))
     done = subprocess.run(
-        words, capture_output=True, text=True, timeout=timeout, check=False, start_new_session=True
+        argv, capture_output=True, text=True, timeout=timeout, check=False, start_new_session=True
     )
     if done.returncode:
-        raise RuntimeError(f"{words[0]} failed: {done.stderr.strip()}")
+        raise RuntimeError(f"{argv[0]} failed: {done.stderr.strip()}")
     return done.stdout

@@ -22,7 +22,7 @@ SETTLE_S = 3
 
 def from_disk(rounds: int, warm_up_seconds: float) -> Iterator[Cell]:
     """Measure a live producer's latency and the replay's MiB/s, with each side alone on the machine."""
-    cell = Cell("replay: 1 MiB reads from the disk beside a live producer", facts={"bad_day": "replay"})
+    cell = Cell("replay: 1 MiB reads from the disk with a concurrent producer", facts={"bad_day": "replay"})
     for side in (FSYNC, KAFKA):
         with recording_failure(cell, side):
             faults.isolated(partial(_measure_side, cell, side, rounds, warm_up_seconds))

@@ -72,7 +72,7 @@ WORKLOADS = {
     ),
     # A fixed rate warms a JVM slowly, so these follow the cells that have exercised the same code.
     "catch_up": Workload(
-        title="catch-up read of 1 MiB from the page cache beside a live producer",
+        title="catch-up read of 1 MiB from the page cache with a concurrent producer",
         load=partial(raw_loads.catch_up, **LIVE),
     ),
     "paced": Workload(

@@ -36,7 +36,7 @@ class LargeBodies:
         self._freed = asyncio.Event()
 
     async def wait_for_room(self) -> None:
-        """Wait until at most `UNSENT_BYTES_MAX` are unsent, apart from the largest body: one download blocks nobody."""
+        """Wait until at most `UNSENT_BYTES_MAX` are unsent, excluding the largest body, which may exceed it alone."""
         self._abort_stalled()
         while not self._has_room():
             self._freed.clear()

@@ -14,7 +14,7 @@ class State(Enum):
     CLOSING = auto()
     """No request starts. Complete responses may still be sent."""
     CLOSED = auto()
-    """Its memory is released."""
+    """The connection's memory is released."""
 
 
 class Event(Enum):

@@ -94,7 +94,7 @@ class Turns:
         return True
 
     def is_crowded(self) -> bool:
-        """Return whether so many jobs wait that steps should be small."""
+        """Return whether more than `_CROWD` jobs are queued."""
         return len(self._new) + len(self._continuing) > _CROWD
 
     def enqueue(self, job: Job) -> None:

@@ -55,11 +55,11 @@ _CPU_FIX = "run top on its host: move other programs off its cores, and check fo
 _LOAD_FIX = "let producers send larger batches (linger.ms), add brokers, or start more shards: rpk redpanda start --smp N"
 
 
-def _stall(name: str, area: str, what: str, fix: str) -> Kind:
+def _stall(name: str, area: str, summary: str, fix: str) -> Kind:
     return Kind(
         name=name,
         area=area,
-        summary=f"{what}, and served nothing meanwhile",
+        summary=f"{summary}, and served nothing meanwhile",
         fix=fix,
         logger=logger,
         expires_s=RECENT_S / 2,

@@ -24,7 +24,7 @@ class SnapshotWriter:
         self._waiting: dict[str, tuple[Snapshot, int | None]] = {}
         """Directory of a log → its newest state that is not saved, and the settled offset."""
         self._attempted: dict[str, tuple[Snapshot, int | None]] = {}
-        """The same for the write in flight, and for those that found the disk full."""
+        """The snapshot being written and those that failed on a full disk, by directory."""
         self._is_writing = False
 
     def save(self, directory: str, snapshot: Snapshot, settled_offset: int | None = None) -> None:

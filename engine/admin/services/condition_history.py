@@ -94,7 +94,7 @@ class ConditionHistory:
             await self._sample_outages()
             self._sample_conditions()
             if saving is not None and not saving.done():
-                continue  # sampling goes on while the disk hangs, so that the hang is recorded
+                continue  # sampling continues while the disk hangs, so that the hang is recorded
             kinds, now = {kind for kind, _ in self._active | self._outages}, self._clock.monotonic()
             if self._has_new_events or kinds != saved_kinds or (kinds and now - saved_s >= SAVE_INTERVAL_S):
                 saved_kinds, saved_s, self._has_new_events = kinds, now, False

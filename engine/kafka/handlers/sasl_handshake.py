@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 async def handle(request: "SaslHandshakeRequest", context: "RequestContext") -> Mapping[str, object]:
     """Start SASL authentication. With version 0, the SASL messages that follow have no Kafka request header.
 
-    An empty mechanism only asks what the listener offers, so it is not reported as a failed login.
+    An empty mechanism only requests the enabled mechanisms, so it is not reported as a failed login.
     """
     login, logins, connection = context.login, context.services.logins, context.connection
     if login is None:  # no SASL on this listener; disconnecting would look like a broker outage

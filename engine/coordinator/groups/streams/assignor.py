@@ -137,7 +137,7 @@ def _add_standbys(
         if task.subtopology in stateful
     }
 
-    def place(member_id: str, task: Task) -> Claim:
+    def assign_standby(member_id: str, task: Task) -> Claim:
         processes[task].add(members[member_id].process_id)
         loads.add(member_id)
         return member_id, task
@@ -146,10 +146,10 @@ def _add_standbys(
     for member_id, task in claims:
         used = processes.get(task)
         if used and len(used) <= standbys and members[member_id].process_id not in used:
-            replicas.append(place(member_id, task))
+            replicas.append(assign_standby(member_id, task))
     for task, used in processes.items():
         while len(used) <= standbys:
-            replicas.append(place(loads.least_loaded(used), task))
+            replicas.append(assign_standby(loads.least_loaded(used), task))
     replicas.reverse()  # move the weakest claims first
     # Lowering the limit in steps takes replicas from the busiest members first, which avoids needless moves.
     limit = max(loads.counts.values())
@@ -162,7 +162,7 @@ def _add_standbys(
                 if loads.counts[member_id] - loads.counts[receiver] > 1:
                     processes[task], has_moved = others, True
                     loads.add(member_id, -1)
-                    replicas[at] = place(receiver, task)
+                    replicas[at] = assign_standby(receiver, task)
         balanced = min(loads.counts.values()) + 1
         if limit <= balanced and not has_moved:
             break
