@@ -21,6 +21,7 @@ from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
+from engine.base.bounded import BoundedDict
 from engine.base.conditions import RECENT_S
 from engine.net.conditions import TLS_HANDSHAKE_SLOW, TLS_REQUIRED, CloseReason, failed_handshake
 
@@ -125,7 +126,7 @@ class Acceptor:
         """Tasks that set up connections, with or without TLS."""
         self._handshakes: dict[socket.socket, float] = {}
         """Handshakes in progress, with their start times, oldest first."""
-        self._succeeded_at: dict[str, float] = {}
+        self._succeeded_at: BoundedDict[str, float] = BoundedDict(HOSTS_MAX)
         """The time of each host's last successful handshake, oldest first."""
         self._starts_scheduled = 0
         self._room_check: asyncio.TimerHandle | None = None
@@ -320,8 +321,6 @@ class Acceptor:
     def _record_success(self, host: str) -> None:
         self._succeeded_at.pop(host, None)
         self._succeeded_at[host] = self._loop.time()
-        if len(self._succeeded_at) > HOSTS_MAX:
-            del self._succeeded_at[next(iter(self._succeeded_at))]
 
     def _is_suspect(self, host: str) -> bool:
         """Return whether `host` may distrust the certificate, because it has no recent successful handshake."""
