@@ -81,11 +81,16 @@ class IndexCache:
         try:
             self.index_of(segment, wait=True)
         except CorruptFile:  # the scrubber finds the extent of the damage
-            index = SegmentIndex(self._interval_bytes)
-            index.add(segment.base_offset, 0, NO_TIMESTAMP)
-            segment.set_index(index)
+            self.install_minimal(segment)
         else:
             segment.indexed_bytes = segment.size if segment.index_saved else 0
+
+    def install_minimal(self, segment: Segment) -> SegmentIndex:
+        """Give a segment that cannot be scanned an index of its first batch, and return that index."""
+        index = SegmentIndex(self._interval_bytes)
+        index.add(segment.base_offset, 0, NO_TIMESTAMP)
+        segment.set_index(index)
+        return index
 
     def keep(self, segment: Segment) -> None:
         """Charge the segment's index to the budget, after it was loaded, has grown or was sealed."""

@@ -11,8 +11,15 @@ from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 
 
 def roll_back(log: Log) -> None:
-    """Forget all appends that are not durable."""
-    _cut_to(log, log.durable_segment, log.durable_position, log.durable_offset, wait=True)
+    """Forget all appends that are not durable.
+
+    Raises `OSError` or `StorageError` if the segment is unreadable. Only its largest timestamp is then not restored.
+    """
+    end = log.durable_segment, log.durable_position, log.durable_offset
+    try:
+        _restore_max_timestamp(log, *end, wait=True)
+    finally:
+        _cut_to(log, *end)
 
 
 def cut(log: Log, offset: int) -> None:
@@ -33,7 +40,8 @@ def cut(log: Log, offset: int) -> None:
     elif position < segment.size and damage is None:
         end_offset = min(offset, batch_at(log.readable(segment, wait=False).read, position).base_offset)
     end_offset = max(end_offset, log.local_start_offset)  # the start may lie within the first batch
-    _cut_to(log, segment, position, end_offset, wait=False)
+    _restore_max_timestamp(log, segment, position, end_offset, wait=False)
+    _cut_to(log, segment, position, end_offset)
     log.durable_segment, log.durable_position, log.durable_offset = segment, position, end_offset
     if (segment.base_offset, position) < (log.recovery_base, log.recovery_position):
         log.recovery_base, log.recovery_position = segment.base_offset, position
@@ -74,13 +82,17 @@ def skip_to(log: Log, offset: int) -> None:
     log.end_offset = log.durable_offset = log.active.next_offset = offset
 
 
-def _cut_to(log: Log, segment: Segment, position: int, end_offset: int, *, wait: bool) -> None:
+def _restore_max_timestamp(log: Log, segment: Segment, position: int, end_offset: int, *, wait: bool) -> None:
     index = log.context.indexes.index_of(segment, wait=wait)
     if not position:
         segment.max_timestamp, segment.max_timestamp_offset = NO_TIMESTAMP, segment.base_offset
     elif segment.max_timestamp_offset >= end_offset:
         file = log.readable(segment, wait=wait)
         segment.max_timestamp, segment.max_timestamp_offset = largest_timestamp(file, index, position)
+
+
+def _cut_to(log: Log, segment: Segment, position: int, end_offset: int) -> None:
+    index = log.context.indexes.install_minimal(segment) if segment.index is None else segment.index
     log.context.snapshots.forget_above(log.directory, end_offset)
     while log.segments[-1] is not segment:
         dropped = log.segments.pop()

@@ -772,7 +772,6 @@ class Storage:
         try:
             log_end.roll_back(log)
         except (OSError, StorageError) as unreadable:
-            log.end_offset = log.active.next_offset = log.durable_offset
             if isinstance(error, StorageFull):
                 error = StorageFailed(f"{log.partition}: {unreadable}").caused_by(unreadable)
         if isinstance(error, StorageFull):
