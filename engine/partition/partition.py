@@ -627,8 +627,6 @@ class Partition:
         """Delete records below `offset` (at most the high watermark) regardless of the cleanup policy. Raises
         `PartitionError`.
         """
-        if offset <= self.log.start_offset:
-            return
         try:
             await self.log.trim_prefix(offset)
         except (StorageError, OSError) as error:

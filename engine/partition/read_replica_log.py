@@ -70,9 +70,10 @@ class ReadReplicaLog(Log):
         """Raise `OffsetOutOfRange`, which sends the reader to the bucket."""
         raise OffsetOutOfRange(offset, self.end_offset, self.end_offset)
 
-    async def trim_prefix(self, _offset: int) -> None:
-        """Reject DeleteRecords."""
-        raise PartitionError(ErrorCode.POLICY_VIOLATION, self._read_only())
+    async def trim_prefix(self, offset: int) -> None:
+        """Reject DeleteRecords, unless it would delete nothing."""
+        if offset > self.start_offset:
+            raise PartitionError(ErrorCode.POLICY_VIOLATION, self._read_only())
 
     def append(self, _batch: object, _header: object) -> NoReturn:
         """Reject the batch with an error that producers do not retry."""

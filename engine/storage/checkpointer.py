@@ -174,6 +174,11 @@ class Checkpointer:
         if self.before_write is not None:
             await self.before_write()
         states = [self._row(log) for log in self._logs.values()]
+        starts = [
+            (log, log.local_start_offset)
+            for log in self._logs.values()
+            if log.local_start_offset != log.saved_start_offset
+        ]
         rows = [row for row, _ in states]
         version = max((version for _, version in states), default=1)
         others = dict(self.others)
@@ -196,6 +201,8 @@ class Checkpointer:
         )
         self.number = number
         self.wal_floor = lsn
+        for log, start in starts:
+            log.saved_start_offset = start
         await self._context.background.run(lambda: self._wal.recycle(lsn, pinned_from=pinned))
 
     def _target(self, log: Log) -> _Target | None:

@@ -47,6 +47,7 @@ cdef class Log:
     cdef public object pinned_lsn
     cdef public long long recovery_base
     cdef public long long recovery_offset
+    cdef public long long saved_start_offset
     cdef public long long recovery_position
     cdef public list segments
     cdef public long long segments_version

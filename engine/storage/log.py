@@ -158,6 +158,7 @@ class Log:
         "recovery_base",
         "recovery_offset",
         "recovery_position",
+        "saved_start_offset",
         "segments",
         "segments_version",
         "snapshot",
@@ -202,6 +203,8 @@ class Log:
         """The log start offset: the first offset that clients may fetch."""
         self.local_start_offset = start_offset
         """The first offset on this disk. It exceeds `start_offset` only if older records are in object storage."""
+        self.saved_start_offset = start_offset
+        """The local start offset in the last checkpoint, to which a crash returns."""
         self.archive_start = 0
         self.archived_offset = 0
         """Records in [archive_start, archived_offset) are in object storage too; see `set_archive`."""

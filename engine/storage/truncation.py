@@ -35,27 +35,28 @@ class Truncator:
                 await log.load(log, offset, 1, log.durable_offset)
         if offset > log.end_offset:
             raise OffsetOutOfRange(offset, log.start_offset, log.end_offset)
-        if offset <= log.start_offset:
+        if offset <= min(log.start_offset, log.saved_start_offset):
             return
         if log.durable_offset < offset:
             await self._context.flusher.run(lambda: None)
             await asyncio.sleep(0)
             if log.durable_offset < offset:
                 raise OffsetOutOfRange(offset, log.start_offset, log.durable_offset)
-        log.delete_before(offset)
+        if offset > log.start_offset:
+            log.delete_before(offset)
         if offset == log.end_offset and log.active.size:
             log.roll()
         await self._checkpointer.run()
         await self.drop_trimmed(log)
 
     async def drop_trimmed(self, log: Log) -> None:
-        """Remove the segments that are entirely below both the local start offset and the recovery point."""
+        """Remove the segments that are entirely below both the saved start offset and the recovery point."""
         async with self._context.files_lock:
             if not log.deleted:
                 await self._drop_trimmed(log)
 
     async def _drop_trimmed(self, log: Log) -> None:
-        limit = min(log.local_start_offset, log.recovery_base)
+        limit = min(log.saved_start_offset, log.recovery_base)
         dropped = []
         while len(log.segments) > 1 and log.bases[1] <= limit and log.segments[0] is not log.durable_segment:
             dropped.append(log.segments.pop(0))

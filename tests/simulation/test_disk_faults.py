@@ -1,4 +1,4 @@
-"""The simulated cluster's stalled and slow disks."""
+"""The simulated cluster's stalled, slow and full disks."""
 
 import asyncio
 
@@ -25,3 +25,17 @@ async def test_a_slow_sync_delays_the_acknowledgement(cluster):
     began = cluster.world.loop.time()
     await cluster.produce()
     assert 0.4 <= cluster.world.loop.time() - began < 1
+
+
+@schedule(seeds=[0])
+async def test_a_trim_that_is_repeated_after_a_full_disk_survives_a_crash(cluster):
+    await cluster.create_topic((0,))
+    await cluster.produce(5)
+    disk = cluster.world.shards[0].disk
+    disk.fill()
+    assert not await cluster.admin.trim(cluster.history, 3)
+    disk.free()
+    await cluster.trim(3)
+    cluster.kill(0)
+    await cluster.start(0)
+    assert list(await cluster.consume()) == [3, 4]
