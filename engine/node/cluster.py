@@ -183,7 +183,9 @@ class Cluster:
             self.fitness,
         )
         self.balancer_requests = BalancerRequests(self.network, self.controller, self.leader_tasks)
-        self.unsafe_recovery = UnsafeRecovery(self.network, self.controller, self.log, self.groups)
+        self.unsafe_recovery = UnsafeRecovery(
+            self.network, self.controller, self.log, self.groups, self.gossip
+        )
         self._metadata_check = MetadataCheck(
             self.network,
             self.controller,

@@ -105,6 +105,32 @@ async def test_a_survivor_that_is_refilling_its_metadata_votes(cluster):
     assert len(await cluster.consume()) == 5
 
 
+@schedule(shards=(1, 1, 1))
+async def test_one_lost_host_costs_the_majority_if_another_has_lost_its_metadata(cluster):
+    await cluster.create_topic((0, 2))
+    await cluster.produce(5)
+    await cluster.settle()
+    cluster.lose_files(1, "metadata")
+    cluster.world.shards[1].start()
+    await lose(cluster, 2)
+    (blocker,) = cluster.world.shards[0].operations.balancer().blockers
+    assert blocker.fix.endswith("--from-nodes 2")
+    assert await recover(cluster, 2) == []
+    assert len(await cluster.consume()) == 5
+
+
+@schedule(shards=(1, 1, 1))
+async def test_the_broker_that_lost_its_metadata_may_be_named_with_the_lost_host(cluster):
+    await cluster.create_topic((0, 2))
+    await cluster.produce(5)
+    await cluster.settle()
+    cluster.lose_files(1, "metadata")
+    cluster.world.shards[1].start()
+    await lose(cluster, 2)
+    assert await recover(cluster, 1, 2) == []
+    assert len(await cluster.consume()) == 5
+
+
 @schedule(shards=SHARDS, seeds=[0])
 async def test_a_decommission_without_a_controller_names_the_recovery(cluster):
     await cluster.create_topic((0, 1, 2))

@@ -8,8 +8,10 @@ import asyncio
 from collections.abc import Collection, Sequence
 
 from engine.controller.local_partitions import ControllerLog
+from engine.controller.members.gossip import Gossip
 from engine.controller.runtime import Controller
 from engine.model.ids import NodeId
+from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
 from engine.raft.errors import RaftRefusal
 from engine.raft.ports import Assignment
@@ -26,12 +28,18 @@ class UnsafeRecovery:
     """Client and server of the unsafe recovery requests. Event loop thread only."""
 
     def __init__(
-        self, network: RpcNetwork, controller: Controller, log: ControllerLog, groups: GroupManager
+        self,
+        network: RpcNetwork,
+        controller: Controller,
+        log: ControllerLog,
+        groups: GroupManager,
+        gossip: Gossip,
     ) -> None:
         self._network = network
         self._controller = controller
         self._log = log
         self._groups = groups
+        self._gossip = gossip
 
     def serve(self) -> None:
         """Register the RPC handlers."""
@@ -44,12 +52,23 @@ class UnsafeRecovery:
         if group is None:
             return None
         members = {*group.configuration.members}
-        remaining = [node for node in group.configuration.voters if not self._is_gone(node, lost)]
+        remaining = [
+            node
+            for node in group.configuration.voters
+            if not self._is_gone(node, lost) and self._can_vote(node)
+        ]
         if self._controller.controller_id < 0 and not group.given_up.isdisjoint(lost):
             members |= group.given_up  # an earlier request did not reach every survivor
         elif 2 * len(remaining) > len(group.configuration.voters) or members.isdisjoint(lost):
             return None
         return tuple(sorted(members)), tuple(sorted(members.intersection(lost)))
+
+    def _can_vote(self, node: int) -> bool:
+        """Return whether a member has its controller log, or a leader to copy it from."""
+        report = self._gossip.report_of(node)
+        return (
+            self._controller.controller_id >= 0 or report is None or CONTROLLER_LOG_ID not in report.refilling
+        )
 
     def _is_gone(self, node: int, lost: Collection[int]) -> bool:
         """Return whether a member was declared lost, or cannot be because it is down and not registered."""
