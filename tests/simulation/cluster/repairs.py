@@ -35,6 +35,12 @@ def is_blocked(world: "World", history: History) -> bool:
     return bool(history.metadata.previous and world.gone() & set(history.metadata.replicas))
 
 
+def _stays_degraded(world: "World", history: History) -> bool:
+    """Return whether a replica is on a lost broker that is not decommissioned. The balancer waits 15 minutes for it."""
+    lost = world.gone() & world.brokers.keys() & set(history.metadata.replicas)
+    return any(not world.brokers[node].draining for node in lost)
+
+
 async def _release_brokers(world: "World") -> None:
     """End maintenance, and the decommissions that cannot finish."""
     for node, broker in world.brokers.items():
@@ -43,7 +49,10 @@ async def _release_brokers(world: "World") -> None:
         staying = {other for other, each in world.brokers.items() if not each.draining} - world.gone()
         hosts = {world.shards[other].host for other in staying}
         if broker.draining and any(
-            history.has_ended or is_blocked(world, history) or len(history.metadata.replicas) > len(hosts)
+            history.has_ended
+            or is_blocked(world, history)
+            or _stays_degraded(world, history)
+            or len(history.metadata.replicas) > len(hosts)
             for history in world.faults.held_by(world.shards[node])
         ):
             await world.admin.set_decommission(node, enabled=False)
