@@ -1,7 +1,7 @@
 cimport cython
 
 cdef double _BUDGET_S, _TIME_SLICE_S, _SAMPLE_S
-cdef Py_ssize_t _CROWD
+cdef Py_ssize_t _BATCH_CONNECTIONS_MAX, _CROWD
 
 
 cdef class Turns:

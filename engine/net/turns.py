@@ -18,7 +18,7 @@ CROWD = 16
 """With more waiting jobs than this, turns are shorter, down to a tenth."""
 BATCH_CONNECTIONS_MIN = 4
 """Serving fewer connections together gains less than its loop iteration costs."""
-BATCH_CONNECTIONS_MAX = 32
+_BATCH_CONNECTIONS_MAX = 32
 """Responses are sent after at most this many connections were served."""
 PROBE_INTERVAL_READS = 64
 """Under low load, one of this many reads starts a batch, to detect rising load."""
@@ -72,7 +72,7 @@ class Turns:
         self._current: Job | None = None
         self._is_scheduled = False
         self._spent_s = 0.0
-        """The work since the queues were last served. Under low load that spans many iterations, which is harmless."""
+        """The work since the queues were last served. Less than a time slice of it is from earlier iterations."""
         self._deadline = 0.0
         self._reads_until_batch = PROBE_INTERVAL_READS
         self._unsampled_s = 0.0
@@ -124,6 +124,9 @@ class Turns:
     def charge(self, seconds: float, client: Client | None = None) -> None:
         """Count work against the budget, and attribute it to `client`."""
         self._spent_s += seconds
+        if self._spent_s >= _TIME_SLICE_S:
+            # Renew the budget, or it runs out in a later iteration and splits that one's Raft batch.
+            self._schedule()
         if client is None:
             return
         self._unsampled_s += seconds
@@ -153,7 +156,7 @@ class Turns:
             self._loop.call_soon(self._run)
 
     def _run(self) -> None:
-        if len(self._new) < BATCH_CONNECTIONS_MIN:
+        if 0 < len(self._new) < BATCH_CONNECTIONS_MIN:
             self._reads_until_batch = PROBE_INTERVAL_READS
         continuing = len(self._continuing)
         try:
@@ -175,7 +178,7 @@ class Turns:
             job.take_turn()
             self._current = None
             served += 1
-            if not served % BATCH_CONNECTIONS_MAX:
+            if not served % _BATCH_CONNECTIONS_MAX:
                 self._send_responses()
         if served:
             self._send_responses()

@@ -686,6 +686,26 @@ def test_response_is_sent_in_the_iteration_that_completes_the_write(run):
     run(scenario)
 
 
+@pytest.mark.parametrize("slices", [0.4, 1.2])
+def test_work_of_earlier_iterations_does_not_defer_a_request(run, slices):
+    async def scenario(rig):
+        pairs = await connected(rig, 2)
+        handle = rig.connection_type.frame_received
+
+        def slow(connection, frame):
+            rig.clock.advance(slices * turns.TIME_SLICE_S)
+            handle(connection, frame)
+
+        rig.connection_type.frame_received = slow
+        for iteration in range(1, 11):
+            for connection, _ in pairs:
+                receive(connection, framed(b"h" * 8))
+            assert len(rig.held) == 2 * iteration
+            await asyncio.sleep(0)
+
+    run(scenario)
+
+
 def test_all_connections_share_one_time_budget_and_new_requests_go_first(run):
     async def scenario(rig):
         *greedy, (other, reader) = await connected(rig, 41)
