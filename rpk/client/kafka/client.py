@@ -207,6 +207,13 @@ class KafkaClient:
             topics=tuple(sorted(described, key=lambda topic: topic.name)),
         )
 
+    def topics_on_controller(self, names: Sequence[str]) -> list[Topic]:
+        """Describe topics on the controller, without retries. Another broker may not have applied a change yet."""
+        response = self.controller().metadata(list(names), allow_auto_create=False)
+        return [
+            _topic(raw, self.required_acls(topic=("describe", raw.name or ""))) for raw in response.topics
+        ]
+
     def named_topics(self, names: Sequence[str]) -> list[Topic]:
         """Return the named topics in order, without duplicates.
 

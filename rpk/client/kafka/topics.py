@@ -100,7 +100,9 @@ class Topics:
             return {item.name: self._created(item) for item in response.topics}
 
         def done(names: Sequence[str]) -> dict[str, CreatedTopic]:
-            existing = {each.name: each for each in self._client.metadata(names).topics if each.error is None}
+            existing = {
+                each.name: each for each in self._client.topics_on_controller(names) if each.error is None
+            }
             requested = {topic.name: topic for topic in topics}
             return {
                 name: CreatedTopic(
@@ -190,7 +192,7 @@ class Topics:
             }
 
         def done(names: Sequence[str]) -> dict[str, None]:
-            existing = self._client.metadata(names).topics
+            existing = self._client.topics_on_controller(names)
             return {topic.name: None for topic in existing if len(topic.partitions) == totals[topic.name]}
 
         return self._call_controller(

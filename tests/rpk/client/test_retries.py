@@ -148,6 +148,21 @@ def test_request_applied_before_a_lost_response_is_reported_as_success(run, requ
 
 
 @pytest.mark.parametrize(
+    ("request_", "after", "refusal", "argv"),
+    [
+        (CreateTopicsRequest, create_topic, EXISTS, CREATE),
+        (CreatePartitionsRequest, add_partition, INVALID_PARTITIONS, GROW),
+    ],
+)
+def test_applied_request_is_recognized_although_the_seed_broker_lags(invoke, request_, after, refusal, argv):
+    cluster = FlakyCluster(request_, after=after, refusal=refusal)
+    with cluster.broker as controller, FakeBroker(topics=controller.topics) as seed:
+        seed.leaders, seed.advertised = controller.leaders, ("127.0.0.1", controller.port)
+        result = invoke(*argv, "-X", f"brokers={seed.address}")
+    assert (result.status, result.stderr, cluster.request_count) == (0, "", 2), result
+
+
+@pytest.mark.parametrize(
     ("request_", "refusal", "argv", "name"),
     [
         (CreateTopicsRequest, EXISTS, ("topic", "create", "orders"), "TOPIC_ALREADY_EXISTS"),
