@@ -81,6 +81,7 @@ HOT_MODULES: list[str] = [
     "engine.storage.flush",
     "engine.storage.flusher",
     "engine.storage.log",
+    "engine.storage.open_files",
     "engine.storage.page_cache",
     "engine.storage.read_plan",
     "engine.storage.segment",

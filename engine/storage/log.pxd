@@ -1,15 +1,19 @@
 cimport cython
 
 cimport engine.storage.chunk as chunk_room
+cimport engine.storage.open_files as open_files
 cimport engine.storage.read_plan as read_plan
 cimport engine.storage.segment as segment_room
 cimport engine.storage.segment_index as index_room
 cimport engine.wire.batch_header as batch_header
 
+cdef Py_ssize_t _CURSORS_MAX, _SHORTFALL_BYTES_MAX
+
 
 cdef class Log:
     cdef public dict _cursors
     cdef public long long _interval_bytes
+    cdef open_files.OpenFiles _files
     cdef object _flusher
     cdef object _space
     cdef public segment_room.Segment active
@@ -96,7 +100,7 @@ cdef class Log:
 
     cpdef tuple position_of(self, segment_room.Segment segment, long long offset, long long end, bint wait=*)
 
-    @cython.locals(index=index_room.SegmentIndex, entry="Py_ssize_t")
+    @cython.locals(index=index_room.SegmentIndex, entry="Py_ssize_t", position="long long", shortfall="long long")
     cdef tuple _read_stop(self, segment_room.Segment segment, file, long long start, long long end, long long remaining_bytes, bint first, bint wait)
 
     cdef _cache_cursor(self, long long offset, segment_room.Segment segment, long long position)

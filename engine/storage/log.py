@@ -118,6 +118,7 @@ class Log:
     __slots__ = (
         "_ahead_bytes",
         "_cursors",
+        "_files",
         "_flusher",
         "_interval_bytes",
         "_space",
@@ -186,6 +187,7 @@ class Log:
     ) -> None:
         invariant(segments, "a log has at least its active segment")
         self.context = context
+        self._files = context.files
         self._flusher = context.flusher
         self._space = context.space
         self._interval_bytes = context.index_interval_bytes
@@ -596,7 +598,7 @@ class Log:
                 break
             offset = max(offset, self.bases[number])
         result = read_plan.LogRead(tuple(slices), total, first_base_offset, offset, data)
-        if 0 < total <= read_plan.COPIED_BYTES_MAX and self.context.files.are_scarce:
+        if self._files.are_scarce and 0 < total <= read_plan.COPIED_BYTES_MAX:
             if wait:
                 result.data = result.read()
             result.release_files()
@@ -652,8 +654,7 @@ class Log:
                 yield header, batch
 
     def _open(self, segment: Segment, wait: bool) -> OpenFile:
-        files = self.context.files
-        return files.get(segment.path) if wait else files.get_cached(segment.path)
+        return self._files.get(segment.path) if wait else self._files.get_cached(segment.path)
 
     def readable(self, segment: Segment, *, wait: bool) -> Readable:
         """Return the segment's file for a scan. Without `wait`, opening and reading it raise `NotCached`."""
@@ -713,7 +714,8 @@ class Log:
         return limit
 
     def segment_number(self, offset: int) -> int:
-        return max(bisect_right(self.bases, offset) - 1, 0)
+        last = len(self.bases) - 1
+        return last if offset >= self.bases[last] else max(bisect_right(self.bases, offset) - 1, 0)
 
     def written_bytes(self, segment: Segment) -> int:
         """Return the number of durable bytes in the segment."""

@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.storage.segment_index as index_room
 cimport engine.wire.batch_header as batch_header
 cimport engine.wire.buffers as buffers
 
@@ -43,5 +44,6 @@ cdef class LogRead:
 cpdef tuple boundary_within(read, long long start, long long end, long long budget, bint first)
 
 @cython.locals(position="long long", offset_min="long long", last_position="long long", base_offset="long long",
-               total="long long", last_delta="long long", at="long long", size="long long", window="object")
-cpdef locate(read, index, long long interval_bytes, long long end, long long offset)
+               total="long long", last_delta="long long", at="long long", size="long long", window="object",
+               entry="Py_ssize_t", next_entry="Py_ssize_t", window_bytes="long long")
+cpdef locate(read, index_room.SegmentIndex index, long long interval_bytes, long long end, long long offset)

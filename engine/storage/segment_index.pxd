@@ -9,3 +9,7 @@ cdef class SegmentIndex:
     cdef public long long _entry_at
 
     cpdef add(self, long long base_offset, long long position, long long timestamp_before)
+
+    cpdef Py_ssize_t entry_for_offset(self, offset) except -1
+
+    cpdef Py_ssize_t entry_at_or_below(self, position) except -2

@@ -1,7 +1,6 @@
 cimport cython
 
 cimport engine.wire.buffers as buffers
-cimport engine.wire.fixed as fixed
 
 cdef bint _COMPILED
 # Sums with these have 64 bits: a batch length may be any i32.
@@ -29,8 +28,7 @@ cdef class BatchHeader:
 @cython.locals(header="BatchHeader")
 cpdef BatchHeader parse_header(buf, Py_ssize_t at=*)
 
-@cython.locals(raw="const unsigned char[::1]", last="Py_ssize_t", base_offset="long long", length="int", delta="int",
-               has_empty="bint")
+@cython.locals(last="Py_ssize_t", base_offset="long long", length="int", delta="int", has_empty="bint")
 cpdef tuple scan_headers(buf, Py_ssize_t at, long long offset, long long offset_end)
 
 @cython.locals(end="Py_ssize_t")

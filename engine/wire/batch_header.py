@@ -25,7 +25,6 @@ from collections.abc import Iterator
 from crc32c import crc32c
 
 import engine.wire.buffers as buffers
-import engine.wire.fixed as fixed
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import DecodeError, RecordError
 
@@ -218,23 +217,22 @@ def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[in
     The position is -1 if a header is invalid: batches must be in order, start at or after `offset`, and end
     by `offset_end`. This checks the fields that the CRC does not cover, without reading records.
     """
-    raw = buf
     # Literals instead of module constants: when compiled, each header then takes a few nanoseconds.
     last = len(buf) - 61
     has_empty = False
     while at <= last:
-        base_offset = fixed.read_i64(raw, at)
-        length = fixed.read_i32(raw, at + 8)
-        delta = fixed.read_i32(raw, at + 23)
+        base_offset = buffers.read_i64(buf, at)
+        length = buffers.read_i32(buf, at + 8)
+        delta = buffers.read_i32(buf, at + 23)
         if (
             base_offset < offset
             or delta < 0
             or base_offset >= offset_end - delta
             or length < 49
-            or fixed.read_i16(raw, at + 15) & 0xFF != 2
+            or buffers.read_u8(buf, at + 16) != 2
         ):
             return -1, base_offset, has_empty
-        if fixed.read_i32(raw, at + 57) == 0:
+        if buffers.read_i32(buf, at + 57) == 0:
             has_empty = True
         offset = base_offset + delta + 1
         at += length + 12

@@ -16,6 +16,9 @@ cdef extern from *:
         if (PyByteArray_CheckExact(buf)) {
             start = (unsigned char *)PyByteArray_AS_STRING(buf);
             size = PyByteArray_GET_SIZE(buf);
+        } else if (PyBytes_CheckExact(buf) && flags == PyBUF_SIMPLE) {
+            start = (unsigned char *)PyBytes_AS_STRING(buf);
+            size = PyBytes_GET_SIZE(buf);
         } else {
             Py_buffer view;
             if (PyObject_GetBuffer(buf, &view, flags) < 0) return NULL;

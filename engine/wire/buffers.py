@@ -15,11 +15,23 @@ _I32 = struct.Struct(">i")
 _I64 = struct.Struct(">q")
 _I32_PAIR = struct.Struct(">ii")
 
-read_i16 = fixed.read_i16
-read_i32 = fixed.read_i32
-read_i64 = fixed.read_i64
 write_i32 = fixed.write_i32
 write_i64 = fixed.write_i64
+
+
+def read_i16(buf: Buffer, at: int) -> int:
+    value: int = _I16.unpack_from(buf, at)[0]
+    return value
+
+
+def read_i32(buf: Buffer, at: int) -> int:
+    value: int = _I32.unpack_from(buf, at)[0]
+    return value
+
+
+def read_i64(buf: Buffer, at: int) -> int:
+    value: int = _I64.unpack_from(buf, at)[0]
+    return value
 
 
 def read_u8(buf: Buffer, at: int) -> int:

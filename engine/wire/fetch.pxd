@@ -5,6 +5,8 @@ cimport engine.wire.fixed as fixed
 cimport engine.wire.primitives as primitives
 cimport engine.wire.varint as varint
 
+cdef int _SESSION_FROM, _LEADER_EPOCH_FROM, _RACK_FROM, _FLEXIBLE_FROM, _TOPIC_ID_FROM, _REPLICA_STATE_FROM, _NODE_ENDPOINTS_FROM
+
 
 cdef class FetchPartition:
     cdef public int partition

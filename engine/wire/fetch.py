@@ -23,13 +23,13 @@ from engine.wire.varint import Buffer, uvarint_bytes
 
 VERSION_MIN = 4
 VERSION_MAX = 18
-SESSION_FROM = 7
-LEADER_EPOCH_FROM = 9
-RACK_FROM = 11
-FLEXIBLE_FROM = 12
-TOPIC_ID_FROM = 13
-REPLICA_STATE_FROM = 15
-NODE_ENDPOINTS_FROM = 16
+_SESSION_FROM = 7
+_LEADER_EPOCH_FROM = 9
+_RACK_FROM = 11
+_FLEXIBLE_FROM = 12
+_TOPIC_ID_FROM = 13
+_REPLICA_STATE_FROM = 15
+_NODE_ENDPOINTS_FROM = 16
 
 PARTITIONS_MAX = 25_000
 """Maximum number of partitions in one request; bounds its memory and the time it blocks the event loop."""
@@ -231,7 +231,7 @@ def decode_fetch(version: int, buf: Buffer, at: int = 0) -> FetchRequest:
     if not VERSION_MIN <= version <= VERSION_MAX:
         raise DecodeError(f"a fetch request of version {version}")
     try:
-        if version >= FLEXIBLE_FROM:
+        if version >= _FLEXIBLE_FROM:
             return _decode_flexible(version, buf, at)
         return _decode_legacy(version, buf, at)
     except (struct.error, IndexError):
@@ -242,7 +242,7 @@ def decode_fetch(version: int, buf: Buffer, at: int = 0) -> FetchRequest:
 
 def _decode_flexible(version: int, buf: Buffer, at: int) -> FetchRequest:
     replica_id = -1
-    if version < REPLICA_STATE_FROM:
+    if version < _REPLICA_STATE_FROM:
         replica_id = buffers.read_i32(buf, at)
         at += 4
     request = FetchRequest(
@@ -260,7 +260,7 @@ def _decode_flexible(version: int, buf: Buffer, at: int) -> FetchRequest:
     for _ in range(topic_count):
         name = None
         topic_id = None
-        if version >= TOPIC_ID_FROM:
+        if version >= _TOPIC_ID_FROM:
             topic_id, at = primitives.read_uuid(buf, at)
         else:
             name, at = primitives.read_compact_string(buf, at)
@@ -312,7 +312,7 @@ def _read_forgotten(buf: Buffer, at: int, version: int, request: FetchRequest, r
     for _ in range(topic_count):
         name = None
         topic_id = None
-        if version >= TOPIC_ID_FROM:
+        if version >= _TOPIC_ID_FROM:
             topic_id, at = primitives.read_uuid(buf, at)
         else:
             name, at = primitives.read_compact_string(buf, at)
@@ -352,7 +352,7 @@ def _read_request_tags(view: Buffer, at: int, version: int, request: FetchReques
         size, at = varint.read_uvarint(raw, at)
         if tag == 0 and size >= 1 and raw[at] != 0:
             request.cluster_id, _ = primitives.read_compact_string(view[: at + size], at)
-        elif tag == 1 and version >= REPLICA_STATE_FROM and size >= 12:
+        elif tag == 1 and version >= _REPLICA_STATE_FROM and size >= 12:
             request.replica_id, request.replica_epoch = _REPLICA_STATE.unpack_from(view, at)
         at += size
 
@@ -361,7 +361,7 @@ def _decode_legacy(version: int, buf: Buffer, at: int) -> FetchRequest:
     replica_id, max_wait_ms, min_bytes, max_bytes, isolation_level = _HEAD_REPLICA.unpack_from(buf, at)
     request = FetchRequest(max_wait_ms, min_bytes, max_bytes, isolation_level, replica_id)
     at += 17
-    if version >= SESSION_FROM:
+    if version >= _SESSION_FROM:
         request.session_id, request.session_epoch = _I32_PAIR.unpack_from(buf, at)
         at += 8
     remaining = PARTITIONS_MAX
@@ -374,7 +374,7 @@ def _decode_legacy(version: int, buf: Buffer, at: int) -> FetchRequest:
             raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
         partitions: list[FetchPartition] = []
         for _ in range(count):
-            if version >= LEADER_EPOCH_FROM:
+            if version >= _LEADER_EPOCH_FROM:
                 partition = _read_partition(buf, at, flexible=False)
                 at += 28
             elif version >= 5:
@@ -387,7 +387,7 @@ def _decode_legacy(version: int, buf: Buffer, at: int) -> FetchRequest:
                 partition = FetchPartition(index, offset, max_bytes)
             partitions.append(partition)
         request.topics.append((name, None, partitions))
-    if version >= SESSION_FROM:
+    if version >= _SESSION_FROM:
         topic_count, at = primitives.read_legacy_count(buf, at, 6)
         for _ in range(topic_count):
             name, at = primitives.read_legacy_string(buf, at)
@@ -397,7 +397,7 @@ def _decode_legacy(version: int, buf: Buffer, at: int) -> FetchRequest:
                 raise DecodeError(f"more than {PARTITIONS_MAX} partitions")
             request.forgotten.append((name, None, list(struct.unpack_from(f">{count}i", buf, at))))
             at += 4 * count
-    if version >= RACK_FROM:
+    if version >= _RACK_FROM:
         request.rack_id, at = primitives.read_legacy_string(buf, at)
     return request
 
@@ -407,7 +407,7 @@ def encode_fetch_response(version: int, response: FetchResponse) -> tuple[list[o
 
     Each chunk is either encoded bytes or an unchanged element of a partition's `records`.
     """
-    if version >= FLEXIBLE_FROM:
+    if version >= _FLEXIBLE_FROM:
         return _encode_flexible(version, response)
     return _encode_legacy(version, response)
 
@@ -420,7 +420,7 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
     _write_head(out, response, version)
     varint.write_uvarint(out, len(response.topics) + 1)
     for name, topic_id, partitions in response.topics:
-        if version >= TOPIC_ID_FROM:
+        if version >= _TOPIC_ID_FROM:
             out += (topic_id or ZERO_UUID).bytes
         else:
             encoded = (name or "").encode()
@@ -457,7 +457,7 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
             else:
                 _write_partition_tags(out, part)
         out.append(0)
-    if response.nodes and version >= NODE_ENDPOINTS_FROM:
+    if response.nodes and version >= _NODE_ENDPOINTS_FROM:
         body = node_endpoints(response.nodes)
         out += b"\1\0"
         varint.write_uvarint(out, len(body))
@@ -470,7 +470,7 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
 
 def _write_head(out: bytearray, response: FetchResponse, version: int) -> None:
     buffers.append_i32(out, response.throttle_ms)
-    if version >= SESSION_FROM:
+    if version >= _SESSION_FROM:
         buffers.append_i16(out, response.error_code)
         buffers.append_i32(out, response.session_id)
 
@@ -489,7 +489,7 @@ def _write_empty(out: bytearray, partitions: Sequence[FetchedPartition], start: 
 
     These are nearly all of a response to a consumer that has caught up and uses no session.
     """
-    if version < RACK_FROM:
+    if version < _RACK_FROM:
         return start
     end = start
     count = len(partitions)
@@ -502,7 +502,7 @@ def _write_empty(out: bytearray, partitions: Sequence[FetchedPartition], start: 
         end += 1
     if end == start:
         return end
-    flexible = version >= FLEXIBLE_FROM
+    flexible = version >= _FLEXIBLE_FROM
     template = _EMPTY_FLEXIBLE if flexible else _EMPTY_LEGACY
     size = len(template)
     run = bytearray(template * (end - start))
@@ -558,7 +558,7 @@ def _encode_legacy(version: int, response: FetchResponse) -> tuple[list[object],
                 buffers.append_i32(out, len(part.aborted))
                 for producer_id, first_offset in part.aborted:
                     out += _ABORTED.pack(producer_id, first_offset)
-            if version >= RACK_FROM:
+            if version >= _RACK_FROM:
                 buffers.append_i32(out, part.preferred_read_replica)
             size = part.records_bytes
             buffers.append_i32(out, size)

@@ -35,24 +35,6 @@ cdef extern from *:
     void rpk_put64(unsigned char *p, long long value) noexcept nogil
 
 
-cdef inline int read_i16(const unsigned char[::1] buf, Py_ssize_t at) except? -1:
-    if at < 0 or at > buf.shape[0] - 2:
-        raise IndexError(at)
-    return rpk_get16(&buf[at])
-
-
-cdef inline int read_i32(const unsigned char[::1] buf, Py_ssize_t at) except? -1:
-    if at < 0 or at > buf.shape[0] - 4:
-        raise IndexError(at)
-    return rpk_get32(&buf[at])
-
-
-cdef inline long long read_i64(const unsigned char[::1] buf, Py_ssize_t at) except? -1:
-    if at < 0 or at > buf.shape[0] - 8:
-        raise IndexError(at)
-    return rpk_get64(&buf[at])
-
-
 cdef inline int write_i32(unsigned char[::1] buf, Py_ssize_t at, int value) except -1:
     if at < 0 or at > buf.shape[0] - 4:
         raise IndexError(at)

@@ -8,7 +8,7 @@ cimport engine.storage.log as storage_log
 cimport engine.storage.read_plan as read_plan
 cimport engine.wire.fetch as wire_fetch
 
-cdef int _STEP_BYTES_MIN
+cdef int _COPIED_BYTES_MAX, _STEP_BYTES_MIN, _UNCACHED_BYTES_MAX
 
 
 cdef class _Fetch(delayed_fetch.DelayedFetch):

@@ -58,7 +58,10 @@ COPIED_BYTES_MAX = 32 * 1024
 """Reads that are already in memory are copied into the response up to this size. The rest stays on disk until it is sent, so
 that a slow client holds little memory."""
 
+# C numbers when compiled.
 _STEP_BYTES_MIN = 64 * 1024
+_COPIED_BYTES_MAX, _UNCACHED_BYTES_MAX = COPIED_BYTES_MAX, UNCACHED_BYTES_MAX
+
 _READ = Operation.READ
 _TOPIC = Resource.TOPIC
 
@@ -486,7 +489,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         limit = min(entry.max_bytes, remaining)
         if limit <= 0 and self._read_bytes:
             return result
-        if offset < log.recovery_offset and limit > UNCACHED_BYTES_MAX and self._turns.is_crowded():
+        if offset < log.recovery_offset and limit > _UNCACHED_BYTES_MAX and self._turns.is_crowded():
             limit, self._min_bytes = UNCACHED_BYTES_MAX, 1  # one partition's headers are checked in one step
         return self._read_records(partition, entry, result, limit, offset)
 
@@ -522,7 +525,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         # Only the first batch of the response may exceed the limits.
         if not self._read_bytes or size <= limit:
             next_offset = read.next_offset
-            if read.data is not None and self._read_bytes + size <= COPIED_BYTES_MAX:
+            if read.data is not None and self._read_bytes + size <= _COPIED_BYTES_MAX:
                 result.records = read.data
             else:
                 result.records = read.slices

@@ -139,7 +139,11 @@ class Guard:
 
             return method
 
+        def read_resident(file, length, position, read=OpenFile.read_resident):
+            return read(file, length, position)  # the compiled method has no frame for `_is_non_blocking`
+
         _ShardRunner._serve = guarded_serve
+        OpenFile.read_resident = read_resident
         OpenFile.is_cached, OpenFile.read_cached = (
             recording(OpenFile.is_cached),
             recording(OpenFile.read_cached),
@@ -195,7 +199,7 @@ class Guard:
                 return bool(flags & os.RWF_NOWAIT)
             case "sendfile", (_, handle, position, count):
                 return any(start <= position <= end - count for start, end in self._confirmed[handle])
-        return call.reads_under("engine.storage.open_files:read_resident")
+        return call.reads_under(f"{__name__}:read_resident")
 
 
 def _disk_path(target):
