@@ -64,6 +64,8 @@ class LeaderRoute:
         self.is_unreachable: Callable[[int], bool] = lambda _node_id: False
         """Whether connections to a broker have failed for `LEADERLESS_S`."""
         self._leaderless_since: float | None = None
+        self.lags_behind: int | None = None
+        """The controller leader, while a slow or hung disk delays this broker's metadata."""
         self.gossiped_maintenance: Collection[int] | None = None
         """The brokers in maintenance mode according to the leader, while a hung disk keeps this one from applying records."""
 

@@ -361,6 +361,8 @@ class KafkaConnection(net_connection.FrameConnection):
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
     ) -> None:
         try:
+            if api.is_topic_lookup and await self.services.forward_lookup(call):
+                return
             if request is None:
                 request = await large_messages.decode_request(call, context)
             response = (self.services.serve_cold or authorization.serve)(api, request, context)

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from engine.coordinator.share.leader import ShareLeader
     from engine.coordinator.transaction_ports import TransactionVerifier
     from engine.coordinator.transactions.coordinator import TransactionCoordinator
+    from engine.kafka.call import Call
     from engine.kafka.connection import KafkaConnection
     from engine.kafka.dispatch import ColdApi, DispatchTable
     from engine.kafka.fetch_session import FetchSessionCache
@@ -44,6 +45,10 @@ if TYPE_CHECKING:
 
 def _ignore_next(_api_key: int) -> None:
     """Default for requests without a connection."""
+
+
+async def _never_forward(_call: "Call") -> bool:
+    return False
 
 
 def _ignore_connection(_connection: "KafkaConnection") -> None:
@@ -91,6 +96,8 @@ class Services:
     """Given (broker, log ids), returns the log start offset and high watermark of each partition that the
     broker leads.
     """
+    forward_lookup: "Callable[[Call], Awaitable[bool]]" = _never_forward
+    """Has the controller leader respond to a topic lookup if this broker lags, and returns whether it did."""
     limits: KafkaLimits = field(default_factory=KafkaLimits)
     """Limits from the cluster properties; replaced as a whole."""
     throttle: "Throttle | None" = None

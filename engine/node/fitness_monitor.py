@@ -170,5 +170,11 @@ class FitnessMonitor(BackgroundTask):
         fitness.unfit = unfit
         fitness.sync_ms = {node: report.sync_ms for node, report in reports.items()} | {own: self.sync_ms}
         fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
-        leader = reports.get(self._controller.controller_id) if self.cause is Unfit.SYNC_OVERDUE else None
-        self._controller.route.gossiped_maintenance = None if leader is None else leader.maintenance
+        route, leader_id = self._controller.route, self._controller.controller_id
+        leader = reports.get(leader_id)
+        route.gossiped_maintenance = (
+            leader.maintenance if leader and self.cause is Unfit.SYNC_OVERDUE else None
+        )
+        # Forwarding is cheap, so unlike a handover it starts with the first long wait.
+        is_delayed = self.cause in _CONDITIONS or self.sync_ms >= rounded_ms(TICK_MS)
+        route.lags_behind = leader_id if is_delayed and leader and leader.sync_ms < self.sync_ms else None

@@ -11,6 +11,7 @@ from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
 from engine.controller.tables.users import CredentialRemoved
 from engine.http.server import HttpServer
+from engine.kafka.forwarding import Forwarder
 from engine.metrics.http import HttpMetrics
 from engine.metrics.sources import HttpSample
 from engine.node.cluster import Cluster
@@ -19,7 +20,7 @@ from engine.node.http_listeners import PROXY_CONNECTIONS_MAX
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
 from engine.node.stop_stack import StopStack
-from engine.proxy.client_requests import ClientRequests, ProxyCluster
+from engine.proxy.client_requests import ProxyCluster
 
 STOP_SECONDS_MAX = 2.0
 
@@ -30,14 +31,11 @@ def serve_proxy(
     cluster: Cluster,
     client: Client,
     kafka: KafkaServer,
+    forwarder: Forwarder,
     audit: AuditLog,
     stops: StopStack,
 ) -> Callable[[], HttpSample | None]:
-    """Start the proxy, if configured, and return its metrics source.
-
-    Requests forwarded by other brokers' proxies are served even if this broker has no proxy.
-    """
-    requests = ClientRequests(kafka.services, cluster.network)
+    """Start the proxy, if configured, and return its metrics source."""
     settings = local.config.pandaproxy
     if server is None or settings is None:
         return lambda: None
@@ -48,7 +46,7 @@ def serve_proxy(
     from engine.proxy.sessions import Sessions
     from engine.proxy.streams import Streams
 
-    proxy_cluster = ProxyCluster(kafka.services, requests, client, audit, settings.client.client_identifier)
+    proxy_cluster = ProxyCluster(kafka.services, forwarder, client, audit, settings.client.client_identifier)
     metrics, budget = HttpMetrics(), Budget(budget_bytes(local.memory.limit_bytes))
     consumers = Consumers(proxy_cluster, settings)
     streams = Streams(proxy_cluster, budget, lambda: (kafka.logins.rules.session_ms or inf) / 1000)

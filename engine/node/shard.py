@@ -43,6 +43,7 @@ from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.known_topics import ControllerTopics, create_topics
 from engine.http.server import HttpServer
+from engine.kafka.forwarding import Forwarder
 from engine.lakehouse.startup import Tables
 from engine.metrics.host import HostMetrics
 from engine.metrics.sources import MetricsSources
@@ -247,7 +248,10 @@ class Shard:
         if registry is not None:
             metrics.registry = schemas.serve(registry, kafka, HttpAudit(audit, SCHEMA_REGISTRY))
             stops.push("Schema Registry", partial(registry.stop, HTTP_STOP_SECONDS_MAX))
-        metrics.proxy = serve_proxy(proxy, local, cluster, client, kafka, audit, stops)
+        # Only now, because the audit log must see forwarded requests.
+        forwarder = Forwarder(kafka.services, cluster.network)
+        kafka.services.forward_lookup = forwarder.forward_lookup
+        metrics.proxy = serve_proxy(proxy, local, cluster, client, kafka, forwarder, audit, stops)
         if self._place is not None:
             await self._share_metrics(metrics, self._place)
         return Serving(

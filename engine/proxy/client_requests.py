@@ -3,7 +3,6 @@
 They pass through the same authorization and audit logging as requests from a Kafka connection.
 """
 
-import asyncio
 from collections.abc import Sequence
 from typing import Any
 from uuid import UUID
@@ -13,9 +12,9 @@ from engine.audit.log import QUEUE_FULL_MESSAGE, AuditLog
 from engine.client.client import Client
 from engine.client.errors import AppendRefused
 from engine.coordinator.errors import CoordinatorError
-from engine.kafka import authorization, auto_create
-from engine.kafka.context import RequestContext, Services
-from engine.kafka.dispatch import CloseConnection, ColdApi
+from engine.kafka import auto_create
+from engine.kafka.context import Services
+from engine.kafka.forwarding import Forwarder
 from engine.kafka.permissions import AUTHORIZATION_ERRORS, Permissions
 from engine.model.topic_config import TopicConfig
 from engine.model.topic_name import CONSUMER_OFFSETS, INTERNAL_TOPICS, OWN_TOPICS
@@ -23,30 +22,14 @@ from engine.proxy import ports
 from engine.proxy.errors import PARTITION_UNKNOWN, UNAVAILABLE, ProxyError
 from engine.proxy.ports import KafkaRequest, PartitionView, TopicView
 from engine.proxy.quotas import ProxyQuotas
-from engine.rpc.errors import MalformedMessage, RpcError
-from engine.rpc.frame import Payload
+from engine.rpc.errors import RpcError
 from engine.rpc.messages import ClientRequest
-from engine.rpc.methods import Method
-from engine.rpc.network import Network
 from engine.security.acls import Operation, Resource
 from engine.security.session import session_of
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
-from engine.wire.errors import DecodeError, EncodeError
 from engine.wire.records import NewRecord
 
-FORWARDED_APIS = frozenset(
-    {
-        ApiKey.JOIN_GROUP,
-        ApiKey.SYNC_GROUP,
-        ApiKey.HEARTBEAT,
-        ApiKey.LEAVE_GROUP,
-        ApiKey.OFFSET_COMMIT,
-        ApiKey.OFFSET_FETCH,
-        ApiKey.LIST_OFFSETS,
-    }
-)
-"""The APIs that brokers accept on behalf of proxy clients."""
 _AUDITED_AS = {
     Operation.WRITE: ApiKey.PRODUCE,
     Operation.READ: ApiKey.FETCH,
@@ -57,69 +40,20 @@ ROUND_TRIP_MS = 2_000
 """Added to the timeout of a request that goes to another broker."""
 
 
-class ClientRequests:
-    """Handles the requests of the local proxy and of other brokers' proxies. Loop thread only."""
-
-    def __init__(self, services: Services, network: Network) -> None:
-        """Start accepting requests from other brokers."""
-        self._services = services
-        self._network = network
-        Method.CLIENT_REQUEST.serve(network, self._on_peer_request)
-
-    async def send(self, node_id: int, request: ClientRequest, timeout_ms: int) -> memoryview | bytes:
-        """Send a request to a broker and return the response body. Raises `ProxyError`."""
-        try:
-            if node_id == self._services.node_id:
-                async with asyncio.timeout(timeout_ms / 1000):
-                    return await self._serve(request)
-            parts = await Method.CLIENT_REQUEST.call(
-                self._network, node_id, request, timeout_ms=timeout_ms + ROUND_TRIP_MS
-            )
-        except TimeoutError:
-            raise ProxyError(UNAVAILABLE, f"broker {node_id} did not answer in time") from None
-        except RpcError as error:
-            raise ProxyError(UNAVAILABLE, f"broker {node_id} is unreachable: {error}") from error
-        return memoryview(b"".join(parts))
-
-    async def _on_peer_request(self, _sender: int, request: ClientRequest) -> Payload:
-        return (await self._serve(request),)
-
-    async def _serve(self, request: ClientRequest) -> bytes:
-        services = self._services
-        api = services.dispatch.find(request.api_key)
-        if request.api_key not in FORWARDED_APIS or not isinstance(api, ColdApi):
-            raise MalformedMessage(f"API key {request.api_key} is not answered for clients of other brokers")
-        session = session_of(request.user, request.host)
-        context = RequestContext(
-            services=services,
-            api_key=request.api_key,
-            api_version=request.version,
-            client_id=request.client_id,
-            session=session,
-            permissions=Permissions(services.authorizer, session),
-        )
-        try:
-            message = cold.decode_request(request.api_key, request.version, request.body)
-            response = await (services.serve_cold or authorization.serve)(api, message, context)
-            return cold.encode_response(request.api_key, request.version, response)
-        except (DecodeError, EncodeError, CloseConnection) as error:
-            raise MalformedMessage(str(error)) from error
-
-
 class ProxyCluster:
     """The proxy's `Cluster` port, implemented on the Kafka API's services."""
 
     def __init__(
         self,
         services: Services,
-        requests: ClientRequests,
+        forwarder: Forwarder,
         client: Client,
         audit: AuditLog,
         client_id: str,
     ) -> None:
         """`client_id` identifies the proxy in consumer groups and logs."""
         self._services = services
-        self._requests = requests
+        self._forwarder = forwarder
         self._audit = audit
         self._cached_permissions: tuple[ports.Client | None, Permissions] = (
             None,
@@ -268,5 +202,12 @@ class ProxyCluster:
         key, version, body = request
         encoded = cold.encode_request(key, version, body)
         sent = ClientRequest(client.user, client.host, self._client_id, key, version, encoded)
-        response = await self._requests.send(leader, sent, timeout_ms)
+        if leader != self._services.node_id:
+            timeout_ms += ROUND_TRIP_MS
+        try:
+            response = await self._forwarder.send(leader, sent, timeout_ms)
+        except TimeoutError:
+            raise ProxyError(UNAVAILABLE, f"broker {leader} did not answer in time") from None
+        except RpcError as error:
+            raise ProxyError(UNAVAILABLE, f"broker {leader} is unreachable: {error}") from error
         return cold.decode_response(key, version, response)

@@ -332,6 +332,8 @@ class ClientRequest(Struct, array_like=True):
     api_key: int
     version: int
     body: bytes
+    listener: str = ""
+    """The Kafka client's listener; empty for an HTTP client."""
 
 
 class SelfTestRequest(Struct, frozen=True, array_like=True):

@@ -204,7 +204,9 @@ class Method:
     CONTROLLER_LEADER = Call(140, NOTHING, json(int), direct=True)
     """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
-    """Serve a Kafka request on behalf of a client of another broker's HTTP Proxy. Earlier releases reject it."""
+    """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`. Earlier releases reject it.
+    Topic lookups are sent from cluster version 25 on.
+    """
 
     APPEND_RECORDS = Call(
         200, packed(AppendRequest, ">QI", data=True), packed(_append_result, ">hq", data=True), since=3

@@ -38,7 +38,7 @@ Until then an upgrade can be rolled back.
 | 24 | the cluster property default_min_insync_replicas | min_insync_default |
 | 24 | ACL hosts in CIDR notation | cidr_acls |
 | 24 | calls relayed around a broken link | relayed_calls |
-| 25 | brokers that report being unfit to lead, and hand over their leaderships | leader_fitness |
+| 25 | brokers that report being unfit to lead, hand over their leaderships, and forward topic lookups | leader_fitness |
 """
 
 from collections.abc import Iterable

@@ -17,7 +17,7 @@ from engine.kafka.conditions.topics import topic_unknown
 from engine.kafka.dispatch import HotApi
 from engine.kafka.encoded_topics import EncodedTopics, View
 from engine.kafka.metadata_builder import MetadataBuilder, missing_names, requested_topics
-from engine.kafka.permissions import UNRESTRICTED
+from engine.kafka.permissions import UNRESTRICTED, Permissions
 from engine.security.acls import Operation, Resource
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from uuid import UUID
 
     from engine.kafka.call import Call
-    from engine.kafka.context import Services
+    from engine.kafka.context import RequestContext, Services
     from engine.wire.cold import Message
     from engine.wire.error_codes import ErrorCode
 
@@ -177,17 +177,53 @@ def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
     return False
 
 
-def _report_unknown_topics(call: "Call", names: list[str]) -> None:
+def _report_unknown_topics(call: "Call | RequestContext", names: list[str]) -> None:
     for name in names[:SUBJECTS_MAX]:
         topic_unknown(call.services, name, describe_client(call.session, call.client_id))
 
 
 def handle(call: "Call") -> None:
-    """Respond from the cache or immediately. Large responses and topic auto-creation run in a task."""
-    services = call.services
+    """Respond with this broker's metadata, unless it is known to be stale."""
     if _should_try_another_broker(call):
         call.close(stranded_clients.CLOSE_REASON)
-        return
+    elif call.services.controller.route.lags_behind is None:
+        _serve_here(call)
+    else:
+        # An invalid request must close the connection here, not fail the task.
+        cold.decode_request(ApiKey.METADATA, call.api_version, call.frame, call.body_at)
+        _respond_in_task(call, _forward(call))
+
+
+async def _forward(call: "Call") -> None:
+    if not await call.services.forward_lookup(call):
+        _serve_here(call)
+
+
+async def serve_forwarded(request: "Message", context: "RequestContext") -> bytes:
+    """Return the response body for a client of a broker whose metadata lags."""
+    services, session, permissions = context.services, context.session, context.permissions
+    requested = requested_topics(context.api_version, request)
+    missing = _names_to_create(services, permissions, request, requested)
+    refused = await auto_create.create_missing(services, permissions, missing, session) if missing else {}
+    topics = _responses.topics(services, View.of(services, context.api_version, session.listener))
+    builder = MetadataBuilder(services, session.listener, request, requested, refused, permissions, topics)
+    await _run_steps(builder.steps())
+    _report_unknown_topics(context, builder.unknown_topics)
+    return builder.body()
+
+
+def _names_to_create(
+    services: "Services", permissions: Permissions, request: "Message", requested: "list[str | UUID] | None"
+) -> list[str]:
+    if requested is None or not (request.allow_auto_topic_creation and auto_create.is_enabled(services)):
+        return []
+    missing = missing_names(services.controller, requested)
+    return [name for name in missing if permissions.may(Operation.DESCRIBE, Resource.TOPIC, name)]
+
+
+def _serve_here(call: "Call") -> None:
+    """Respond from the cache or immediately. Large responses and topic auto-creation run in a task."""
+    services = call.services
     listener = call.session.listener
     permissions = call.connection.permissions
     key = None
@@ -206,16 +242,10 @@ def handle(call: "Call") -> None:
             return
     request = cold.decode_request(ApiKey.METADATA, call.api_version, call.frame, call.body_at)
     requested = requested_topics(call.api_version, request)
-    if requested is not None and request.allow_auto_topic_creation and auto_create.is_enabled(services):
-        missing = [
-            name
-            for name in missing_names(services.controller, requested)
-            if permissions.may(Operation.DESCRIBE, Resource.TOPIC, name)
-        ]
-        if missing:
-            _respond_in_task(call, _create_then_respond(call, request, requested, missing))
-            return
-    _build_and_respond(call, request, requested, {}, key)
+    if missing := _names_to_create(services, permissions, request, requested):
+        _respond_in_task(call, _create_then_respond(call, request, requested, missing))
+    else:
+        _build_and_respond(call, request, requested, {}, key)
 
 
 def _respond_in_task(call: "Call", responding: "Coroutine[Any, Any, None]") -> None:
@@ -326,7 +356,7 @@ def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:
 
 
 async def _create_then_respond(
-    call: "Call", request: "Message", requested: "list[str | UUID]", missing: list[str]
+    call: "Call", request: "Message", requested: "list[str | UUID] | None", missing: list[str]
 ) -> None:
     refused = await auto_create.create_missing(
         call.services, call.connection.permissions, missing, call.session

@@ -207,7 +207,7 @@ MESSAGES = {
         st.lists(st.builds(TableOffsets, TEXTS, st.lists(st.tuples(I32, I64)))),
     ),
     Method.CLIENT_REQUEST: (
-        st.builds(ClientRequest, NONE, TEXTS, TEXTS, I16, I16, BYTES),
+        st.builds(ClientRequest, NONE, TEXTS, TEXTS, I16, I16, BYTES, TEXTS),
         st.lists(BYTES, min_size=1, max_size=1).map(tuple),
     ),
     Method.COUNT_BYTES: (
