@@ -361,10 +361,14 @@ class KafkaConnection(net_connection.FrameConnection):
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext
     ) -> None:
         try:
-            if api.is_topic_lookup and await self.services.forward_lookup(call):
-                return
             if request is None:
                 request = await large_messages.decode_request(call, context)
+            elif (
+                api.is_topic_lookup
+                and api.is_topic_lookup(request)
+                and await self.services.forward_lookup(call)
+            ):
+                return
             response = (self.services.serve_cold or authorization.serve)(api, request, context)
             throttle = self.services.throttle
             body = await (response if throttle is None else self._serve_throttled(throttle, call, response))

@@ -6,6 +6,7 @@ lookups to the controller leader, because clients would otherwise miss new topic
 
 import asyncio
 import logging
+from collections.abc import Mapping
 from dataclasses import replace
 
 from engine.kafka import authorization
@@ -13,6 +14,7 @@ from engine.kafka.call import Call
 from engine.kafka.context import RequestContext, Services
 from engine.kafka.dispatch import CloseConnection, ColdApi
 from engine.kafka.handlers import metadata
+from engine.kafka.large_messages import ELEMENTS_MAX
 from engine.kafka.permissions import Permissions
 from engine.rpc.errors import MalformedMessage, RpcError
 from engine.rpc.frame import Payload
@@ -34,6 +36,7 @@ FORWARDED_APIS = frozenset(
         ApiKey.OFFSET_FETCH,
         ApiKey.LIST_OFFSETS,
         ApiKey.METADATA,
+        ApiKey.DESCRIBE_CONFIGS,
         ApiKey.DESCRIBE_TOPIC_PARTITIONS,
     }
 )
@@ -110,6 +113,14 @@ class Forwarder:
             if not isinstance(api, ColdApi):
                 return await metadata.serve_forwarded(message, context)
             response = await (services.serve_cold or authorization.serve)(api, message, context)
-            return cold.encode_response(request.api_key, request.version, response)
+            return await self._encode(request.api_key, request.version, response)
         except (DecodeError, EncodeError, CloseConnection) as error:
             raise MalformedMessage(str(error)) from error
+
+    async def _encode(self, key: int, version: int, response: Mapping[str, object]) -> bytes:
+        encoded = cold.codec(key, cold.RESPONSE, version).encode_if_small(response, ELEMENTS_MAX)
+        if encoded is not None:
+            return encoded
+        return await self._services.partitions.worker.run(
+            self, lambda _room: cold.encode_response(key, version, response)
+        )

@@ -89,5 +89,9 @@ def _failed(name: str, code: ErrorCode, operations: int = OPERATIONS_NOT_REQUEST
 
 
 API = ColdApi(
-    key=ApiKey.DESCRIBE_TOPIC_PARTITIONS, versions=(0, 0), handle=handle, kips=(966,), is_topic_lookup=True
+    key=ApiKey.DESCRIBE_TOPIC_PARTITIONS,
+    versions=(0, 0),
+    handle=handle,
+    kips=(966,),
+    is_topic_lookup=lambda _request: True,
 )

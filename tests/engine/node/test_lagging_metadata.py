@@ -112,6 +112,22 @@ def test_described_partitions_are_current(address):
         assert partition_counts(client.ask(ApiKey.DESCRIBE_TOPIC_PARTITIONS, 0, request)) == TOPICS
 
 
+@pytest.mark.parametrize("count", [1, 100])
+def test_configs_of_a_new_topic_are_described(address, count):
+    resources = [{"resource_type": 2, "resource_name": "app.new", "configuration_keys": None}] * count
+    with RawKafka(address) as client:
+        results = client.ask(ApiKey.DESCRIBE_CONFIGS, 4, {"resources": resources}).results
+    assert [(result.error_code, bool(result.configs)) for result in results] == [(0, True)] * count
+
+
+def test_broker_describes_its_own_configs(address, ports):
+    node = ports.index(int(address.rpartition(":")[2]))
+    resources = [{"resource_type": 4, "resource_name": str(node), "configuration_keys": None}]
+    with RawKafka(address) as client:
+        (result,) = client.ask(ApiKey.DESCRIBE_CONFIGS, 4, {"resources": resources}).results
+    assert result.error_code == ErrorCode.NONE
+
+
 def test_errors_follow_the_clients_permissions(address):
     topics = metadata(address, 12, ["private", "app.deleted"], allow_auto_topic_creation=False).topics
     errors = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
