@@ -126,3 +126,26 @@ async def test_a_survivor_that_learns_of_its_restore_during_the_forced_election_
     cluster.restore(3)
     await lost_majority.recover(cluster.world, cluster.world.shards[0])
     assert len(await cluster.consume()) == 5
+
+
+@schedule(seeds=[0])
+async def test_leader_whose_entries_wait_for_a_truncation_reports_no_conflict(cluster):
+    await asyncio.sleep(3)
+    leader = cluster.world.shards[0].cluster.controller.controller_id
+    waiting, restarted = (shard for shard in cluster.world.shards if shard.node != leader)
+    group, truncated = waiting.cluster.log.partition.group, asyncio.Event()
+    waiting.process.run(group.store._queue_truncation, group.core.log.end, truncated.wait)
+
+    async def change(shard):
+        await shard.cluster.controller.set_cluster_config({"log_retention_ms": 60_000})
+
+    assert await cluster.admin.request("change a property", change, [restarted])
+    await asyncio.sleep(1)
+    cluster.kill(leader, restarted.node)
+    await asyncio.sleep(3)
+    restarted.start()
+    await cluster.until(lambda: group.core.leading or waiting.process.run(group.campaign))
+    await asyncio.sleep(1)
+    assert group.log.end_offset < group.core.log.end.offset
+    truncated.set()
+    await cluster.until(lambda: restarted.cluster)

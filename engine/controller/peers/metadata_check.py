@@ -269,8 +269,10 @@ class MetadataCheck:
             return None
         if theirs is None or theirs.end <= log.local_start_offset:
             return True
-        if theirs.end > log.end_offset:
+        if theirs.end > group.core.log.end.offset:
             return False
+        if group.store.busy:  # until the truncation ends, the files differ from the Raft log
+            return None
         # The term alone proves nothing: a restored broker may have voted in it a second time.
         own = batch_before(theirs.end)
         return None if own is None else own == (theirs.term, theirs.end, theirs.crc)
