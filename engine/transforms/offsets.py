@@ -142,13 +142,14 @@ class CommittedOffsets:
 
     async def forget(self, known: Collection[UUID]) -> int:
         """Delete the loaded offsets of transforms not in `known` and return their count. Raises `OperatingError`."""
-        stale = [offset_key for offset_key in self._offsets if offset_key.transform_id not in known]
-        for at in range(0, len(stale), RECORDS_MAX):
-            chunk = stale[at : at + RECORDS_MAX]
-            await self._write(dict.fromkeys(chunk))
-            for offset_key in chunk:
-                self._offsets.pop(offset_key, None)
-                self._pending.pop(offset_key, None)
+        async with self._writing:  # or a commit could follow the tombstone
+            stale = [offset_key for offset_key in self._offsets if offset_key.transform_id not in known]
+            for at in range(0, len(stale), RECORDS_MAX):
+                chunk = stale[at : at + RECORDS_MAX]
+                await self._write(dict.fromkeys(chunk))
+                for offset_key in chunk:
+                    self._offsets.pop(offset_key, None)
+                    self._pending.pop(offset_key, None)
         return len(stale)
 
     async def _write(self, values: Mapping[OffsetKey, bytes | None]) -> None:

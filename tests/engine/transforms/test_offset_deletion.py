@@ -1,0 +1,25 @@
+"""The deletion of a transform's offsets while a commit is in progress."""
+
+import asyncio
+from types import SimpleNamespace
+from uuid import UUID
+
+import pytest
+
+from engine.transforms.offsets import CommittedOffsets, OffsetKey
+
+
+@pytest.mark.parametrize("commits_first", [True, False])
+async def test_no_commit_follows_the_tombstone(commits_first):
+    values = []
+
+    async def append(_topic, _partition, records):
+        for _ in range(1 if records[0].value is None else 3):
+            await asyncio.sleep(0)
+        values.extend(record.value for record in records)
+
+    offsets = CommittedOffsets(SimpleNamespace(append=append), lambda _topic: asyncio.sleep(0), lambda: 1)
+    offsets.note(OffsetKey(UUID(int=1), 0, 0), 5)
+    steps = [offsets.commit(), offsets.forget(())]
+    await asyncio.gather(*(steps if commits_first else reversed(steps)))
+    assert values[-1] is None
