@@ -1,4 +1,4 @@
-"""A pytest plugin that destroys the librdkafka clients that a test file leaves behind.
+"""A pytest plugin that destroys the librdkafka clients that a test leaves behind.
 
 A client's threads run until its object is freed. In a reference cycle, such as that of a caught exception, this waits for a
 full garbage collection. Meanwhile the client logs connection errors, and may reach a later broker on the same port.
@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 _referenced: set[str] = set()
-"""The clients that survived the last collection. Collections are slow, so these do not cause another."""
+"""The clients that survived the last collection. Collections are slow, so these cause another only after their file."""
 
 
 def running_clients() -> set[str]:
@@ -27,7 +27,9 @@ def running_clients() -> set[str]:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None):
     result = yield
-    if (nextitem is None or nextitem.path != item.path) and running_clients() - _referenced:
+    if nextitem is None or nextitem.path != item.path:
+        _referenced.clear()
+    if running_clients() - _referenced:
         gc.unfreeze()  # commands that run in this process freeze the heap
         gc.collect()
         _referenced.update(running_clients())
