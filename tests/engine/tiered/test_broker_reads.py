@@ -242,6 +242,8 @@ def test_read_replica_follows_the_source_topic_through_the_bucket(broker, admin,
     assert refused[0].name() == "TOPIC_EXCEPTION"
     with pytest.raises(KafkaException, match="POLICY_VIOLATION"):
         other_admin.delete_records([TopicPartition("s", 0, 10)])[TopicPartition("s", 0, 10)].result(30)
+    (nothing,) = other_admin.delete_records([TopicPartition("s", 0, 0)]).values()
+    assert nothing.result(30).low_watermark == 0
 
 
 def produce_latest(broker, topic, keys, rounds):
