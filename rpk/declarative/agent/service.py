@@ -34,6 +34,7 @@ Wants=network-online.target
 After=network-online.target redpanda.service
 
 [Service]
+Type=exec
 User={USER}
 Group={USER}
 StateDirectory={os.path.basename(HOME)}
