@@ -132,6 +132,18 @@ class OpenFile:
 class OpenFiles:
     """A bounded cache of open files by path, least recently used out first. Any thread."""
 
+    __slots__ = (
+        "_descriptors_max",
+        "_disk",
+        "_files",
+        "_files_max",
+        "_invalidations",
+        "_lock",
+        "_referenced",
+        "_renaming",
+        "readers",
+    )
+
     def __init__(self, disk: Disk, files_max: int, descriptors_max: int = 0) -> None:
         """`descriptors_max` also counts evicted files that are still referenced. It is at least 125 % of `files_max`."""
         self._disk = disk
