@@ -35,7 +35,7 @@ class Broker:
             network, None, controller, log, [partition], SimpleNamespace(transfer=self._transfer)
         )
         self.balancer = BalancerRequests(network, controller, self.leader_tasks)
-        self.recovery = UnsafeRecovery(network, controller, log, groups)
+        self.recovery = UnsafeRecovery(network, controller, log, groups, gossip=None)
         for each in (self.requests, self.balancer, self.recovery):
             each.serve()
 
