@@ -2,6 +2,7 @@
 
 import subprocess
 import time
+import traceback
 
 import pytest
 
@@ -65,6 +66,7 @@ def test_benchmark_reports_missing_acl_when_sending_after_the_denial(broker):
             send_and_poll()
     finally:
         clients.close()
+    traceback.clear_frames(denied.tb)  # the library leaks its fatal error, whose frames refer to the producer
     assert "--operation write --topic orders" in denied.value.hint
 
 
