@@ -197,19 +197,18 @@ class KafkaClient:
         self._brokers = {broker.node_id: broker for broker in brokers}
         self._addresses += alternating_hosts(b.address for b in brokers if b.address not in self._addresses)
         self._controller_id = response.controller_id
-        described = [
-            _topic(raw, self.required_acls(topic=("describe", raw.name or ""))) for raw in response.topics
-        ]
         return Metadata(
             cluster_id=response.cluster_id,
             controller_id=response.controller_id,
             brokers=tuple(sorted(brokers, key=lambda broker: broker.node_id)),
-            topics=tuple(sorted(described, key=lambda topic: topic.name)),
+            topics=tuple(sorted(self._topics_in(response), key=lambda topic: topic.name)),
         )
 
     def topics_on_controller(self, names: Sequence[str]) -> list[Topic]:
         """Describe topics on the controller, without retries. Another broker may not have applied a change yet."""
-        response = self.controller().metadata(list(names), allow_auto_create=False)
+        return self._topics_in(self.controller().metadata(list(names), allow_auto_create=False))
+
+    def _topics_in(self, response: Message) -> list[Topic]:
         return [
             _topic(raw, self.required_acls(topic=("describe", raw.name or ""))) for raw in response.topics
         ]
