@@ -207,7 +207,7 @@ class ProxyCluster:
         try:
             response = await self._forwarder.send(leader, sent, timeout_ms)
         except TimeoutError:
-            raise ProxyError(UNAVAILABLE, f"broker {leader} did not answer in time") from None
+            raise ProxyError(UNAVAILABLE, f"the request to broker {leader} timed out") from None
         except RpcError as error:
             raise ProxyError(UNAVAILABLE, f"broker {leader} is unreachable: {error}") from error
         return cold.decode_response(key, version, response)
