@@ -85,7 +85,10 @@ def address(tmp_path_factory, ports):
         del admin
         enforce = {"upsert": {"kafka_enable_authorization": True}, "remove": []}
         cluster.admin("/v1/cluster_config", at=healthy, method="PUT", body=enforce)
-        yield f"127.0.0.1:{ports[hung]}"
+        address = f"127.0.0.1:{ports[hung]}"
+        # Forwarding starts at the fitness monitor's first tick after the election.
+        wait_until(lambda: "app.new" in partition_counts(metadata(address, 12)))
+        yield address
         cluster.admin(FAULTS, at=hung, method="DELETE")
 
 
