@@ -23,6 +23,19 @@ class _File:
         self.data = bytearray()  # what a reader sees
         self.synced = bytearray()  # the contents that survive any power cut
         self.writes = []  # (position, bytes) or ("size", n) since the last sync
+        self.has_dropped_pages = False  # whether `data` may have bytes that no sync will write
+
+    def written_back(self):
+        """Return the contents on the disk after a successful sync."""
+        if not self.has_dropped_pages:
+            return bytearray(self.data)
+        data = bytearray(self.synced)
+        for position, value in self.writes:
+            if position == "size":
+                data = data[:value].ljust(value, b"\0")
+            else:
+                _put(data, position, value)
+        return data
 
 
 class Gate:
@@ -226,8 +239,22 @@ class SimulatedDisk:
             if self.step("sync"):
                 raise PowerCut
             file = self.handles[handle]
-            file.synced = bytearray(file.data)
+            file.synced = file.written_back()
             file.writes = []
+
+    def drop_dirty_pages(self, handle):
+        """Mark the file's dirty pages as clean without writing them. They stay readable until `evict`."""
+        with self.lock_:
+            file = self.handles[handle]
+            file.writes = [*(each for each in file.writes if each[0] == "size"), ("size", len(file.data))]
+            file.has_dropped_pages = True
+
+    def evict(self, handle, position, length):
+        with self.lock_:
+            file = self.handles[handle]
+            if file.has_dropped_pages:
+                pages = slice(position, position + length if length else None)
+                file.data[pages] = file.written_back()[pages]
 
     def write_back(self, handle, start, end):
         """Makes nothing durable."""
