@@ -20,6 +20,7 @@ from engine.base.tasks import end_tasks
 from engine.http.hosts import KnownHosts
 from engine.net.acceptor import Acceptor, ListenerTls
 from engine.net.conditions import report_closed
+from engine.net.descriptors import Priority
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp
@@ -58,9 +59,17 @@ def _is_not_cancellation(record: logging.LogRecord) -> bool:
 class HttpServer:
     """One HTTP server of one shard. Loop thread only."""
 
-    def __init__(self, name: str, hosts: KnownHosts, connections_max: int = CONNECTIONS_MAX) -> None:
+    def __init__(
+        self,
+        name: str,
+        hosts: KnownHosts,
+        connections_max: int = CONNECTIONS_MAX,
+        *,
+        priority: Priority = Priority.CLIENT,
+    ) -> None:
         """`name` appears in messages, such as "Admin API". Beyond `connections_max`, requests get a 503."""
         self._connections_max = connections_max
+        self._priority = priority
         self._name = name
         self._hosts = hosts
         self._sockets: list[tuple[socket.socket, ListenerTls]] = []
@@ -159,7 +168,12 @@ class HttpServer:
         while self._sockets:
             sock, tls = self._sockets.pop()
             acceptor = Acceptor(
-                loop, factory, tls, self._refused, tls_required_response=TLS_REQUIRED_RESPONSE
+                loop,
+                factory,
+                tls,
+                self._refused,
+                tls_required_response=TLS_REQUIRED_RESPONSE,
+                priority=self._priority,
             )
             self._acceptors.append(acceptor)
             await acceptor.listen_on(sock, BACKLOG)

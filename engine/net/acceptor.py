@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, cast
 from engine.base.bounded import BoundedDict
 from engine.base.conditions import RECENT_S
 from engine.net.conditions import TLS_HANDSHAKE_SLOW, TLS_REQUIRED, CloseReason, failed_handshake
+from engine.net.descriptors import DESCRIPTORS, Priority
 
 if TYPE_CHECKING:
     import ssl
@@ -105,11 +106,13 @@ class Acceptor:
         *,
         tls_required_response: bytes = b"",
         turns: "Turns | None" = None,
+        priority: Priority = Priority.CLIENT,
     ) -> None:
         """`refused` is called with the peer (host:port) and the reason when a connection is rejected.
 
         `tls_required_response` is sent to plaintext clients of a TLS-only listener. With `turns`,
         handshakes share the clients' time budget; otherwise up to `STARTS_MAX` start in each loop iteration.
+        `priority` decides how early connections are refused as file descriptors run out.
         """
         self._loop = loop
         self._factory = factory
@@ -118,6 +121,7 @@ class Acceptor:
         self._tls_required_response = tls_required_response
         self._server: asyncio.Server | None = None
         self._turns = turns
+        self._priority = priority
         self._waiting: dict[socket.socket, asyncio.TimerHandle] = {}
         """Connections that wait for their first byte or in the queue, oldest first."""
         self._queue: dict[socket.socket, float] = {}
@@ -170,6 +174,8 @@ class Acceptor:
             server.close()
 
     def _accepted(self) -> asyncio.BaseProtocol:
+        if not DESCRIPTORS.admit(self._priority):
+            return _RefusingProtocol()
         if self._closed or self._tls.accepts_tls:
             return _DetachingProtocol(self._detect_protocol)
         return self._factory()
@@ -328,6 +334,13 @@ class Acceptor:
             return False  # the client disconnected before the certificate was sent
         succeeded_at = self._succeeded_at.get(host)
         return succeeded_at is None or self._loop.time() - succeeded_at >= RECENT_S
+
+
+class _RefusingProtocol(asyncio.Protocol):
+    """Closes a connection without a response, since waiting for its request would hold a descriptor."""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        cast("asyncio.Transport", transport).abort()
 
 
 class _DetachingProtocol(asyncio.Protocol):

@@ -42,6 +42,15 @@ ADDRESS_CONNECTION_LIMIT = _closed(
     "close the connections that the client leaks (rpk cluster connections list), "
     "or raise the limit: rpk cluster config set kafka_connections_max_per_ip N",
 )
+DESCRIPTORS_RESERVED = Kind(
+    name="open_file_connection_limit",
+    area="limits",
+    summary="new connections are refused: the broker's open-file limit leaves no room for them",
+    fix="close the connections that clients leak (rpk cluster connections list, or ss -tn for the HTTP APIs), "
+    "or raise the open-file limit (LimitNOFILE in the systemd unit, or ulimit -n) and restart the broker",
+    logger=logger,
+    expires_s=RECENT_S,
+)
 REQUEST_TOO_LARGE = _closed(
     "request_too_large",
     "limits",

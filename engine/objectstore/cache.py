@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import resource
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -32,6 +33,8 @@ DOWNLOADS_MAX = 4
 STALLED_S = 30.0
 """A download fails after receiving nothing for this long."""
 OPEN_FILES_MAX = 64
+OPEN_FILES_DIVISOR = 64
+"""The cache keeps at most one in this many of the process's descriptors, which connections leave free."""
 MEMORY_PIECES_MAX = 2
 """Number of pieces kept in memory when the disk is full."""
 ATTEMPTS_MAX = 5
@@ -123,7 +126,8 @@ class ObjectCache:
         self._opening: asyncio.Task[None] | None = None
         self._stored: dict[str, _CacheFile] = {}
         """The cached files by path, least recently used first."""
-        self._open: dict[str, Piece] = BoundedDict(OPEN_FILES_MAX)
+        share = resource.getrlimit(resource.RLIMIT_NOFILE)[0] // OPEN_FILES_DIVISOR
+        self._open: dict[str, Piece] = BoundedDict(min(max(share, DOWNLOADS_MAX), OPEN_FILES_MAX))
         self._in_memory: dict[str, Piece] = BoundedDict(MEMORY_PIECES_MAX)
         self._downloads: dict[str, asyncio.Task[Piece]] = {}
         self._reserved_bytes = 0

@@ -61,6 +61,7 @@ _ALSO_EXPLAINS = {
     "host_file_limit": _NO_CONNECTIONS,
     "injected_network_fault": _NO_CONNECTIONS,
     "injected_disk_fault": ("slow_disks", "stalled_disks", "disk_sync_overdue", "disk_syncs_slow"),
+    "open_file_connection_limit": (UNRESPONSIVE, "open_files_near_limit"),
     "connection_limit": (UNRESPONSIVE,),
     "address_connection_limit": (UNRESPONSIVE,),
 }
