@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.partition.partition import ACKS_ALL, Partition
 from engine.raft.group import Group
+from engine.storage.storage import Storage
 from tests.simulation.cluster.consumer import check_complete, check_readable, check_served, consume
 from tests.simulation.cluster.history import History
 from tests.simulation.cluster.loop import CURRENT
@@ -40,10 +41,31 @@ class Checks:
         self._world = world
         self._groups: dict[tuple[int, int], set[Group]] = defaultdict(set)
         """The groups that each log id has had on each node, including those of ended processes."""
+        self._high_watermarks: dict[Partition, int] = {}
 
     def _history(self, log_id: int) -> History | None:
         history = self._world.histories.get(log_id)
         return history if history is not None and not history.has_ended and CURRENT.get().alive else None
+
+    # Every step.
+
+    def after_step(self, storage: Storage) -> None:
+        """Check the logs of a process that has just run, and record what it has committed."""
+        histories = self._world.histories
+        for log in storage.logs.values():
+            log.check_invariants()
+            durable = log.durable_offset
+            if log.failed is None and (log.start_offset > durable or log.cleaned_offset > durable):
+                raise Violation(f"ahead of the disk: {log!r} is trimmed or compacted beyond {durable}")
+            if (partition := log.transactions) is not None:
+                partition.check_invariants()
+                if log.log_id in histories:
+                    self._observe(histories[log.log_id], partition)
+
+    def _observe(self, history: History, partition: Partition) -> None:
+        if partition.leads and self._high_watermarks.get(partition) != partition.high_watermark:
+            end = self._high_watermarks[partition] = partition.high_watermark
+            history.model.committed.update(history.model.prefix(partition.leader_epoch, end))
 
     # Elections.
 
@@ -171,7 +193,6 @@ class Checks:
         if partition.leads:
             self._check_trims(history, partition)
         if partition.leads or is_current:
-            lost = history.model.dropped if history.is_lossy else ()
             check_complete(
                 name,
                 partition,
@@ -179,7 +200,7 @@ class Checks:
                 max_bytes,
                 compacted=history.was_compacted,
                 lossy=history.is_lossy,
-                lost_keys={key for entry in lost for key, _ in entry.batch.records},
+                lost_keys=history.model.lost_keys(log) if history.is_lossy else (),
             )
         else:
             # A restart lowers the high watermark, but the transactions that it had passed stay decided.

@@ -46,6 +46,8 @@ class Model:
         """The acknowledged entries, each with the term of its acknowledgement."""
         self.dropped: list[Entry] = []
         """Entries that were acknowledged and then lost within the documented durability limits."""
+        self.committed: set[Entry] = set()
+        """Entries that were ever below a leader's high watermark, acknowledged or not."""
 
     def prefix(self, term: int, end_offset: int) -> list[Entry]:
         if term < 0:  # the records of an unreplicated log were all deleted before it became a group
@@ -59,6 +61,11 @@ class Model:
         """Return the entries that the leader of `term` lacks although they were acknowledged by then."""
         present = set(self.logs[term])
         return [entry for entry, when in self.acknowledged.items() if when <= term and entry not in present]
+
+    def lost_keys(self, log: Sequence[Entry]) -> set[bytes]:
+        """Return the keys of the once committed records that `log` lacks."""
+        lost = self.committed.difference(log).union(self.dropped)
+        return {key for entry in lost for key, _ in entry.batch.records}
 
     def drop(self, entries: Sequence[Entry]) -> None:
         for entry in entries:

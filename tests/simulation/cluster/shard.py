@@ -171,7 +171,7 @@ class Shard:
         world = self.world
         local = await self._open_data_directory()
         cluster = await self._open_cluster(local)
-        CURRENT.get().after_step = partial(_check_invariants, local.storage)
+        CURRENT.get().after_step = partial(world.checks.after_step, local.storage)
         try:
             await cluster.start()
         except (ControllerError, StartFailed) as error:
@@ -290,15 +290,6 @@ class Shard:
                 report = await storage.housekeep()
                 world.counts["compacted"] += report.compacted
                 world.counts["segments removed"] += report.segments_removed
-
-
-def _check_invariants(storage: Storage) -> None:
-    for log in storage.logs.values():
-        log.check_invariants()
-        if log.failed is None and max(log.start_offset, log.cleaned_offset) > log.durable_offset:
-            raise Violation(f"ahead of the disk: {log!r} is trimmed or compacted beyond {log.durable_offset}")
-        if (partition := log.transactions) is not None:
-            partition.check_invariants()
 
 
 def _operations(local: LocalParts, cluster: Cluster) -> ClusterOperations:
