@@ -22,7 +22,9 @@ async def test_an_unsafe_recovery_may_lose_a_key_that_was_overwritten_with_acks_
     assert await cluster.history.producers.send(Batch(((b"key", b"new"),)), acks=1) is ErrorCode.NONE
     await cluster.until(lambda: cluster.replica(0).log.cleaned_offset == 43)
     await cluster.move(1)
-    await cluster.until(lambda: cluster.replica(1) and cluster.replica(1).end_offset)
+    await cluster.world.until(
+        lambda: cluster.replica(1) and cluster.replica(1).end_offset, "no copy", poll_s=0.001
+    )
     cluster.lose_host(0)
     await asyncio.sleep(5)
     await cluster.unsafe_recover(0)

@@ -154,7 +154,12 @@ class World:
         self._process.run(self.loop.call_later, seconds, action)
 
     async def until(
-        self, condition: Callable[[], object], failure: str, history: History | None = None
+        self,
+        condition: Callable[[], object],
+        failure: str,
+        history: History | None = None,
+        *,
+        poll_s: float = 0.05,
     ) -> None:
         """Wait for `condition`, or raise a `Violation` that describes `history`, by default all partitions."""
         deadline = self.loop.time() + DEADLINE_S
@@ -164,7 +169,7 @@ class World:
                     each.describe() for each in ([history] if history else self.histories.values())
                 )
                 raise Violation(f"{failure}: {states}; gone {sorted(self.gone())}")
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(poll_s)
 
     def trace(self, event: str) -> None:
         if self._traced:
