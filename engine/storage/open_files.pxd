@@ -1,6 +1,7 @@
 # `OpenFile` stays a Python class: the loop guard of the tests wraps its methods (ADR 61).
 
 cdef class OpenFiles:
+    cdef tuple _configured
     cdef Py_ssize_t _descriptors_max
     cdef object _disk
     cdef object _files

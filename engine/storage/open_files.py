@@ -133,6 +133,7 @@ class OpenFiles:
     """A bounded cache of open files by path, least recently used out first. Any thread."""
 
     __slots__ = (
+        "_configured",
         "_descriptors_max",
         "_disk",
         "_files",
@@ -149,6 +150,7 @@ class OpenFiles:
         self._disk = disk
         self._files_max = max(files_max, 1)
         self._descriptors_max = max(descriptors_max, self._files_max + self._files_max // 4)
+        self._configured = (self._files_max, self._descriptors_max)
         self._files: OrderedDict[str, OpenFile] = OrderedDict()
         self._referenced: set[weakref.ref[OpenFile]] = set()
         """The files that were opened here and are still open, whether cached or not."""
@@ -216,6 +218,23 @@ class OpenFiles:
             files[file.path] = file
             self._referenced.add(weakref.ref(file, self._referenced.discard))
         return file
+
+    @property
+    def open_count(self) -> int:
+        """The number of descriptors, including those of evicted files that are still referenced."""
+        return len(self._referenced)
+
+    def limit_to(self, descriptors: int) -> None:
+        """Shrink the cache to `descriptors`, or let it grow again, at most to its configured size."""
+        evicted: list[object] = []  # closed after the lock is released
+        with self._lock:
+            self._files_max = min(self._configured[0], max(descriptors * 4 // 5, 1))
+            self._descriptors_max = min(self._configured[1], descriptors)
+            files = self._files
+            while files and (
+                len(files) > self._files_max or len(self._referenced) - len(evicted) > descriptors
+            ):
+                evicted.append(files.popitem(last=False))
 
     def peek(self, path: str) -> OpenFile | None:
         """The file at `path` if it is open; this does not count as a use."""
