@@ -111,6 +111,8 @@ class Applier:
         if self._has_applied(offset):
             return
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        # Waits that timed out would otherwise accumulate while nothing is applied.
+        self._waiting = [entry for entry in self._waiting if not entry[1].done()]
         self._waiting.append((offset, future))
         self._wakeup.set()
         await future

@@ -56,6 +56,7 @@ from engine.controller.errors import (
     ControllerTimeout,
     ControllerUnavailable,
 )
+from engine.controller.freshness import Freshness
 from engine.controller.leader_route import TIMEOUT_MS_DEFAULT, LeaderRoute
 from engine.controller.queries import ControllerQueries
 from engine.controller.record_log import RecordLog
@@ -98,6 +99,7 @@ class ControllerClient(ControllerQueries):
         """Why commands are rejected; None while they are accepted."""
         self.writer = Writer(log=log, state=self.state, applier=self._applier, limits=lambda: self.limits)
         self.route = LeaderRoute(log=log, state=self.state, writer=self.writer, applier=self._applier)
+        self.freshness = Freshness(self.route, self._applier)
         self._applier.on_failure = self.writer.failed
         self._ids = range(0)
         self._ids_lock = asyncio.Lock()
@@ -132,16 +134,8 @@ class ControllerClient(ControllerQueries):
 
     async def catch_up(self, *, timeout_ms: int = TIMEOUT_MS_DEFAULT) -> None:
         """Wait until this broker has applied everything committed before the call, so that reads are linearizable."""
-        decision = await self._send(CreateTopics(topics=(), validate_only=True), timeout_ms)
-        try:
-            async with asyncio.timeout(
-                timeout_ms / 1000
-            ):  # the response may have come through another broker
-                await self._applier.wait(decision.offset + 1)
-        except TimeoutError:
-            raise ControllerTimeout(
-                "timed out waiting for this broker to catch up with the controller log"
-            ) from None
+        self._require_available()
+        await self.freshness.catch_up(timeout_ms)
 
     async def ensure_internal_topic(
         self, name: str, *, replication_factor: int = UNSET, timeout_ms: int = TIMEOUT_MS_DEFAULT
@@ -374,7 +368,10 @@ class ControllerClient(ControllerQueries):
         return submission.decision
 
     async def _send(self, command: Command, timeout_ms: int) -> Decision:
+        self._require_available()
+        return await self.route.submit(command, timeout_ms)
+
+    def _require_available(self) -> None:
         reason = self._unavailable or self.writer.broken
         if reason is not None:
             raise ControllerUnavailable(reason)
-        return await self.route.submit(command, timeout_ms)

@@ -17,7 +17,7 @@ from engine.controller.record_log import RecordLog
 from engine.controller.retries import Retry, retry_for
 from engine.controller.tables.brokers import Broker
 from engine.controller.tables.state import ClusterState
-from engine.controller.writer import Writer
+from engine.controller.writer import READ_INDEX, Writer
 from engine.model.ids import NO_NODE, NodeId
 
 TIMEOUT_MS_MIN = 1_000
@@ -123,6 +123,8 @@ class LeaderRoute:
                     # This broker applies the records only once it reaches the leader again: do not wait for that.
                     return attempt.reinterpret(await self.remote.relay(attempt.command, left_ms))
                 decision = await self.remote.submit(leader, attempt.command, left_ms)
+                if command == READ_INDEX:
+                    return decision  # `Freshness` waits for the offset, and reports the lag
                 async with asyncio.timeout_at(deadline):
                     await self._until_visible(command, decision.offset + 1)
                 return attempt.reinterpret(decision)

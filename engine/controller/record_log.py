@@ -42,6 +42,13 @@ class RecordLog(Protocol):
         """
         ...
 
+    async def read_index(self) -> int | None:
+        """Return the committed offset once a majority has confirmed that this broker leads, or None if it does not.
+
+        Nothing is written. The caller sets the deadline.
+        """
+        ...
+
     def read(self, offset: int) -> Iterator[tuple[int, bytes | None, bytes | None, int]]:
         """Yield (offset, key, value, timestamp in ms) for every committed record from `offset` on."""
         ...

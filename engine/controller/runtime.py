@@ -134,6 +134,7 @@ class Controller(ControllerClient):
     async def close(self) -> None:
         """Reject queued and new commands, after the one in progress has finished."""
         self._unavailable = "the broker is shutting down"
+        await self.freshness.close()
         await self.writer.close()
         await self._applier.close()
 

@@ -64,6 +64,9 @@ CLOSE_SECONDS_MAX = 10.0
 TEMPORARY_ERRORS = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_ENOUGH_REPLICAS})
 """Transient append errors: a leadership transfer or membership change is in progress, or too much is in flight."""
 
+READ_INDEX = CreateTopics(topics=(), validate_only=True)
+"""Requests the last committed offset. It is an empty command so that leaders of earlier releases respond too."""
+
 Encoded = tuple[bytes | None, bytes | None]
 """Key and value of a record of the log."""
 
@@ -150,6 +153,8 @@ class Writer:
 
     async def submit(self, command: Command, timeout_ms: int) -> Decision:
         """Execute the command if this broker is the controller leader. Raises `ControllerError`, `NotController` if it is not."""
+        if command == READ_INDEX:
+            return await self._read_index(timeout_ms)
         if self.broken is not None:
             raise ControllerUnavailable(self.broken)
         if not self._log.leading:
@@ -164,6 +169,20 @@ class Writer:
             return await asyncio.wait_for(job.response, seconds)
         except TimeoutError:
             raise ControllerTimeout(f"the controller did not answer within {seconds:g} s") from None
+
+    async def _read_index(self, timeout_ms: int) -> Decision:
+        """Respond to `READ_INDEX` outside the queue, so that it works while the log cannot be written."""
+        self._require_metadata()
+        try:
+            async with asyncio.timeout(timeout_ms / 1000):
+                committed = await self._log.read_index() if self._log.leading else None
+        except TimeoutError:
+            raise ControllerTimeout(
+                f"no majority confirmed the controller leader within {timeout_ms / 1000:g} s"
+            ) from None
+        if committed is None:
+            raise NotController("this broker is not the controller leader")
+        return Decision(records=[], topics=[], offset=committed - 1)
 
     # ---- executing
 
@@ -207,12 +226,15 @@ class Writer:
             raise NotController("this broker is not the controller leader")
         await self._wait_until_applied()
 
-    async def _execute(self, command: Command) -> Decision:
-        await self._wait_until_ready()
+    def _require_metadata(self) -> None:
         if self._state.features.cluster_uuid is None and not self.may_bootstrap_cluster:
             raise NotController(
                 "the cluster's metadata is missing on this broker: it does not create a new cluster in its place"
             )
+
+    async def _execute(self, command: Command) -> Decision:
+        await self._wait_until_ready()
+        self._require_metadata()
         decision, encoded = await self._decide(command)
         if encoded:
             self._applier.failures.clear()

@@ -468,6 +468,8 @@ class LeaderState:
         replica = self.replica
         quiet = self._may_go_quiet()
         for node, progress in self.progress.items():
+            if not self.is_heartbeat_due and node not in replica.configuration.voters:
+                continue  # a read needs only voters, and the controller has a learner on every other shard
             progress.is_quiet &= quiet
             progress.sent_commit = replica.commit
             replica.heartbeats.append(
@@ -480,8 +482,9 @@ class LeaderState:
                     quiet=quiet,
                 )
             )
+        if self.is_heartbeat_due:
+            self._heartbeat_deadline = replica.clock.now + replica.config.heartbeat_ticks
         self.is_heartbeat_due = self.reads.is_round_due = False
-        self._heartbeat_deadline = replica.clock.now + replica.config.heartbeat_ticks
 
     # --- commit ---
 

@@ -44,6 +44,9 @@ class MemoryLog:
     def end(self) -> int:
         return self.committed
 
+    async def read_index(self) -> int | None:
+        return self.committed if self.leading else None
+
     def read(self, offset: int) -> Iterator[tuple[int, bytes | None, bytes | None, int]]:
         for index, (key, value) in enumerate(self.records[offset - self.start :], offset):
             yield index, key, value, 0
