@@ -45,6 +45,7 @@ def start_transactions(
         next_producer_id=controller.next_producer_id,
         write_markers=MarkerSender(network, directory, markers, controller.catch_up).write,
         refusal=lambda: _refusal(local, controller),
+        confirm_metadata=controller.freshness.confirm,
     )
     coordinator.runtime.on_failure = on_failure
     controller.on_cluster_config.append(

@@ -18,6 +18,7 @@ from engine.base.clock import Clock
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.coordinator.errors import CoordinatorError
+from engine.coordinator.expiry import ConfirmedExpiry
 from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.consumer.messages import (
     ConsumerGroupDescription,
@@ -111,12 +112,14 @@ class GroupCoordinator:
         topics: Topics | None = None,
         configs_of: Callable[[str], Mapping[str, str]] = lambda _group_id: {},
         create_topics: CreateTopics | None = None,
+        confirm_metadata: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         """Create the coordinator.
 
         `known_topics` lists all topic names, and may raise `OperatingError`; offsets of other topics are
         deleted after loading. `topics` is the metadata for server-side assignment. `configs_of` returns a
         group's config overrides. `create_topics` creates the internal topics of streams groups.
+        `confirm_metadata` returns whether the config and the topics are current, before anything expires.
         """
         self._topics = topics
         self._create_topics = create_topics
@@ -128,20 +131,23 @@ class GroupCoordinator:
         self.runtime = CoordinatorRuntime(
             name="group coordinator",
             topic=topic,
-            new_shard=lambda: GroupShard(
-                self._config,
-                clock,
-                new_uuid,
-                topics,
-                self._start_regex_resolution,
-                configs_of,
-                self._start_topic_creation,
+            new_shard=lambda: self._expiry.guard(
+                GroupShard(
+                    self._config,
+                    clock,
+                    new_uuid,
+                    topics,
+                    self._start_regex_resolution,
+                    configs_of,
+                    self._start_topic_creation,
+                )
             ),
             clock=clock,
             append_bytes_max=config.append_bytes_max,
             after_load=None if known_topics is None else self._schedule_topic_check,
             needs_history=needs_history,
         )
+        self._expiry: ConfirmedExpiry[GroupShard] = ConfirmedExpiry(confirm_metadata, self.runtime.step_all)
         self.start = self.runtime.start
         self.loaded = self.runtime.loaded
         self.locate = self.runtime.locate
@@ -152,6 +158,7 @@ class GroupCoordinator:
         """Fail pending requests with NOT_COORDINATOR, and complete pending writes."""
         await self._tasks.stop()
         await self.runtime.close()
+        await self._expiry.stop()
 
     def configure(self, config: GroupConfig) -> None:
         """Apply a new configuration."""

@@ -297,9 +297,9 @@ class OffsetRules:
             cleanup = OffsetCleanup(group_id=group_id, partitions=tuple(partitions))
             self._state.write(cleanup, self._tombstones(group_id, partitions))
 
-    def expire(self) -> None:
+    def expire(self, now_ms: int | None = None) -> None:
         """Delete expired offsets, and empty groups without offsets."""
-        self._state.set_timer(TimerKey(TimerKind.EXPIRY), self._state.config.offset_expiry_interval_ms)
+        now_ms = self._state.expiry_ms() if now_ms is None else now_ms
         retention_ms = self._state.config.offset_retention_ms
         for group in tuple(self._state.groups.values()):
             if group.state is GroupState.DEAD or self._state.is_write_queue_full:
@@ -312,7 +312,7 @@ class OffsetRules:
             if retention_ms is None and group.group_id in self._state.table.groups:
                 continue
             emptied_ms = NEVER if streams_group is None else streams_group.emptied_ms
-            expired = [] if retention_ms is None else self._expired(group, emptied_ms, retention_ms)
+            expired = [] if retention_ms is None else self._expired(group, emptied_ms, retention_ms, now_ms)
             is_empty = group.state is GroupState.EMPTY and not group.pending_members
             if is_empty and expired and retention_ms is not None:
                 self._state.monitor.offsets_expired(group.group_id, len(expired), retention_ms)
@@ -321,14 +321,13 @@ class OffsetRules:
             else:
                 self._drop_offsets(group.group_id, expired)
 
-    def _expired(self, group: Group, emptied_ms: int, retention_ms: int) -> list[TopicPartition]:
+    def _expired(self, group: Group, emptied_ms: int, retention_ms: int, now_ms: int) -> list[TopicPartition]:
         """Return the partitions whose offsets have expired. `emptied_ms` is when a streams group's last member left."""
         is_simple = group.protocol_type is None
         is_empty = group.state is GroupState.EMPTY
         has_resolved_topics = group.state is GroupState.STABLE and group.subscribed_topics is not None
         if not (is_simple or is_empty or has_resolved_topics):
             return []
-        now_ms = self._state.expiry_ms()
         in_flight = self._state.offsets_in_flight(group.group_id) | self._state.staged_partitions(
             group.group_id
         )

@@ -113,6 +113,8 @@ class GroupShard:
         )
         self._state.is_share_group = self.share.__contains__
         self.take_ready = self._state.outbox.take_ready
+        self.on_expiry_due: Callable[[int], None] = self.expire
+        """Called by the expiry timer with the current time; see `ConfirmedExpiry`."""
         self.commit = self._offsets.commit
         self.fetch = self._offsets.fetch
         self.fetch_as_member = self._offsets.fetch_as_member
@@ -356,17 +358,22 @@ class GroupShard:
             return write if timer is None else timer
         return min(timer, write)
 
+    def expire(self, now_ms: int) -> None:
+        """Delete the offsets that had expired at `now_ms`, empty groups, and the state of deleted topics."""
+        self._stale.expire()
+        self._offsets.expire(now_ms)
+        self.consumer.expire(now_ms)
+        self.share.expire()
+        self.streams.expire()
+
     def run_timers(self) -> None:
         state = self._state
         while (purpose := state.outbox.take_overdue()) is not None:
             self._settle(purpose, ErrorCode.COORDINATOR_NOT_AVAILABLE)
         while (key := state.timers.pop_due(state.clock.monotonic())) is not None:
             if key.kind is TimerKind.EXPIRY:
-                self._stale.expire()
-                self._offsets.expire()
-                self.consumer.expire()
-                self.share.expire()
-                self.streams.expire()
+                state.set_timer(key, state.config.offset_expiry_interval_ms)
+                self.on_expiry_due(state.expiry_ms())
             elif key.kind in (TimerKind.CONSUMER_SESSION, TimerKind.CONSUMER_REVOCATION):
                 self.consumer.timeout(key)
             elif key.kind is TimerKind.SHARE_SESSION:

@@ -16,6 +16,7 @@ from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet
 from engine.coordinator.conditions import NO_PRODUCER_IDS
 from engine.coordinator.errors import CoordinatorError
+from engine.coordinator.expiry import ConfirmedExpiry
 from engine.coordinator.partition_runtime import PartitionRuntime
 from engine.coordinator.placement import partition_for
 from engine.coordinator.ports import InternalTopic
@@ -53,8 +54,11 @@ class TransactionCoordinator:
         next_producer_id: Callable[[], Awaitable[int]],
         write_markers: MarkerSender,
         refusal: Callable[[], str | None] = lambda: None,
+        confirm_metadata: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
-        """`next_producer_id` allocates an unused producer id, and may raise `OperatingError`."""
+        """`next_producer_id` allocates an unused producer id, and may raise `OperatingError`.
+        `confirm_metadata` returns whether the config is current, before ids expire.
+        """
         self.config = config
         self.refusal = refusal
         """Returns a message for clients if producers cannot start using transactions now, else None.
@@ -63,7 +67,7 @@ class TransactionCoordinator:
         self.runtime = CoordinatorRuntime(
             name="transaction coordinator",
             topic=topic,
-            new_shard=lambda: TransactionShard(self.config, clock),
+            new_shard=lambda: self._expiry.guard(TransactionShard(self.config, clock)),
             clock=clock,
             on_effect=self._begin_markers,
             needs_history=lambda _key: False,  # each record has the whole state of its id
@@ -72,6 +76,9 @@ class TransactionCoordinator:
         self._next_producer_id = next_producer_id
         self._write_markers = write_markers
         self._marker_tasks = TaskSet()
+        self._expiry: ConfirmedExpiry[TransactionShard] = ConfirmedExpiry(
+            confirm_metadata, self.runtime.step_all
+        )
         self.start = self.runtime.start
         self.loaded = self.runtime.loaded
         self.locate = self.runtime.locate
@@ -88,6 +95,7 @@ class TransactionCoordinator:
         """
         self.runtime.step_all(TransactionShard.store_completions)
         await self.runtime.close()
+        await self._expiry.stop()
         await self._marker_tasks.stop()
 
     # --- requests ------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ A coordinator that takes over before then writes the markers again and arrives a
 Every request waits for that delayed write as for its own, because its producer may already have seen the completion.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from msgspec import Struct
 
@@ -107,6 +107,8 @@ class TransactionShard:
         self._timers: Timers[tuple[int, str]] = Timers()
         self._metadata_grace_deadline = 0.0
         """The monotonic time after which an unknown partition counts as deleted."""
+        self.on_expiry_due: Callable[[int], None] = self.expire
+        """Called by the expiry timer with the current time; see `ConfirmedExpiry`."""
         self.timeouts = 0
         """The number of transactions that timed out since the shard was loaded."""
 
@@ -416,7 +418,8 @@ class TransactionShard:
                 for token, request in self._held.pop(transactional_id):
                     self._reject_as_concurrent(token, request)
             else:
-                self._expire()
+                self._set_timer(_EXPIRY, "", self._config.expiry_interval_ms)
+                self.on_expiry_due(expiry_ms(self._clock))
 
     def _time_out_or_mark(self, transactional_id: str) -> None:
         """Abort an ongoing transaction, or retry the markers of a prepared one."""
@@ -437,9 +440,9 @@ class TransactionShard:
             after = decisions.time_out(transaction, stamp_ms(self._clock))
             self._write(_Change(transactional_id, None, ErrorCode.NONE), transaction_value(after))
 
-    def _expire(self) -> None:
-        """Delete the transactional ids that have been idle for `id_expiration_ms`."""
-        now_ms, forgotten = expiry_ms(self._clock), 0
+    def expire(self, now_ms: int) -> None:
+        """Delete the transactional ids that had been idle for `id_expiration_ms` at `now_ms`."""
+        forgotten = 0
         for transactional_id, transaction in self.table.transactions.items():
             if transactional_id in self._pending:
                 continue
@@ -447,9 +450,8 @@ class TransactionShard:
                 self._write(_Change(transactional_id, None, ErrorCode.NONE), None)
                 forgotten += 1
                 if forgotten == EXPIRED_PER_STEP_MAX:
+                    self._set_timer(_EXPIRY, "", PENDING_RETRY_S * 1000)
                     break
-        is_done = forgotten < EXPIRED_PER_STEP_MAX
-        self._set_timer(_EXPIRY, "", self._config.expiry_interval_ms if is_done else PENDING_RETRY_S * 1000)
 
     # --- reading -------------------------------------------------------------------------------------------------
 

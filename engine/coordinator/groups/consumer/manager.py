@@ -343,12 +343,13 @@ class ConsumerGroups(ModernGroups[ConsumerGroup, Draft]):
         """Return the topics that the group's members subscribe to."""
         return self._groups[group_id].topics() if group_id in self._groups else frozenset()
 
-    def expire(self) -> None:
+    def expire(self, now_ms: int | None = None) -> None:
         """Delete expired offsets of unsubscribed topics, and empty groups without offsets.
 
         Retention counts from when the last member left, because an active member may have had nothing to
         commit for a long time.
         """
+        now_ms = self._state.expiry_ms() if now_ms is None else now_ms
         retention_ms = self._state.config.offset_retention_ms
         if retention_ms is None:
             return
@@ -366,7 +367,7 @@ class ConsumerGroups(ModernGroups[ConsumerGroup, Draft]):
                 for partition, offset in offsets.items()
                 if partition not in in_flight
                 and partition.topic not in topics
-                and self._is_expired(offset, group.emptied_ms, retention_ms)
+                and self._is_expired(offset, group.emptied_ms, retention_ms, now_ms)
             ]
             if expired and not group.members:
                 self._state.monitor.offsets_expired(group_id, len(expired), retention_ms)
@@ -376,11 +377,11 @@ class ConsumerGroups(ModernGroups[ConsumerGroup, Draft]):
             if not group.members and len(expired) == len(offsets) and not in_flight:
                 self._delete_if_empty(group_id)
 
-    def _is_expired(self, offset: CommittedOffset, emptied_ms: int, retention_ms: int) -> bool:
+    def _is_expired(self, offset: CommittedOffset, emptied_ms: int, retention_ms: int, now_ms: int) -> bool:
         due_ms = offset.expire_timestamp_ms
         if due_ms < 0:
             due_ms = max(offset.commit_timestamp_ms, emptied_ms) + retention_ms
-        return self._state.expiry_ms() >= due_ms
+        return now_ms >= due_ms
 
     # --- reading -------------------------------------------------------------------------------------------------
 
