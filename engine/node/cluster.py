@@ -46,6 +46,7 @@ from engine.controller.tables.versions import TRIM_MARKS
 from engine.model.ids import NO_NODE, NodeId, TopicId
 from engine.node.case_folding import ignores_case
 from engine.node.controller_group import ControllerGroup
+from engine.node.deletion_authority import ClusterAuthority
 from engine.node.find_cluster import DiscoveredCluster
 from engine.node.fitness_monitor import FitnessMonitor
 from engine.node.local_parts import LocalParts
@@ -142,6 +143,7 @@ class Cluster:
         self.controller = Controller(log=self.log, backend=backend, properties=self._properties)
         self.controller.node_id = NodeId(membership.node_id)
         self.controller.ignores_case = ignores_case(local.disk, local.config.data_directory)
+        self.deletion_authority = ClusterAuthority(self.groups, self.controller.freshness)
         self.trims = Trims(self.controller)
         self._metadata_copy = StateCopy(
             local.disk, local.config.data_directory, lambda: self.controller.state, storage.in_background

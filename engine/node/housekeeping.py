@@ -9,6 +9,7 @@ from engine.base.os_conditions import report_os_error
 from engine.base.tasks import BackgroundTask
 from engine.config.cluster_config import ClusterConfig
 from engine.partition.manager import PartitionManager
+from engine.storage.housekeeping import STANDALONE, DeletionAuthority
 from engine.storage.storage import Storage
 
 logger = logging.getLogger(__name__)
@@ -18,11 +19,17 @@ class Housekeeping:
     """The maintenance task. A failed round is logged, and the next one runs as scheduled."""
 
     def __init__(
-        self, *, storage: Storage, partitions: PartitionManager, cluster_config: ClusterConfig
+        self,
+        *,
+        storage: Storage,
+        partitions: PartitionManager,
+        cluster_config: ClusterConfig,
+        authority: DeletionAuthority = STANDALONE,
     ) -> None:
         self._storage = storage
         self._partitions = partitions
         self._cluster_config = cluster_config
+        self._authority = authority
         self._task = BackgroundTask(self._run, "housekeeping")
 
     def start(self) -> None:
@@ -45,9 +52,10 @@ class Housekeeping:
         await sleep_interval(self._interval_s)
         while True:
             try:
-                await self._storage.housekeep(wait_for_compaction=False)
-                self._partitions.expire_producers(
-                    self._cluster_config.integer("transactional_id_expiration_ms")
+                await self._storage.housekeep(wait_for_compaction=False, authority=self._authority)
+                await self._partitions.producers.expire_confirmed(
+                    partial(self._cluster_config.integer, "transactional_id_expiration_ms"),
+                    self._authority.confirm,
                 )
             except (OperatingError, OSError) as error:
                 logger.warning(

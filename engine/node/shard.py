@@ -155,7 +155,10 @@ class Shard:
             settings=lambda: transform_settings(self._config, cluster_config, self._memory),
         )
         housekeeping = Housekeeping(
-            storage=local.storage, partitions=cluster.partitions, cluster_config=cluster_config
+            storage=local.storage,
+            partitions=cluster.partitions,
+            cluster_config=cluster_config,
+            authority=cluster.deletion_authority,
         )
         housekeeping.start()
         stops.push("housekeeping", housekeeping.stop)
@@ -409,6 +412,7 @@ class Shard:
             topics=ControllerTopics(controller),
             configs_of=partial(group_configs, local, controller),
             create_topics=partial(create_topics, controller),
+            confirm_metadata=controller.freshness.confirm,
         )
         coordinator.runtime.on_failure = self._fail
         controller.on_topics_deleted.append(topics_deleted)

@@ -1,6 +1,6 @@
 """Counts and expires the producer state of a shard's replicas, visiting only those that changed or are due."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 from engine.base.agenda import Agenda
@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from engine.storage.storage import Storage
 
 EVERY_ROUND = -(2**63)
+FOREVER_MS = 2**62
 
 
 class ProducerUpkeep:
@@ -59,6 +60,26 @@ class ProducerUpkeep:
             elif last_uses := partition.producers.idle_since():
                 self._last_uses.schedule(log_id, min(last_uses))
         return expired
+
+    async def expire_confirmed(
+        self, expiration_ms: Callable[[], int], confirm: Callable[[], Awaitable[bool]]
+    ) -> int:
+        """Like `expire`, but keep all producers unless `confirm` finds the setting current (ADR 66)."""
+        decided_ms = expiry_ms(self._clock)
+        if self._has_idle(decided_ms - expiration_ms()) and await confirm():
+            return self.expire(min(expiration_ms() + expiry_ms(self._clock) - decided_ms, FOREVER_MS))
+        return self.expire(FOREVER_MS)
+
+    def _has_idle(self, before_ms: int) -> bool:
+        self._note_changes()
+        due = self._last_uses.take_due(before_ms)
+        for log_id in due:
+            self._last_uses.schedule(log_id, EVERY_ROUND)
+        return any(
+            min(partition.producers.idle_since(), default=FOREVER_MS) <= before_ms
+            for partition in map(self._partition, due)
+            if partition is not None
+        )
 
     def _note_changes(self) -> None:
         for log in self._take_changed():

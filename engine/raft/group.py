@@ -446,6 +446,9 @@ class Group:
             self._send(message)
         for heartbeat in ready.heartbeats:
             self._outbox.add(heartbeat.to, self.group_id, heartbeat)
+            if heartbeat.quiet and self.log.start_offset > 0:
+                # A trim has no response, but this heartbeat is repeated until it gets one.
+                self._outbox.add(heartbeat.to, self.group_id, Trim(heartbeat.term, self.log.start_offset))
         for request in ready.reads:
             self._manager.recovery.request(self, request)
         if ready.configuration is not None:
@@ -758,12 +761,14 @@ class Group:
         if self.error is None and log.start_offset <= core.commit.offset:
             core.start_moved(first_batch_offset(log))
             self.store.start_moved(core.log)
+            if core.leading is not None:
+                core.leading.wake()  # the trim may be lost, and is sent again before the group goes quiet
             self._send_trim()
             self.process_ready()
 
     def _send_trim(self) -> None:
         """Send the log start offset to the followers, which then delete older records too."""
-        if self.leads and self.log.start_offset > 0:
+        if self.core.leading is not None and self.log.start_offset > 0:
             for node in self.core.configuration.members:
                 if node != self.core.node:
                     self._outbox.add(node, self.group_id, Trim(self.core.term, self.log.start_offset))

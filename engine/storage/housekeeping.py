@@ -4,9 +4,13 @@
 A round visits the logs that changed since the last one, and those whose time has come. Each visit computes when the log
 needs the next one if it stays idle. A log with overdue work, such as expired segments that await their upload, is visited
 in every round, so nothing that holds work back has to report its end.
+
+A round plans its deletions, has the configs confirmed as current, and then executes the plans whose config is
+unchanged (ADR 66). A round with nothing to delete needs no confirmation.
 """
 
 import asyncio
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -36,6 +40,32 @@ class HousekeepingReport(NamedTuple):
     rolled: int
     segments_removed: int
     compacted: int
+
+
+class DeletionAuthority:
+    """What a storage may delete. This base class is for a storage outside any cluster, which decides alone."""
+
+    def leads(self, log: Log) -> bool:
+        """Return whether this replica decides where the log starts."""
+        return True
+
+    def has_full_replica(self, log: Log) -> bool:
+        """Return whether the disk of another replica of the log is full."""
+        return False
+
+    async def confirm(self) -> bool:
+        """Return whether the configs include every change that was acknowledged before this call."""
+        return True
+
+
+STANDALONE = DeletionAuthority()
+
+
+class _Plan(NamedTuple):
+    """The local start offset that retention has chosen for a log, and the config that it used."""
+
+    start: int
+    config: TopicConfig
 
 
 class Housekeeper:
@@ -70,18 +100,31 @@ class Housekeeper:
         self._agenda = Agenda()
         self.compactor = Compactor(context, checkpointer, scrubber)
 
-    async def run(self, *, wait_for_compaction: bool) -> HousekeepingReport:
+    async def run(
+        self, *, wait_for_compaction: bool, authority: DeletionAuthority = STANDALONE
+    ) -> HousekeepingReport:
         """Run one round. Compaction continues in the background unless awaited. Raises
         `OSError` or `StorageError`.
         """
         logs = self._take_due()
         rolled = 0
+        plans: dict[Log, _Plan] = {}
+        is_compaction_due = False
         try:
             async for log in paced(logs, LOGS_PER_ITERATION):
                 rolled += self._roll_by_age(log)
                 if log.config.compacted:
                     self._held_back.check_compaction(log)
-            removed = await self._apply_retention(logs)
+                    due_ms = compaction_due_ms(log)
+                    is_compaction_due |= due_ms is not None and due_ms <= expiry_ms(self._context.clock)
+                if (plan := self._plan(log, authority)) is not None:
+                    plans[log] = plan
+            is_current = (bool(plans) or is_compaction_due) and await authority.confirm()
+            if is_current:
+                async for log in paced(plans, LOGS_PER_ITERATION):
+                    self._advance_start(log, plans[log], authority)
+            self._held_back.end_round()
+            removed = await self._remove_trimmed(logs)
             async for log in paced(logs, LOGS_PER_ITERATION):
                 if not log.deleted and (due_ms := self._due_ms(log)) is not None:
                     self._agenda.schedule(log.log_id, due_ms)
@@ -89,10 +132,10 @@ class Housekeeper:
             for log in logs:
                 self._agenda.schedule(log.log_id, EVERY_ROUND)
             raise
-        compacting = self.compactor.start(logs)
+        compacting = self.compactor.start(logs if is_current else ())
         compacted = sum(await asyncio.shield(asyncio.gather(*compacting))) if wait_for_compaction else 0
         await self._scrubber.scrub()
-        await self._set_aside.expire(expiry_ms(self._context.clock))
+        await self._set_aside.expire(expiry_ms(self._context.clock), authority.confirm)
         return HousekeepingReport(rolled, removed, compacted)
 
     def _take_due(self) -> list[Log]:
@@ -119,9 +162,11 @@ class Housekeeper:
         log.roll()
         return True
 
-    async def _apply_retention(self, logs: Sequence[Log]) -> int:
-        shortened = [log async for log in paced(logs, LOGS_PER_ITERATION) if self._advance_start(log)]
-        self._held_back.end_round()
+    async def _remove_trimmed(self, logs: Sequence[Log]) -> int:
+        """Delete the segments below each log's local start offset, and return their number."""
+        shortened = [
+            log async for log in paced(logs, LOGS_PER_ITERATION) if _writable(log) and _has_leftover(log)
+        ]
         if not shortened:
             return 0
         await self._checkpointer.run()
@@ -132,23 +177,34 @@ class Housekeeper:
             removed += before - len(log.segments)
         return removed
 
-    def _advance_start(self, log: Log) -> bool:
-        """Advance the local start offset past expired segments. Return whether there are segments to delete."""
-        if not _writable(log):
-            return False
-        leftover = _has_leftover(log)
-        count = self._expired(log) if log.config.deletes else 0
-        if not count:
-            return leftover
+    def _plan(self, log: Log, authority: DeletionAuthority) -> _Plan | None:
+        """Plan the deletion of the log's expired segments, and seal the active one if it is among them."""
+        count = self._deletable(log, authority)
         if count == len(log.segments):
             log.roll()
-        start = log.bases[count]
-        if start <= log.local_start_offset:
-            return leftover
-        log.drop_before(start)
-        return True
+        return (
+            _Plan(log.bases[count], log.config)
+            if count and log.bases[count] > log.local_start_offset
+            else None
+        )
 
-    def _expired(self, log: Log) -> int:
+    def _advance_start(self, log: Log, plan: _Plan, authority: DeletionAuthority) -> None:
+        """Execute as much of a confirmed plan as is still valid. Segments that expired since are not confirmed."""
+        if log.config == plan.config:
+            count = min(self._deletable(log, authority), bisect_right(log.bases, plan.start) - 1)
+            if count > 0 and log.bases[count] > log.local_start_offset:
+                log.drop_before(log.bases[count])
+
+    def _deletable(self, log: Log, authority: DeletionAuthority) -> int:
+        """Return how many expired segments this replica may delete without a trim from its leader."""
+        if not _writable(log) or not log.config.deletes:
+            return 0
+        count = self._expired(log, authority)
+        # Deleting the local copy of records that are readable from the bucket does not move the log's start.
+        stays_readable = log.config.remote_read and log.has_archive
+        return count if count and (stays_readable or authority.leads(log)) else 0
+
+    def _expired(self, log: Log, authority: DeletionAuthority) -> int:
         """Return how many of the oldest segments may be deleted locally. In a tiered topic, they must have
         been uploaded.
         """
@@ -176,7 +232,7 @@ class Housekeeper:
             if kept:
                 self._held_back.awaits_upload(log, sum(segment.size for segment in kept))
         self.kept_for_tables.pop(log.log_id, None)
-        if count and self._waits_for_table(config):
+        if count and self._waits_for_table(config) and not authority.has_full_replica(log):
             written = expired(min(limit, self.table_offsets.get(log.log_id, 0)))
             if written < count:
                 self.kept_for_tables[log.log_id] = sum(s.size for s in log.segments[written:count])

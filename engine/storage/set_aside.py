@@ -126,9 +126,9 @@ class SetAside:
                 "%s: its remaining files were moved to %s/%s", log.partition, directory, taken.path
             )
 
-    async def expire(self, now_ms: int) -> int:
+    async def expire(self, now_ms: int, confirm: Callable[[], Awaitable[bool]] | None = None) -> int:
         """Delete the logs older than `set_aside_retention_ms` and return their number. Logs removed manually
-        are forgotten.
+        are forgotten. `confirm` returns whether the setting is current.
         """
         if self.logs:
             await self._context.background.run(self.load)
@@ -136,6 +136,9 @@ class SetAside:
         if keep_ms is None:
             return 0
         old = [log for log in self.logs if log.since_ms and now_ms - log.since_ms > keep_ms]
+        if old and confirm is not None:
+            is_current = await confirm() and keep_ms == self._context.config.set_aside_retention_ms
+            old = [log for log in old if is_current and log in self.logs]
         return await self.delete(old, f"it was set aside more than {keep_ms // 3_600_000} hours ago")
 
     async def delete(self, logs: list[SetAsideLog], why: str) -> int:

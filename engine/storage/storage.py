@@ -38,7 +38,7 @@ from engine.storage.errors import DiskFailure, StorageError, StorageFailed, Stor
 from engine.storage.file_watch import FileWatch, status_of
 from engine.storage.flush import FlushResult
 from engine.storage.flusher import Flusher
-from engine.storage.housekeeping import Housekeeper, HousekeepingReport
+from engine.storage.housekeeping import STANDALONE, DeletionAuthority, Housekeeper, HousekeepingReport
 from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext
@@ -808,7 +808,9 @@ class Storage:
         kept = self._housekeeper.kept_for_tables
         return {self.logs[log_id].partition: size for log_id, size in kept.items() if log_id in self.logs}
 
-    async def housekeep(self, *, wait_for_compaction: bool = True) -> HousekeepingReport:
+    async def housekeep(
+        self, *, wait_for_compaction: bool = True, authority: DeletionAuthority = STANDALONE
+    ) -> HousekeepingReport:
         """One round of rolling by age, retention and compaction; to be called every `log_compaction_interval_ms`.
 
         A call during a round returns at once. Raises `OSError`, `StorageError`.
@@ -818,7 +820,7 @@ class Storage:
         async with self._housekeeping:
             self.lost.tails.clear()  # all logs have been opened by now
             self._housekeeper.waits_for_tables = not self.full
-            return await self._housekeeper.run(wait_for_compaction=wait_for_compaction)
+            return await self._housekeeper.run(wait_for_compaction=wait_for_compaction, authority=authority)
 
     # --- state of the logs' owners ---
 

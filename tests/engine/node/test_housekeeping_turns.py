@@ -15,7 +15,7 @@ def round_times(node_id):
     """Return the times at which a broker starts the rounds of its first minute. Each round takes a second."""
 
     async def main(loop):
-        async def housekeep(wait_for_compaction):
+        async def housekeep(wait_for_compaction, authority):
             times.append(loop.time() - began)
             await asyncio.sleep(1)
 
@@ -24,7 +24,9 @@ def round_times(node_id):
             storage=SimpleNamespace(
                 node_id=node_id, housekeep=housekeep, context=SimpleNamespace(clock=clock)
             ),
-            partitions=SimpleNamespace(expire_producers=lambda _: None),
+            partitions=SimpleNamespace(
+                producers=SimpleNamespace(expire_confirmed=lambda *_: asyncio.sleep(0))
+            ),
             cluster_config=ClusterConfig(),
         )
         housekeeping.start()

@@ -26,13 +26,13 @@ HOUR_MS = 3_600_000
 @pytest.fixture
 def visited(monkeypatch):
     """The ids of the logs that housekeeping has visited."""
-    log_ids, advance_start = [], Housekeeper._advance_start
+    log_ids, plan = [], Housekeeper._plan
 
-    def recording(self, log):
+    def recording(self, log, authority):
         log_ids.append(log.log_id)
-        return advance_start(self, log)
+        return plan(self, log, authority)
 
-    monkeypatch.setattr(Housekeeper, "_advance_start", recording)
+    monkeypatch.setattr(Housekeeper, "_plan", recording)
     return log_ids
 
 
