@@ -12,5 +12,6 @@ FORMATS = {
     22: ("70bdafd2", []),
     23: ("0792e890", ["on_write", "imports"]),
     24: ("dfe44854", ["cidr_acls"]),
+    25: ("67345f6a", []),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""
