@@ -11,6 +11,7 @@ from engine.http.hosts import SETTING as ALLOWED_HOSTS
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
 from engine.net.acceptor import ListenerTls
+from engine.net.descriptors import Priority
 from engine.tls.listeners import BrokerTls
 
 PROXY_CONNECTIONS_MAX = 4_096
@@ -21,7 +22,7 @@ REGISTRY_CONNECTIONS_MAX = 4_096
 
 def bind_admin(config: NodeConfig, cluster_config: ClusterConfig, tls: BrokerTls) -> HttpServer:
     """Bind the Admin API's ports. Raises `OSError` naming the address, `ConfigError` for invalid certificates."""
-    server = HttpServer("Admin API", _known_hosts(config, cluster_config))
+    server = HttpServer("Admin API", _known_hosts(config, cluster_config), priority=Priority.ADMIN)
     return _bind_listeners(server, config.admin, partial(tls.listener, "admin", config.admin_api_tls))
 
 

@@ -48,6 +48,7 @@ from engine.lakehouse.startup import Tables
 from engine.metrics.host import HostMetrics
 from engine.metrics.sources import MetricsSources
 from engine.model.topic_name import CONSUMER_OFFSETS
+from engine.net.descriptors import DESCRIPTORS
 from engine.node.admin import serve_admin
 from engine.node.arguments import Arguments
 from engine.node.audit import start_audit, watch_audit_config
@@ -316,6 +317,8 @@ class Shard:
             disk=disk,
         )
         self._stops.push("storage", storage.close)
+        DESCRIPTORS.start(storage.context.files)
+        self._stops.push("descriptor budget", DESCRIPTORS.stop)
         return LocalParts(
             config=self._config,
             cluster_config=cluster_config,

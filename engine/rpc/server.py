@@ -16,6 +16,7 @@ from engine.base.tasks import TaskSet
 from engine.metrics.rpc import RpcMetrics
 from engine.net.acceptor import Acceptor, system_reason
 from engine.net.conditions import TLS_HANDSHAKE_SLOW, CloseReason
+from engine.net.descriptors import Priority
 from engine.rpc.conditions import CALLER_REFUSED, FIXES, REPORTED, SLOW_HANDSHAKE_FIX
 from engine.rpc.errors import HelloRefused, ProtocolError, Refusal, UnknownMethod
 from engine.rpc.frame import FRAME_BYTES_MAX, GUEST_BYTES_MAX, Kind, Payload
@@ -83,7 +84,9 @@ class RpcServer:
     async def start(self, host: str, port: int) -> None:
         """Open the listener; port 0 lets the system choose. Raises `OSError` that names it."""
         shared = self._shared
-        acceptor = Acceptor(shared.loop, self._accept, shared.tls.listener, self._refused)
+        acceptor = Acceptor(
+            shared.loop, self._accept, shared.tls.listener, self._refused, priority=Priority.PEER
+        )
         try:
             self.address = await acceptor.listen(host, port, BACKLOG)
         except OSError as error:
