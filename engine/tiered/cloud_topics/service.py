@@ -130,6 +130,8 @@ class CloudTopics:
 
     async def _oldest(self) -> bytes | None:
         """Return the oldest object that any partition needs, or None unless every leader responds."""
+        if not await self._controller.freshness.confirm():
+            return None  # a deposed controller leader may not know every cloud topic
         responses = await asyncio.gather(
             *(self._request_from(node, log_ids) for node, log_ids in self._logs_by_leader().items())
         )

@@ -108,7 +108,9 @@ class UploadService:
         self.archiver = Archiver(
             store=bucket.store,
             led=self._leader_partitions,
-            recorder=ManifestRecorder(self._recorded_manifest, self._record),
+            recorder=ManifestRecorder(
+                self._recorded_manifest, self._record, broker.controller.freshness.confirm
+            ),
             settings=lambda: archiver_settings(config),
             clock=broker.clock,
             upload=self._process.upload,

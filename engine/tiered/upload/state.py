@@ -92,6 +92,8 @@ class ManifestRecorder(NamedTuple):
     """
     record: Callable[[ManifestChange], Awaitable[None]]
     """Records a manifest. Raises `OperatingError` if the outcome is unknown."""
+    confirm: Callable[[], Awaitable[bool]] | None = None
+    """Returns whether this broker's metadata is current (ADR 66). None without a cluster."""
 
 
 Upload = Callable[[ObjectStore, RemotePartition, Range, float], Awaitable[Segment]]
