@@ -287,7 +287,7 @@ class Shard:
             await asyncio.sleep(HOUSEKEEPING_S * world.random.uniform(0.5, 1.5))
             with suppress(OperatingError, OSError):  # the files may have been removed
                 cluster.partitions.expire_producers(PRODUCER_EXPIRY_MS)
-                report = await storage.housekeep()
+                report = await storage.housekeep(authority=cluster.deletion_authority)
                 world.counts["compacted"] += report.compacted
                 world.counts["segments removed"] += report.segments_removed
 
