@@ -58,3 +58,28 @@ def test_the_count_follows_an_eviction(with_local_broker):
         assert broker.manager.producers.count(2) == 1
 
     with_local_broker(scenario)
+
+
+def test_producers_expire_only_after_a_confirmation(with_local_broker):
+    async def scenario(broker):
+        async def confirm():
+            broker.clock.advance(2 * 3600)
+            return responses.pop(0)
+
+        async def write(producer_id):
+            header = {"producer_id": producer_id, "producer_epoch": 0, "base_sequence": 0}
+            batch = build_batch([(None, b"v")], timestamp_ms=broker.clock.wall_ms(), **header)
+            await committed(partition, partition.append(batch).next_offset)
+
+        def expire():
+            return broker.manager.producers.expire_confirmed(lambda: HOUR_MS, confirm)
+
+        partition, responses = await broker.partition(), [False, True]
+        await write(1)
+        assert (await expire(), responses) == (0, [False, True])
+        broker.clock.advance(2 * 3600)
+        assert (await expire(), responses) == (0, [True])
+        await write(2)  # expires only during the confirmation
+        assert await expire() == 1
+
+    with_local_broker(scenario)
