@@ -2,18 +2,16 @@
 
 import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock
-from engine.base.tasks import settle
 from engine.controller.backend import LocalReplica
 from engine.model.ids import NO_NODE, NO_TOPIC_ID, LeaderEpoch, NodeId, TopicPartition
 from engine.model.topic_config import TopicConfig
+from engine.partition.leadership import read_index
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.partition.partition import Partition
 from engine.partition.record_log import RecordLog
-from engine.raft.errors import RaftRefusal
 from engine.wire.records import iter_records
 
 if TYPE_CHECKING:
@@ -90,15 +88,9 @@ class ControllerLog:
         return await self._records.append(records)
 
     async def read_index(self) -> int | None:
-        group = self.partition.group
-        if group is None:
-            return self.committed if self.leading else None
-        confirmed: asyncio.Future[int | None] = self._loop.create_future()
-        try:
-            group.read_index(partial(settle, confirmed))
-        except RaftRefusal:
-            return None
-        return await confirmed
+        if self.partition.failed and self.leading and self.partition.group is None:
+            return self.committed  # a single broker has applied every change that it acknowledged
+        return await read_index(self.partition)
 
     def read(self, offset: int) -> Iterator[tuple[int, bytes | None, bytes | None, int]]:
         partition = self.partition
