@@ -2,21 +2,10 @@
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Generic, Protocol, TypeVar
+from typing import Generic, TypeVar
 
 from engine.base.tasks import BackgroundTask
-
-
-class ExpiringShard(Protocol):
-    """A shard that deletes state by its age."""
-
-    on_expiry_due: Callable[[int], None]
-    """Called by the expiry timer with the current time. Initially `expire`."""
-
-    def expire(self, now_ms: int) -> None:
-        """Delete the state that had expired at `now_ms`."""
-        ...
-
+from engine.coordinator.shard import ExpiringShard
 
 ShardT = TypeVar("ShardT", bound=ExpiringShard)
 

@@ -11,6 +11,7 @@ same order as after a restart or on the next leader (which skip superseded recor
 request that conflicts with a pending write must therefore wait, be rejected, or take that write into account.
 """
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from typing import Generic, Protocol, TypeVar
 
@@ -44,6 +45,18 @@ class Ready(Struct, Generic[PurposeT_co, ResponseT_co], frozen=True):
     writes: Sequence[Write[PurposeT_co]]
     effects: Sequence[object] = ()
     """Side effects for the runtime's `on_effect`, which reports each outcome to the shard in a later step."""
+
+
+class ExpiringShard(ABC):
+    """The base of shards that delete state by its age."""
+
+    def __init__(self) -> None:
+        self.on_expiry_due: Callable[[int], None] = self.expire
+        """Called by the expiry timer with the current time; see `ConfirmedExpiry`."""
+
+    @abstractmethod
+    def expire(self, now_ms: int) -> None:
+        """Delete the state that had expired at `now_ms`."""
 
 
 class StateMachine(Protocol):

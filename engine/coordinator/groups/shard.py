@@ -58,6 +58,7 @@ from engine.coordinator.groups.streams.manager import StartTopicCreation, Stream
 from engine.coordinator.groups.table import GroupTable
 from engine.coordinator.groups.timer_key import TimerKey, TimerKind
 from engine.coordinator.groups.transactional_offsets import TransactionalOffsets, VerificationGuard
+from engine.coordinator.shard import ExpiringShard
 from engine.model.ids import TopicPartition
 from engine.wire.error_codes import ErrorCode
 
@@ -75,7 +76,7 @@ def needs_history(key: bytes | None) -> bool:
     return key is not None and key.startswith(_HISTORY_PREFIXES)
 
 
-class GroupShard:
+class GroupShard(ExpiringShard):
     """The groups whose ids hash to one partition of `__consumer_offsets`.
 
     Call `replay` for every record of the log and `loaded` once, then send requests and run timers. After
@@ -96,6 +97,7 @@ class GroupShard:
         """`configs_of` returns a group's config overrides. `resolve_regexes` resolves regex subscriptions, and
         `start_topic_creation` creates the internal topics of streams groups.
         """
+        super().__init__()
         self._state = ShardState(config, clock, new_uuid, configs_of)
         self.streams = StreamsGroups(self._state, topics or NoTopics(), start_topic_creation)
         self._rebalance = Rebalance(self._state)
@@ -113,8 +115,6 @@ class GroupShard:
         )
         self._state.is_share_group = self.share.__contains__
         self.take_ready = self._state.outbox.take_ready
-        self.on_expiry_due: Callable[[int], None] = self.expire
-        """Called by the expiry timer with the current time; see `ConfirmedExpiry`."""
         self.commit = self._offsets.commit
         self.fetch = self._offsets.fetch
         self.fetch_as_member = self._offsets.fetch_as_member

@@ -12,12 +12,13 @@ A coordinator that takes over before then writes the markers again and arrives a
 Every request waits for that delayed write as for its own, because its producer may already have seen the completion.
 """
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
 from engine.base.clock import Clock, expiry_ms, stamp_ms
 from engine.coordinator.outbox import Outbox
+from engine.coordinator.shard import ExpiringShard
 from engine.coordinator.timers import Timers
 from engine.coordinator.transactions import conditions, decisions
 from engine.coordinator.transactions.config import TransactionConfig
@@ -82,12 +83,13 @@ class _PendingMarkers:
         self.attempts = 0
 
 
-class TransactionShard:
+class TransactionShard(ExpiringShard):
     """The coordinator state machine of one `__transaction_state` partition. It requests markers with
     `WriteMarkers` effects, and gets their outcomes through `marked`.
     """
 
     def __init__(self, config: TransactionConfig, clock: Clock) -> None:
+        super().__init__()
         self.table = TransactionTable()
         self.replay = self.table.replay
         self._config = config
@@ -107,8 +109,6 @@ class TransactionShard:
         self._timers: Timers[tuple[int, str]] = Timers()
         self._metadata_grace_deadline = 0.0
         """The monotonic time after which an unknown partition counts as deleted."""
-        self.on_expiry_due: Callable[[int], None] = self.expire
-        """Called by the expiry timer with the current time; see `ConfirmedExpiry`."""
         self.timeouts = 0
         """The number of transactions that timed out since the shard was loaded."""
 
