@@ -191,7 +191,7 @@ def test_retention_frees_full_disks_that_refuse_even_the_controller_log(hosts, f
 async def test_leader_that_full_followers_keep_from_committing_frees_their_disks(cluster):
     await fill(cluster, (0, 1), SHORT | {"segment.bytes": 100})
     set_minimum_free(cluster, [1], 1 << 50)
-    write = cluster.world.spawn(cluster.produce())
+    write = cluster.world.spawn(cluster.send(Batch(((b"key", b"value"),), producer_id=1, sequence=0)))
     group = cluster.replica(0).group
     await cluster.until(lambda: group.log.end_offset > 5)
     cluster.world.shards[0].process.run(group.campaign_after, group.term)

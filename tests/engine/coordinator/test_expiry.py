@@ -33,7 +33,7 @@ def test_offsets_expire_only_after_a_confirmation():
         )
         groups.start()
         offset = OffsetToCommit(partition=TopicPartition("orders", 0), offset=1)
-        await groups.commit(OffsetCommitRequest(group_id="g", offsets=(offset,)))
+        await groups.commit_offsets(OffsetCommitRequest(group_id="g", offsets=(offset,)))
         await check_expiry(confirmations, lambda: groups.runtime.partitions[0].shard.table.offsets("g"))
         await groups.close()
 

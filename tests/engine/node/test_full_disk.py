@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import time
+from contextlib import suppress
 
 import pytest
 from confluent_kafka import Consumer, TopicPartition
@@ -15,7 +16,7 @@ from engine.storage.reserve import RESERVE_BYTES
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 from engine.wire.records import build_batch
-from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.waiting import wait_until
 
@@ -174,3 +175,30 @@ def test_producer_error_reports_full_follower_disks(tmp_path, small_disk):
         wait_until(lambda: produce(leader.bootstrap, "kept", b"after") == (ErrorCode.NONE, None))
     finally:
         cluster.stop()
+
+
+def test_shorter_retention_frees_every_replica_while_all_disks_are_full(tmp_path, small_disk):
+    def stored_bytes():
+        with suppress(FileNotFoundError):
+            return sum(file.stat().st_size for file in small_disk.glob("**/kafka/expired/*/*.log"))
+
+    subprocess.run(["mount", "-o", f"remount,size={3 * DISK_BYTES}", str(small_disk)], check=True)
+    for name in ("node-0", "node-1", "node-2"):
+        (small_disk / name).mkdir()
+        (tmp_path / name).symlink_to(small_disk / name)
+    with ClusterProcesses(tmp_path) as cluster:
+        interval = {"upsert": {"log_compaction_interval_ms": 200}, "remove": []}
+        cluster.admin("/v1/cluster_config", method="PUT", body=interval)
+        create_topic(cluster, "expired", 1, {})
+        brokers, value = cluster.brokers, bytes(500_000)
+        wait_until(lambda: any(not produce(each.bootstrap, "expired", value)[0] for each in brokers))
+        wait_until(lambda: stored_bytes() > 3 * len(value))
+        wait_until(
+            lambda: sum(file.stat().st_size for file in small_disk.glob("**/reserve")) == 3 * RESERVE_BYTES
+        )
+        wait_until(
+            lambda: fill(small_disk) or all("produce requests are rejected" in each.log() for each in brokers)
+        )
+        admin = AdminClient({"log_level": 0, "bootstrap.servers": cluster.bootstrap})
+        set_config(admin, "expired", "retention.ms", "1")
+        wait_until(lambda: stored_bytes() == 0)
