@@ -25,7 +25,7 @@ async def apply_trim(job: Job) -> None:
 
 
 async def apply_retention(job: Job) -> None:
-    """Drop the segments that are past the topic's retention."""
+    """Drop the segments that are past the topic's retention, if its config is confirmed as current (ADR 66)."""
     archive, led = job.archive, job.led
     manifest, log = archive.manifest, led.log
     assert manifest is not None
@@ -55,7 +55,10 @@ async def apply_retention(job: Job) -> None:
             retention_bytes=config.retention_bytes,
             now_ms=expiry_ms(job.context.clock),
         )
-    if start > manifest.start_offset:
+    if start <= manifest.start_offset:
+        return
+    confirm = job.context.recorder.confirm
+    if (confirm is None or await confirm()) and log.config == config:
         archive.manifest = await job.start_at(manifest, start)
         archive.is_changed = True
 
