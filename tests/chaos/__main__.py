@@ -19,13 +19,16 @@ from pathlib import Path
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from engine.model.topic_name import STATE_TOPICS
 from tests.chaos import isolation
 from tests.chaos.compacted import FAST_COMPACTION, CompactedLoad
+from tests.chaos.compacted import TOPIC as COMPACTED_TOPIC
 from tests.chaos.faults import FAULTS
+from tests.chaos.history import high_watermarks
 from tests.chaos.ledger import Ledger
 from tests.chaos.movers import CopyWorkload
 from tests.chaos.nemesis import Nemesis
-from tests.chaos.replicas import differences
+from tests.chaos.replicas import all_differences
 from tests.chaos.summary import render, tabulate
 from tests.chaos.verdict import find_violations
 from tests.chaos.workload import Workload, committed_offsets, log_clients, read_log
@@ -111,6 +114,11 @@ def run_isolated(parsed: argparse.Namespace) -> int:
             say(compacted.summary)
         minutes = (time.monotonic() - began) / 60
         packets = world.switch.counts()
+        committed_ends = {}
+        try:
+            committed_ends = high_watermarks(world.bootstrap)
+        except (AssertionError, KafkaException) as error:
+            ledger.add_violation("no recovery", f"the end offsets cannot be listed: {error}")
         nemesis.healthy()
         violations = (
             find_violations(ledger, log, committed_offsets(world.bootstrap, TOPIC, PARTITIONS))
@@ -126,10 +134,10 @@ def run_isolated(parsed: argparse.Namespace) -> int:
             code = host.broker.stop(60)
             if code:
                 world.ended.append(f"broker {host.number} stopped with {code}")
-        ends_now = {partition: len(records) for partition, records in log.items()}
         data = [host.broker.data_directory for host in world.hosts]
-        if problems := list(differences(data, TOPIC, ends_now)):
+        if problems := list(all_differences(data, committed_ends, {COMPACTED_TOPIC, *STATE_TOPICS})):
             violations["replicas differ"] = problems
+        say(f"compared the replicas of {', '.join(committed_ends)}")
         if problems := list(world.broker_errors()):
             violations["brokers complain"] = problems
         text = render(ledger, nemesis.rounds, violations, minutes, packets)

@@ -178,6 +178,25 @@ def refresh_leaders(consumer: Consumer, topic: str) -> None:
         consumer.list_topics(topic, timeout=5)
 
 
+def high_watermarks(bootstrap: str) -> dict[str, dict[int, int]]:
+    """Return the high watermarks by topic and partition, including those of internal topics."""
+    consumer = Consumer(
+        {
+            "bootstrap.servers": bootstrap,
+            "group.id": "ends",
+            "isolation.level": "read_uncommitted",
+            "log_level": 0,
+        }
+    )
+    try:
+        return {
+            name: {index: end_offset(consumer, TopicPartition(name, index)) for index in topic.partitions}
+            for name, topic in sorted(consumer.list_topics(timeout=20).topics.items())
+        }
+    finally:
+        consumer.close()
+
+
 def end_offset(consumer: Consumer, partition: TopicPartition) -> int:
     """Return the high watermark, retrying after leader changes because librdkafka does not."""
     deadline = time.monotonic() + 60

@@ -1,10 +1,10 @@
-"""Unit tests of `differences`, which compares the batches in the logs of a partition's replicas."""
+"""Unit tests of the comparison of a partition's replicas."""
 
 import pytest
 
-from engine.wire.batch_header import parse_header, stamp
-from engine.wire.records import build_batch
-from tests.chaos.replicas import differences
+from engine.wire.batch_header import TRANSACTIONAL, parse_header, stamp
+from engine.wire.records import ABORT, COMMIT, build_batch, build_control_batch
+from tests.chaos.replicas import all_differences, differences
 
 
 def log(values, epoch=3):
@@ -53,3 +53,60 @@ def test_batches_beyond_the_committed_offset_are_ignored(directories):
 def test_each_kind_of_divergence_is_reported(directories, other, message):
     reported = list(differences(directories(log(SAME), other), "t", {0: 6}))
     assert any(message in each for each in reported), reported
+
+
+def keyed_log(entries):
+    """`entries` has, by offset, a (key, value, producer id) or whether producer 1 commits."""
+    data = bytearray()
+    for offset, entry in entries.items():
+        if isinstance(entry, bool):
+            batch = build_control_batch(
+                COMMIT if entry else ABORT,
+                producer_id=1,
+                producer_epoch=0,
+                coordinator_epoch=0,
+                timestamp_ms=0,
+            )
+        else:
+            key, value, producer_id = entry
+            attributes = TRANSACTIONAL if producer_id >= 0 else 0
+            batch = build_batch(
+                [(key, value)], timestamp_ms=0, attributes=attributes, producer_id=producer_id
+            )
+        stamp(batch, 0, offset, 3)
+        data += batch
+    return bytes(data)
+
+
+UNCOMPACTED = dict(
+    enumerate(
+        [
+            (b"a", b"old", -1),
+            (b"b", b"deleted", -1),
+            (b"b", None, -1),
+            (b"a", b"new", 1),
+            True,
+            (b"a", b"aborted", 1),
+            False,
+        ]
+    )
+)
+COMPACTED = {offset: UNCOMPACTED[offset] for offset in (3, 4)}
+
+
+@pytest.mark.parametrize(
+    ("other", "message"),
+    [
+        (COMPACTED, None),
+        ({7: (b"a", b"beyond the end", -1)}, None),
+        ({}, "broker 1 has None"),
+        ({0: UNCOMPACTED[0]}, "b'old'"),
+        ({1: UNCOMPACTED[1]} | COMPACTED, "b'deleted'"),
+        (UNCOMPACTED | {6: True}, "b'aborted'"),
+    ],
+)
+def test_compacted_replicas_are_compared_by_key(directories, other, message):
+    data = directories(keyed_log(UNCOMPACTED), keyed_log(other))
+    reported = list(all_differences(data, {"t": {0: 7}}, compacted={"t"}))
+    assert [message in each for each in reported] == ([True] if message else [])
+    assert list(all_differences(data, {"t": {0: 7}}, compacted=()))
