@@ -58,13 +58,15 @@ class Admin:
         await world.until(lambda: task.done() or shard.cluster is not cluster, f"no response: {name}")
         return task.done() and not task.cancelled() and task.exception() is None and task.result()
 
-    async def _command(self, name: str, method: Callable, item: object) -> bool:
+    async def _command(
+        self, name: str, method: Callable, item: object, shards: Sequence[Shard] | None = None
+    ) -> bool:
         async def handle(shard: Shard) -> None:
             (outcome,) = await method(shard.cluster.controller, [item], timeout_ms=TIMEOUT_MS)
             if outcome.error:
                 raise ChangeRefused(400, outcome.message)
 
-        return await self.request(name, handle)
+        return await self.request(name, handle, shards)
 
     # The topic.
 
@@ -82,10 +84,10 @@ class Admin:
         more = NewPartitions(name=TOPIC, count=len(self._world.histories) + 1)
         return await self._command("add a partition", Controller.create_partitions, more)
 
-    async def set_config(self, name: str, value: object) -> bool:
+    async def set_config(self, name: str, value: object, shards: Sequence[Shard] | None = None) -> bool:
         change = ConfigChange(name=name, operation=ConfigOperation.SET, value=str(value).lower())
         changes = TopicConfigChanges(name=TOPIC, changes=(change,))
-        return await self._command(f"set {name}={value}", Controller.alter_topic_configs, changes)
+        return await self._command(f"set {name}={value}", Controller.alter_topic_configs, changes, shards)
 
     # Partitions.
 

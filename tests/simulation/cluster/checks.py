@@ -49,7 +49,7 @@ class Checks:
 
     # Every step.
 
-    def after_step(self, storage: Storage) -> None:
+    def after_step(self, shard: Shard, storage: Storage) -> None:
         """Check the logs of a process that has just run, and record what it has committed."""
         histories = self._world.histories
         for log in storage.logs.values():
@@ -60,12 +60,20 @@ class Checks:
             if (partition := log.transactions) is not None:
                 partition.check_invariants()
                 if log.log_id in histories:
-                    self._observe(histories[log.log_id], partition)
+                    self._observe(histories[log.log_id], shard, partition)
 
-    def _observe(self, history: History, partition: Partition) -> None:
+    def _observe(self, history: History, shard: Shard, partition: Partition) -> None:
         if partition.leads and self._high_watermarks.get(partition) != partition.high_watermark:
             end = self._high_watermarks[partition] = partition.high_watermark
             history.model.committed.update(history.model.prefix(partition.leader_epoch, end))
+        if (start := partition.log.start_offset) > history.highest_start:
+            history.highest_start = start
+            logs = history.model.logs.values()
+            limit = max(history.cleanup.start_max(log, history.requested_trim) for log in logs)
+            if start > limit and not history.is_lossy:
+                raise Violation(
+                    f"log start: {history} on {shard} starts at {start}, but {limit} has not expired"
+                )
 
     # Elections.
 
@@ -184,10 +192,6 @@ class Checks:
             raise Violation(f"false damage: {name} reports {partition.log.damage[0]} on an intact disk")
         if not (partition.leads or partition.follows or is_current):
             return
-        if partition.log_start_offset > history.requested_trim and not (
-            history.was_expiring or history.is_lossy
-        ):
-            raise Violation(f"log start: {name} starts at {partition.log_start_offset} without retention")
         max_bytes = self._world.random.choice((1, 300, 1 << 20))
         log = committed(history, partition)
         if partition.leads:
@@ -198,7 +202,7 @@ class Checks:
                 partition,
                 log,
                 max_bytes,
-                compacted=history.was_compacted,
+                cleanup=history.cleanup,
                 lossy=history.is_lossy,
                 lost_keys=history.model.lost_keys(log) if history.is_lossy else (),
             )

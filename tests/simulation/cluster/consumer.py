@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 
 from engine.partition.partition import READ_UNCOMMITTED, Partition
 from engine.wire.batch_header import iter_headers
+from tests.simulation.cluster.cleanup import Cleanup
 from tests.simulation.cluster.model import Entry, KeyValue, Violation, committed_records, open_transactions
 from tests.support.clients.read_committed import read_committed, read_now, readable
 
@@ -50,7 +51,7 @@ def check_complete(
     log: Sequence[Entry],
     max_bytes: int,
     *,
-    compacted: bool,
+    cleanup: Cleanup,
     lossy: bool,
     lost_keys: Collection[bytes] = (),
 ) -> None:
@@ -67,14 +68,13 @@ def check_complete(
         end = max(end, partition.last_stable_offset)
     if partition.last_stable_offset != end:
         raise Violation(f"stable offset: {name} has {partition.last_stable_offset}, not {end}")
+    survivors, compacted = cleanup.survivors(log, end), cleanup.compaction.offset(log)
     latest: dict[bytes, int] = {}
     for offset, (key, value) in committed_records(log):
         if not start <= offset < end:
             continue
-        is_latest = latest.setdefault(key, offset) == offset
-        if offset not in records and (
-            not compacted or (is_latest and value is not None and key not in lost_keys)
-        ):
+        latest.setdefault(key, offset)
+        if offset not in records and offset in survivors and (offset >= compacted or key not in lost_keys):
             raise Violation(f"missing record: {name} does not serve {key} at {offset}")
         if offset in records and value is not None and latest[key] not in records and key not in lost_keys:
             raise Violation(f"deleted key: {name} serves {key} at {offset}, deleted at {latest[key]}")

@@ -13,6 +13,7 @@ from tests.simulation.cluster.history import History
 from tests.simulation.cluster.model import Batch, Entry, Violation, open_transactions
 from tests.simulation.cluster.producers import append
 from tests.simulation.cluster.repairs import is_blocked, repair
+from tests.simulation.cluster.replicas import compare_replicas
 from tests.simulation.cluster.shard import Shard
 
 if TYPE_CHECKING:
@@ -98,8 +99,10 @@ class FinalChecks:
         await self._check_replicas()
         for producer_id in open_transactions(committed(history, history.replica(history.leaders()[0]))):
             await self._deliver(Batch(producer_id=producer_id, commits=False))  # its marker was dropped
-        if history.was_compacted or history.was_expiring:
+        cleanup = history.cleanup
+        if history.was_compacted or min(cleanup.by_age.age_ms, cleanup.by_size.age_ms) <= EXPIRY_S * 1000:
             await asyncio.sleep(EXPIRY_S)
+            await self._until(self._has_expired, "no retention")
             await self._check_replicas()
         for shard in history.holders():
             await self._until(partial(self._transfer_to, shard), f"cannot lead: {shard}")
@@ -120,9 +123,24 @@ class FinalChecks:
     async def _check_replicas(self) -> None:
         history, checks = self._history, self._world.checks
         await self._until(self.has_converged, "no convergence")
+        await self._until(self._starts_agree, "replicas differ")
         checks.check_leader(history, history.replica(history.leaders()[0]), is_last=True)
         for shard in self._voters():
             checks.check_replica(history, shard, is_current=True)
+        log = committed(history, history.replica(history.leaders()[0]))
+        replicas = {f"{history} on {shard}": history.replica(shard) for shard in self._voters()}
+        compare_replicas(replicas, history.cleanup.compaction.offset(log))
+
+    def _starts_agree(self) -> bool:
+        starts = (self._history.replica(shard).log_start_offset for shard in self._voters())
+        return self.has_converged() and len(set(starts)) == 1
+
+    def _has_expired(self) -> bool:
+        """Return whether a short retention, if the topic has one, has emptied the idle partition."""
+        history = self._history
+        return history.cleanup.by_age.age_ms > EXPIRY_S * 1000 or any(
+            each.log_start_offset == each.end_offset for each in map(history.replica, history.leaders())
+        )
 
     def _voters(self) -> list[Shard]:
         """Return the live voters according to the only leader; none without one."""

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from engine.controller.tables.topics import PartitionMetadata
 from engine.partition.partition import Partition
+from tests.simulation.cluster.cleanup import Cleanup
 from tests.simulation.cluster.model import Entry, Model
 from tests.simulation.cluster.producers import Producers
 from tests.simulation.cluster.shard import Shard
@@ -31,7 +32,10 @@ class History:
         self.trims: list[tuple[int, int]] = []
         """The offset and term of each acknowledged trim."""
         self.requested_trim = 0
-        self.was_compacted = self.was_expiring = self.was_caching = False
+        self.cleanup = Cleanup(world.clock.wall_ms)
+        self.highest_start = 0
+        """The highest log start offset that any replica has had."""
+        self.was_compacted = self.was_caching = False
         self.lost_logs: set[int] = set()
         """Nodes that lost files of this log and are not refilled yet."""
         self.lost_caches: set[int] = set()
@@ -60,9 +64,9 @@ class History:
         self.founders &= set(metadata.holders)
         self.replica_sets |= {metadata.replicas, metadata.previous, metadata.forced} - {()}
         self.is_lossy |= any((node,) in self.replica_sets for node in self.lost_while_running)
+        self.cleanup.configure(configs)
         policy = configs.get("cleanup.policy", "delete")
         self.was_compacted |= "compact" in policy
-        self.was_expiring |= "delete" in policy and configs.get("retention.ms", "-1") != "-1"
         self.was_caching |= configs.get("write.caching") == "true"
 
     def end(self) -> None:

@@ -29,6 +29,7 @@ class Entry:
     term: int
     offset: int
     next_offset: int
+    timestamp_ms: int
 
     def __str__(self) -> str:
         return f"offsets {self.offset}-{self.next_offset - 1} of term {self.term}"

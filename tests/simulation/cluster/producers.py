@@ -167,7 +167,7 @@ class Producers:
         if entry is not None and entry.offset != offset and not self._history.is_lossy:
             raise Violation(f"duplicate: {shard} put a retry of {entry} at {offset}")
         if offset >= end:
-            entry = Entry(batch, term, offset, next_offset)
+            entry = Entry(batch, term, offset, next_offset, world.clock.wall_ms())
             log.append(entry)
         elif entry is None:
             raise Violation(f"false duplicate: {shard} took a new batch for the one at {offset}")

@@ -51,9 +51,16 @@ SICK_DISK_KINDS = {
     "full_after_stall": (0.5, 3),
     "all_in_sync": (0.3, 2),
 }
-"""Further kinds for `SICK_DISK_SHARE` of the seeds. Their separate generator leaves the other seeds unchanged."""
-SICK_DISK_SHARE = 0.5
-WEIGHTS = {kind: weight for kind, (_, weight) in (KINDS | SICK_DISK_KINDS).items()}
+RETENTION_KINDS = {"retention_change": (0.7, 3), "raise_while_lagging": (0.7, 3)}
+FAMILIES = {"disks": (0.5, SICK_DISK_KINDS), "retention": (0.3, RETENTION_KINDS)}
+"""Further kinds, each family for a share of the seeds. Its separate generator leaves the other seeds unchanged."""
+RETENTION_LIMITS = {
+    "retention.ms": ((1_000, 2_000, 3_000), (-1, 600_000)),
+    "retention.bytes": ((300, 1_500), (-1,)),
+    "delete.retention.ms": ((100, 500), (600_000,)),
+}
+"""The low and the high values of each config."""
+WEIGHTS = {kind: weight for kind, (_, weight) in (KINDS | SICK_DISK_KINDS | RETENTION_KINDS).items()}
 
 
 def _draw_settings(draw: random.Random) -> Settings:
@@ -83,9 +90,10 @@ class SeededRun:
         self._random = draw = random.Random(f"schedule {seed}")
         self.world = world = World(seed, _draw_settings(draw), traced=traced)
         self.kinds = [kind for kind, (share, _) in KINDS.items() if draw.random() < share] or ["kill"]
-        disks = random.Random(f"disks {seed}")
-        if disks.random() < SICK_DISK_SHARE:
-            self.kinds += [kind for kind, (share, _) in SICK_DISK_KINDS.items() if disks.random() < share]
+        for name, (family_share, kinds) in FAMILIES.items():
+            family = random.Random(f"{name} {seed}")
+            if family.random() < family_share:
+                self.kinds += [kind for kind, (share, _) in kinds.items() if family.random() < share]
         self._admin, self._faults = world.admin, world.faults
         self._hosts = range(len(world.settings.shards))
         self._loses_majorities = draw.random() < 0.15
@@ -373,6 +381,34 @@ class SeededRun:
 
     async def policy_change(self, _history: History) -> bool:
         return await self._admin.set_config("cleanup.policy", self._random.choice(POLICIES))
+
+    async def retention_change(self, _history: History) -> bool:
+        name, (low, high) = self._random.choice(list(RETENTION_LIMITS.items()))
+        return await self._admin.set_config(name, self._random.choice(low + high))
+
+    async def raise_while_lagging(self, history: History) -> bool:
+        """Lower a limit, and raise it while a broker gets no metadata for longer than its records take to expire."""
+        draw, faults = self._random, self._faults
+        name = draw.choice(("retention.ms", "retention.ms", *RETENTION_LIMITS))
+        low, high = map(draw.choice, RETENTION_LIMITS[name])
+        if not await self._admin.set_config(name, low):
+            return False
+        await history.producers.burst()
+        if self._is_healing:
+            return False
+        shard = self._victim(history)
+        if draw.random() < 0.4:
+            faults.stall(shard)
+            end = partial(faults.resume, shard)
+        else:
+            leaders = [each.node for each in self.world.ready() if each.cluster.controller.leading]
+            others = None if shard.node in leaders else draw.choice((None, leaders))
+            faults.set_links([shard.node], others, broken=True)
+            end = partial(faults.set_links, [shard.node], others, broken=False)
+        self.world.after(draw.uniform(1.0, EXPIRY_S + 1.0), end)
+        return await self._admin.set_config(
+            name, high, [each for each in self.world.shards if each is not shard]
+        )
 
     async def all_in_sync(self, history: History) -> bool:
         """Require three copies during a stall. The setting must not stay, because hosts may be lost."""

@@ -171,7 +171,7 @@ class Shard:
         world = self.world
         local = await self._open_data_directory()
         cluster = await self._open_cluster(local)
-        CURRENT.get().after_step = partial(world.checks.after_step, local.storage)
+        CURRENT.get().after_step = partial(world.checks.after_step, self, local.storage)
         try:
             await cluster.start()
         except (ControllerError, StartFailed) as error:
