@@ -14,7 +14,6 @@ Dropped: records superseded within the compacted range, records without a key, a
 """
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import asdict, dataclass
 
 from engine.storage import layout
@@ -124,7 +123,7 @@ class CompactionRounds:
         self._steps: dict[int, Iterator[CompactionResult]] = {}
 
     def step(self, log_id: int, job: CompactionJob | None) -> CompactionResult:
-        """Start a round with `job`, or continue the log's. The outputs are durable on return. Raises `OSError`, `CorruptFile`."""
+        """Start a round with `job`, or continue the log's. The outputs are synced on return. Raises `OSError`, `CorruptFile`."""
         if job is not None:
             self._steps[log_id] = _Round(job, self._disk).steps()
         steps = self._steps.pop(log_id, None)
@@ -139,12 +138,25 @@ class CompactionRounds:
         self._steps.pop(log_id, None)
 
 
-def remove_outputs(disk: Disk, directory: str) -> None:
+def remove_outputs(disk: Disk, directory: str, kind: str = "cleaned") -> None:
     """Delete what an unfinished round left in a log's directory. Raises `OSError`."""
-    with suppress(FileNotFoundError):
-        for name, _, _ in disk.list_directory(directory):
-            if layout.parse_ranged(name, "cleaned") is not None:
-                disk.unlink(f"{directory}/{name}")
+    for name, _, _ in disk.list_directory(directory):
+        if layout.parse_ranged(name, kind) is not None:
+            disk.unlink(f"{directory}/{name}")
+
+
+def mark_compacted(disk: Disk, directory: str, offset: int) -> None:
+    """Record, for a recovery without a checkpoint, that write-ahead frames no longer fit the segments below `offset`."""
+    path = f"{directory}/{layout.numbered(offset, 'compacted')}"
+    for name, _, _ in disk.list_directory(directory):
+        marked = layout.parse_numbered(name, "compacted")
+        if marked is not None:
+            if marked < offset:
+                disk.rename(f"{directory}/{name}", path)
+            break
+    else:
+        disk.close(disk.open(path, create=True))
+    disk.sync_directory(directory)
 
 
 class _Round:
@@ -287,7 +299,6 @@ class _Round:
         if changed:
             disk.write_back(file.fd, 0, size)
             disk.sync(file.fd)
-            disk.sync_directory(directory)
         else:
             disk.unlink(path)
         self._outputs.append(

@@ -16,8 +16,8 @@
         next_snapshot                       the same, for a log that is about to be emptied
         <offset, 20 digits>.compacted       empty; compaction may have rewritten the segments below that offset
         <base>-<next base>.cleaned          a compaction's output, not yet valid
-        <base>-<next base>.swap             the same, complete: replaces all segments in [base, next base)
-        <base>-<next base>.swapped          empty; that swap is finished, and no checkpoint knows it yet
+        <base>-<next base>.swap             a complete replacement of the segments in [base, next base); see `swaps`
+        <base>-<next base>.swapped          empty; recovery or an earlier release applied that swap, and no checkpoint lists it yet
 
 A topic named "namespace/name" lives in that namespace; others in `kafka`.
 """

@@ -6,7 +6,9 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from engine.storage import layout, wal_frame
+from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, consume_clean_marker, read_checkpoint
+from engine.storage.compaction import mark_compacted
 from engine.storage.disk import Disk
 from engine.storage.errors import CorruptFile
 from engine.storage.formats import refuse_newer
@@ -15,7 +17,9 @@ from engine.storage.lost_logs import Tail
 from engine.storage.own_name import restore_misplaced
 from engine.storage.recovery import no_checkpoint, plan
 from engine.storage.recovery.scan import LogFiles, SegmentScanner, WalFiles, scan_directories
+from engine.storage.recovery.swaps import Fate, plan_swaps
 from engine.storage.segment_sync import sync_each
+from engine.storage.set_aside import REASON_FILE, encode_reason, free_path
 from engine.storage.snapshots import Snapshot, read_newest
 from engine.storage.wal_frame import KEY_VALUE_BASE, POSITION_BITS, Frame
 
@@ -67,9 +71,9 @@ class Recovery:
         stored = self._read_checkpoint()
         refuse_newer(self._disk, self._directory, has_checkpoint=stored is not None)
         clean_number = consume_clean_marker(self._disk, self._directory)
-        self._repair_directories()
-        wal = WalFiles(self._disk, f"{self._directory}/{layout.WAL_DIRECTORY}")
         checkpoint, report = stored or Checkpoint(), self._report
+        self._repair_directories(checkpoint)
+        wal = WalFiles(self._disk, f"{self._directory}/{layout.WAL_DIRECTORY}")
         clean = stored is not None and clean_number == stored.number
         if stored is None:
             states = no_checkpoint.infer_states(self._logs, wal)
@@ -103,7 +107,7 @@ class Recovery:
             )
             return None
 
-    def _repair_directories(self) -> None:
+    def _repair_directories(self, checkpoint: Checkpoint) -> None:
         """Find the logs, and finish or discard interrupted file operations."""
         self._report.warnings += restore_misplaced(self._disk, self._directory, self._scanner.now_ms)
         logs, empty_topics = scan_directories(self._disk, self._directory)
@@ -118,24 +122,48 @@ class Recovery:
                 continue
             for name in log.leftovers:
                 self._disk.unlink(f"{log.directory}/{name}")
-            for base, end in sorted(log.pending_swaps):
-                self._finish_swap(log, base, end)
-            for base, end in log.swapped:
+            markers = set(log.swapped)
+            log.swapped = plan.valid_markers(log, checkpoint)
+            if log.pending_swaps:
+                state = plan.starting_state(log, checkpoint)
+                for (base, end), fate in plan_swaps(self._scanner, log, state).items():
+                    self._resolve_swap(log, state, base, end, fate)
+            for base, end in sorted(markers.union(log.swapped)):
                 self._report.swap_markers.append(f"{log.directory}/{layout.ranged(base, end, 'swapped')}")
 
-    def _finish_swap(self, log: LogFiles, base: int, end: int) -> None:
-        disk = self._disk
-        # The marker tells a repeated recovery that the checkpoint's entries for these segments are stale.
-        disk.close(disk.open(f"{log.directory}/{layout.ranged(base, end, 'swapped')}", create=True))
+    def _resolve_swap(self, log: LogFiles, state: LogState, base: int, end: int, fate: Fate) -> None:
+        disk, name = self._disk, layout.ranged(base, end, "swap")
+        path = f"{log.directory}/{name}"
+        disk.unlink(log.path(base, "index"))  # it may describe either file
+        if fate is Fate.DISCARD:
+            disk.unlink(path)
+            self._report.warnings.append(
+                f"{path}: removed this unused output of a compaction or repair; the segments have its offsets"
+            )
+        elif fate is Fate.SET_ASIDE:
+            why = "this output of a compaction or repair matches neither the checkpoint nor the segments"
+            aside = f"{self._directory}/{free_path(disk, self._directory, log.partition, log.log_id)}"
+            disk.make_directory(aside)
+            disk.sync_directory(aside.rpartition("/")[0])
+            replace_file(disk, f"{aside}/{REASON_FILE}", encode_reason(why, self._scanner.now_ms))
+            disk.rename(path, f"{aside}/{name}")
+            disk.sync_directory(aside)
+            self._report.warnings.append(f"{path}: {why}; it was moved to {aside}")
+        else:
+            if fate is Fate.ADOPT:
+                # The marker tells a repeated recovery that the checkpoint's entries for these segments are stale.
+                disk.close(disk.open(f"{log.directory}/{layout.ranged(base, end, 'swapped')}", create=True))
+                disk.sync_directory(log.directory)
+                log.swapped.append((base, end))
+            elif log.compacted_below < end <= state.cleaned_offset:
+                mark_compacted(disk, log.directory, end)
+            for old in [old for old in log.sizes if base < old < end]:
+                self._remove_segment(log, old)
+            disk.sync_directory(log.directory)
+            self._files.forget(log.path(base))
+            disk.rename(path, log.path(base))
+            log.sizes[base] = log.pending_swaps[base, end]
         disk.sync_directory(log.directory)
-        disk.unlink(log.path(base, "index"))
-        for old in [old for old in log.sizes if base < old < end]:
-            self._remove_segment(log, old)
-        disk.sync_directory(log.directory)
-        disk.rename(f"{log.directory}/{layout.ranged(base, end, 'swap')}", log.path(base))
-        disk.sync_directory(log.directory)
-        log.sizes[base] = log.pending_swaps.pop((base, end))
-        log.swapped.append((base, end))
 
     def _remove_segment(self, log: LogFiles, base: int) -> int:
         """Remove a segment's files, and return its size."""

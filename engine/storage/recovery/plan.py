@@ -53,6 +53,17 @@ def starting_state(log: LogFiles, checkpoint: Checkpoint) -> LogState:
     return listed
 
 
+def valid_markers(log: LogFiles, checkpoint: Checkpoint) -> list[tuple[int, int]]:
+    """Return the `.swapped` markers of completed swaps that replaced whole segments. Any other would hide a loss."""
+    listed = checkpoint.logs[log.log_id].segments.values() if log.log_id in checkpoint.logs else ()
+    return [
+        swap
+        for swap in log.swapped
+        if swap not in log.pending_swaps
+        and not any(each.base_offset < edge < each.next_offset for each in listed for edge in swap)
+    ]
+
+
 def needs_replay(frame: Frame, state: LogState, wal_floor: int) -> bool:
     """Return whether the frame may hold data that is missing from the log's segments."""
     floor = max(state.pinned_lsn if state.pinned_lsn >= 0 else wal_floor, state.floor_lsn)
@@ -80,7 +91,11 @@ def is_wal_lost(written: Mapping[int, int], intact: Mapping[int, int], newest: i
 def expected_bases(log: LogFiles, state: LogState) -> list[int]:
     """Return the segments from the log start on. Missing synced ones count, so that later ones keep their offsets."""
     bases = set(log.sizes)
+    unlisted = [base for base in bases if base < state.recovery_base and base not in state.segments]
     for base, recorded in state.segments.items():
+        if unlisted and log.sizes.get(base) == recorded.size:
+            # An earlier release merged them into this segment, and failed to remove them.
+            bases.difference_update(each for each in unlisted if base < each < recorded.next_offset)
         was_synced = base < state.recovery_base or (base == state.recovery_base and recorded.size > 0)
         if was_synced and recorded.next_offset > state.start_offset:
             bases.add(base)
@@ -116,6 +131,15 @@ def plan_log(
     for scan, following in pairwise(scans):
         if scan.segment.next_offset > following.segment.base_offset:
             warnings.append(f"{scan.segment.path}: overlaps the next segment")
+    for before, after in pairwise(segments):
+        if (
+            before.next_offset < after.base_offset <= state.recovery_base
+            and before.base_offset in state.segments
+        ):
+            warnings.append(
+                f"{log.partition}: no segment has offsets {before.next_offset} to {after.base_offset - 1}; "
+                "an earlier start may have lost them, so compare this replica with the others"
+            )
     if segments and (first := max(segments[-1].next_offset, state.start_offset)) < state.recovery_offset:
         missing = f"{first} to {state.recovery_offset}"
         warnings.append(f"{log.partition}: records {missing} were synced and are missing now")

@@ -179,7 +179,7 @@ class SegmentScanner:
                     epoch = batch.leader_epoch
                     scan.epochs.append((epoch, batch.base_offset))
             position, offset = segment.size, segment.next_offset
-            if position >= synced_size or offset >= synced_end:
+            if position == synced_size or offset >= synced_end:
                 segment.next_offset = max(offset, dict(log.swapped).get(base, 0))
                 self.indexes.keep(segment)
                 return scan
