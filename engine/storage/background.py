@@ -8,9 +8,11 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import TypeVar
 
 from engine.base.os_conditions import report_cause
+from engine.storage.error_policy import Action, Operation, action_for
 from engine.storage.errors import StorageError
 
 T = TypeVar("T")
@@ -26,6 +28,8 @@ class Background:
         self._executor = ThreadPoolExecutor(1, "storage-background")
         self._metadata = ThreadPoolExecutor(1, "storage-metadata")
         self._tasks: set[asyncio.Task[None]] = set()
+        self._retries: dict[Callable[[], Awaitable[None]], None] = {}
+        self._retrying = asyncio.Lock()
 
     def run(self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work` on the sync thread, after the jobs already queued."""
@@ -41,6 +45,31 @@ class Background:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
+
+    async def attempt(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Run maintenance work. If it raises `OSError` or `StorageError`, each poll repeats it until it succeeds."""
+        try:
+            await work()
+        except (OSError, StorageError) as error:
+            if action_for(Operation.MAINTENANCE, error) is Action.RETRY:
+                self.retry_later(work)
+            raise
+
+    def retry_later(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Have the next poll `attempt` the work. Equal callables are queued once."""
+        self._retries[work] = None
+
+    def poll(self) -> None:
+        """Start the queued retries, unless earlier ones are in progress."""
+        if self._retries and not self._retrying.locked():
+            self.spawn(self.retry_now)
+
+    async def retry_now(self) -> None:
+        """Attempt each queued retry once."""
+        async with self._retrying:
+            retries, self._retries = self._retries, {}
+            # Concurrently, because a flush that one of them awaits may need the checkpoint of another.
+            await asyncio.gather(*(self._guard(partial(self.attempt, work)) for work in retries))
 
     @staticmethod
     async def _guard(work: Callable[[], Awaitable[None]]) -> None:

@@ -24,12 +24,20 @@ class StorageError(OperatingError):
         return self
 
 
-class StorageFull(StorageError):
-    """Too little disk space. Appends are rejected until space is freed; reads continue."""
+class StorageSuspended(StorageError):
+    """Appends are rejected for now, and resume without a restart. Reads continue."""
+
+
+class StorageFull(StorageSuspended):
+    """Too little disk space. Appends are rejected until space is freed."""
 
 
 class StorageFailed(StorageError):
-    """A failed write or sync. Unsynced data is not trusted until a restart has recovered the log."""
+    """A failure that takes a log offline until a restart has recovered it."""
+
+
+class SyncFailed(OSError):
+    """A failed sync of a segment. Whatever the errno, the kernel may have dropped the dirty pages."""
 
 
 class OffsetOutOfRange(StorageError):
