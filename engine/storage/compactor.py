@@ -3,17 +3,12 @@ continue.
 
 Logs are divided into size classes. Each class has a task that compacts one log at a time, and the classes
 alternate at the worker step by step, so a small log never waits for a large one. Each step's output is
-swapped in and checkpointed at once.
-
-The swap survives a crash at any point. The `.cleaned` file is renamed to `.swap`, after which recovery would
-finish the swap. Readers move to the `.swap` file. The other old segments and all old indexes are deleted. The
-`.swap` file takes the first segment's name only after a checkpoint has its size, because recovery treats a
-synced segment of another size as damaged.
+swapped in and checkpointed at once; see `swaps`.
 """
 
 import asyncio
 import logging
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -23,13 +18,11 @@ from engine.base.conditions import Kind
 from engine.base.os_conditions import os_condition
 from engine.base.survey import Survey
 from engine.base.worker import Worker, WorkerFailed
-from engine.storage import layout
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.compaction import (
     CompactionJob,
     CompactionResult,
     CompactionRounds,
-    GroupOutput,
     SegmentInput,
     remove_outputs,
 )
@@ -44,18 +37,20 @@ from engine.storage.compaction_plan import (
 )
 from engine.storage.compaction_worker import handle_request
 from engine.storage.context import StorageContext
-from engine.storage.disk import Disk
 from engine.storage.errors import StorageError
 from engine.storage.log import Log
-from engine.storage.open_files import OpenFile
 from engine.storage.retention import newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
+from engine.storage.swaps import Swap, Swapper, replacement_of
 
 logger = logging.getLogger(__name__)
 
 _STEP_TIMEOUT_S = 1800.0
 """The timeout for one step, which only a hung worker reaches."""
+
+Confirm = Callable[[], Awaitable[bool]]
+"""Returns whether the topic configs of this broker are current (ADR 66)."""
 
 COMPACTION_FAILED = Kind(
     name="compaction_failed",
@@ -118,18 +113,6 @@ def _has_remote_copy(log: Log) -> bool:
     return log.config.remote_write or log.has_archive
 
 
-def _mark_compacted(disk: Disk, directory: str, offset: int) -> None:
-    """Record, for a recovery without a checkpoint, that write-ahead frames no longer fit the segments below `offset`."""
-    path = f"{directory}/{layout.numbered(offset, 'compacted')}"
-    for name, _, _ in disk.list_directory(directory):
-        marked = layout.parse_numbered(name, "compacted")
-        if marked is not None:
-            if marked < offset:
-                disk.rename(f"{directory}/{name}", path)
-            return
-    disk.close(disk.open(path, create=True))
-
-
 class Compactor:
     """The compaction scheduler of one storage. Loop thread only."""
 
@@ -138,10 +121,12 @@ class Compactor:
         context: StorageContext,
         checkpointer: Checkpointer,
         scrubber: Scrubber,
+        swapper: Swapper,
     ) -> None:
         self._context = context
         self._checkpointer = checkpointer
         self._scrubber = scrubber
+        self._swapper = swapper
         self._worker = Worker("engine.storage.compaction_worker", idle_s=None)
         self._rounds = CompactionRounds(context.disk)
         """The in-process compaction state, used instead of the worker process if compaction runs in a thread."""
@@ -150,6 +135,8 @@ class Compactor:
         """The running task of each size class."""
         self._assigned_logs: set[Log] = set()
         """The logs that those tasks have yet to finish."""
+        self._abandoned: dict[Log, None] = {}
+        """The logs whose last round may have left files. They get no other round until those are removed."""
         self._stopped = False
         self.damaged: dict[int, str] = {}
         """The reason, by log id, for each log that is not compacted until the next start because of a
@@ -159,9 +146,9 @@ class Compactor:
         """The cause and fix for each log whose last round failed."""
         self._survey = Survey(COMPACTION_FAILED)
 
-    def start(self, logs: Iterable[Log]) -> list[asyncio.Task[int]]:
+    def start(self, logs: Iterable[Log], confirm: Confirm | None = None) -> list[asyncio.Task[int]]:
         """Start a task for each idle size class, for those of `logs` that are due, dirtiest first. Each task
-        returns the number of logs that it compacted.
+        returns the number of logs that it compacted. `confirm` is awaited before each swap.
         """
         if self._stopped:
             return []
@@ -180,7 +167,9 @@ class Compactor:
         for number in sorted(classes.keys() - self._tasks.keys()):
             chosen = classes[number][: config.compaction_logs_per_tick_max]
             self._assigned_logs.update(chosen)
-            self._tasks[number] = asyncio.create_task(self._compact_all(number, chosen), name="compaction")
+            self._tasks[number] = asyncio.create_task(
+                self._compact_all(number, chosen, confirm), name="compaction"
+            )
             started.append(self._tasks[number])
         return started
 
@@ -192,14 +181,14 @@ class Compactor:
             await asyncio.wait(list(self._tasks.values()))
         await self._worker.close()
 
-    async def _compact_all(self, number: int, logs: list[Log]) -> int:
+    async def _compact_all(self, number: int, logs: list[Log], confirm: Confirm | None) -> int:
         count = 0
         current = logs[0]
         try:
             # Only segments that no write-ahead frame touches any more take part.
             await self._checkpointer.run()
             for current in logs:
-                count += await self._compact(current)
+                count += await self._compact(current, confirm)
         except (OSError, StorageError) as error:
             self._failed(current, str(error), error.errno if isinstance(error, OSError) else None)
         finally:
@@ -211,11 +200,12 @@ class Compactor:
                 await self._worker.close()  # frees its memory
         return count
 
-    async def _compact(self, log: Log) -> bool:
+    async def _compact(self, log: Log, confirm: Confirm | None) -> bool:
         """Run one round and return whether it completed. Raises `OSError` or `StorageError`."""
+        config = log.config
         removes_below = await self._removable_below(log) if self._may_compact(log) else 0
         segments = self._segments(log) if self._may_compact(log) else []
-        if not segments:
+        if not segments or log in self._swapper.unfinished or log in self._abandoned:
             return False
         generation = log.generation
         inputs = {segment.base_offset: segment for segment in segments}
@@ -226,8 +216,10 @@ class Compactor:
         try:
             while (result := await self._step(log, job)) is not None:
                 job = None
+                if result.groups and confirm is not None and not await confirm():
+                    break
                 async with self._context.files_lock:
-                    valid = self._may_compact(log) and log.generation == generation
+                    valid = self._may_compact(log) and log.generation == generation and log.config == config
                     if not valid or not await self._swap(log, inputs, result):
                         break
                 if result.done:
@@ -263,7 +255,7 @@ class Compactor:
     def _may_compact(self, log: Log) -> bool:
         if self._stopped or not log.config.compacted or log.log_id in self.damaged:
             return False
-        return log.failed is None and not log.deleted and not log.damage
+        return log.failed is None and log.suspended is None and not log.deleted and not log.damage
 
     def _due(self, log: Log) -> float | None:
         if len(log.segments) < 2 or not self._may_compact(log):
@@ -369,8 +361,15 @@ class Compactor:
 
     async def _abandon(self, log: Log) -> None:
         await self._call_worker({"log_id": log.log_id, "abandon": True})
-        with suppress(OSError):  # the next start removes them too
-            await self._context.background.run(lambda: remove_outputs(self._context.disk, log.directory))
+        self._abandoned[log] = None
+        with suppress(OSError):
+            await self._context.background.attempt(self._remove_outputs)
+
+    async def _remove_outputs(self) -> None:
+        for log in list(self._abandoned):
+            if log in self._abandoned and not log.deleted:
+                await self._context.background.run(partial(remove_outputs, self._context.disk, log.directory))
+            self._abandoned.pop(log, None)
 
     def _exclude_corrupt(self, log: Log, reason: str) -> None:
         """Exclude a damaged log from compaction, which would drop the damaged data or give it a valid checksum."""
@@ -393,7 +392,7 @@ class Compactor:
         if lost := [base for base in result.missing if log.segment_at(base) is inputs[base]]:
             self._failed(log, f"{inputs[lost[0]].path} is missing", fix="rpk cluster health shows the damage")
             return False
-        swapped = []
+        swaps = []
         cleaned_offset, complete = result.cleaned_offset, True
         for group in result.groups:
             old = [segment for base, segment in inputs.items() if group.base_offset <= base < group.next_base]
@@ -402,86 +401,20 @@ class Compactor:
                 cleaned_offset, complete = min(cleaned_offset, group.base_offset), False
                 break
             if group.path is not None:
-                swapped.append(await self._swap_group(log, old, group))
+                new = replacement_of(old, group.path, group.size)
+                new.max_timestamp, new.max_timestamp_offset = group.max_timestamp, group.max_timestamp_offset
+                swaps.append(
+                    Swap(old, new, group.next_base, is_compacted=True, index_entries=group.index_entries)
+                )
+        if swaps:
+            await self._swapper.stage(log, swaps)
         log.cleaned_offset = max(log.cleaned_offset, cleaned_offset)
         if result.done and complete:
             log.horizon_ms = result.horizon_ms
         elif result.horizon_ms:
             log.horizon_ms = min(log.horizon_ms or result.horizon_ms, result.horizon_ms)
-        if swapped:
-            try:
-                await self._checkpointer.run()
-            except (OSError, StorageError):
-                await self._mark_swapped(log, swapped)
-                raise
-            finally:
-                await self._rename_swapped(log, swapped)
+        if swaps:
+            await self._swapper.finish(log)
         elif result.groups:
             self._checkpointer.request()
         return complete
-
-    async def _swap_group(self, log: Log, old: list[Segment], group: GroupOutput) -> Segment:
-        context, disk = self._context, self._context.disk
-        swap = f"{log.directory}/{layout.ranged(group.base_offset, group.next_base, 'swap')}"
-
-        def commit() -> list[OpenFile]:
-            _mark_compacted(disk, log.directory, group.next_base)
-            disk.rename(str(group.path), swap)
-            disk.sync_directory(log.directory)
-            return [context.files.get(part.path) for part in old]
-
-        open_files = await context.background.run(commit)
-        segment = Segment(log.directory, group.base_offset, None, old[0].created_ms)
-        segment.path = swap
-        segment.size = segment.synced_bytes = group.size
-        segment.next_offset = group.next_offset
-        segment.max_timestamp = group.max_timestamp
-        segment.max_timestamp_offset = group.max_timestamp_offset
-        segment.written_ms = max(part.written_ms for part in old)
-        segment.on_disk = True
-        log.replace_segments(old, segment)
-        for part in old:
-            context.indexes.forget(part)
-            context.files.forget(part.path)
-
-        def remove() -> None:
-            for part in old:
-                disk.unlink(part.index_path)
-            context.indexes.write_entries(segment, group.index_entries)
-            for part in old[1:]:
-                disk.unlink(part.path)
-            if old[1:]:
-                disk.sync_directory(
-                    log.directory
-                )  # once the swap is renamed, recovery no longer removes them
-            open_files.clear()
-
-        await context.background.run(remove)
-        return segment
-
-    async def _mark_swapped(self, log: Log, swapped: list[Segment]) -> None:
-        """Tell recovery that the last checkpoint lists the replaced segments, which it would report as damaged."""
-        disk = self._context.disk
-        markers = [f"{segment.path.removesuffix('.swap')}.swapped" for segment in swapped]
-
-        def create() -> None:
-            for path in markers:
-                disk.close(disk.open(path, create=True))
-            disk.sync_directory(log.directory)
-
-        await self._context.background.run(create)
-        self._checkpointer.swap_markers += markers
-
-    async def _rename_swapped(self, log: Log, swapped: list[Segment]) -> None:
-        """Rename the `.swap` files to segment names. Readers keep their open descriptors."""
-        context, disk = self._context, self._context.disk
-        finals = [f"{log.directory}/{layout.numbered(segment.base_offset, 'log')}" for segment in swapped]
-        in_thread = context.background.run_metadata
-        replaced = await in_thread(partial(context.files.keep_open, finals))
-        for segment, final in zip(swapped, finals, strict=True):
-            file = await in_thread(partial(context.files.get, segment.path))
-            with context.files.renaming(file, final):
-                await in_thread(partial(disk.rename, segment.path, final))
-            segment.path = final
-        await context.background.run(lambda: disk.sync_directory(log.directory))
-        await context.background.run(replaced.clear)

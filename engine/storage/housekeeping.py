@@ -27,6 +27,7 @@ from engine.storage.retention import RetentionSegment, expired_count, expires_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.set_aside import SetAside
+from engine.storage.swaps import Swapper
 from engine.storage.truncation import Truncator
 
 LOGS_PER_ITERATION = 500
@@ -80,6 +81,7 @@ class Housekeeper:
         truncator: Truncator,
         scrubber: Scrubber,
         set_aside: SetAside,
+        swapper: Swapper,
     ) -> None:
         self._context = context
         self._logs = logs
@@ -98,7 +100,7 @@ class Housekeeper:
         self._held_back = HeldBackLogs(context.clock)
         self._take_changed = changes.subscribe()
         self._agenda = Agenda()
-        self.compactor = Compactor(context, checkpointer, scrubber)
+        self.compactor = Compactor(context, checkpointer, scrubber, swapper)
 
     async def run(
         self, *, wait_for_compaction: bool, authority: DeletionAuthority = STANDALONE
@@ -132,7 +134,7 @@ class Housekeeper:
             for log in logs:
                 self._agenda.schedule(log.log_id, EVERY_ROUND)
             raise
-        compacting = self.compactor.start(logs if is_current else ())
+        compacting = self.compactor.start(logs if is_current else (), authority.confirm)
         compacted = sum(await asyncio.shield(asyncio.gather(*compacting))) if wait_for_compaction else 0
         await self._scrubber.scrub()
         await self._set_aside.expire(expiry_ms(self._context.clock), authority.confirm)

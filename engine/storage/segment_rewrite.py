@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from engine.storage.log import Log
 from engine.storage.open_files import OpenFile
 from engine.storage.segment import Segment
+from engine.storage.swaps import Swap, replacement_of
 from engine.wire.aborted import AbortedTransactions
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ class SegmentRewrite:
         self.log = log
         self.segment = segment
         self._context = storage.context
-        self._checkpointer = storage.checkpointer
+        self._swapper = storage.swapper
         self._generation = log.generation
         self._path = f"{segment.path}.new"
         self._size = 0
@@ -101,26 +102,9 @@ class SegmentRewrite:
             if log.deleted or log.generation != self._generation or old not in log.segments:
                 await self.drop()
                 return False
-            replaced = await context.background.run(lambda: context.files.keep_open([old.path]))
-            await context.background.run(lambda: disk.unlink(old.index_path))
-            segment = Segment(log.directory, old.base_offset, None, old.created_ms)
-            segment.size = segment.synced_bytes = self._size
-            segment.next_offset = old.next_offset
-            segment.max_timestamp, segment.max_timestamp_offset = old.max_timestamp, old.max_timestamp_offset
-            segment.timestamps_verified, segment.written_ms = old.timestamps_verified, old.written_ms
-            segment.on_disk = True
-            # On the loop, so that no read applies the old positions to the new file.
-            disk.rename(self._path, segment.path)
-            context.files.forget(segment.path)
-            context.indexes.forget(old)
-            log.unread.discard(old)
-            log.replace_segments([old], segment)
-
-            def commit() -> None:
-                disk.unlink(old.index_path)  # a job that was queued meanwhile may have saved it again
-                disk.sync_directory(log.directory)
-
-            await context.background.run(commit)
-        await context.background.run(replaced.clear)
-        await self._checkpointer.run()
+            new = replacement_of([old], self._path, self._size)
+            new.max_timestamp, new.max_timestamp_offset = old.max_timestamp, old.max_timestamp_offset
+            new.timestamps_verified = old.timestamps_verified
+            await self._swapper.stage(log, [Swap([old], new, old.next_offset)])
+            await self._swapper.finish(log)
         return True

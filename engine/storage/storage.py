@@ -55,6 +55,7 @@ from engine.storage.set_aside import SetAside
 from engine.storage.snapshot_writer import SnapshotWriter
 from engine.storage.snapshots import Snapshot, drop_above, install_snapshot, stage_snapshot, write_snapshot
 from engine.storage.space import Space
+from engine.storage.swaps import Swapper
 from engine.storage.truncation import Truncator
 from engine.storage.wal import Wal
 
@@ -126,6 +127,7 @@ class Storage:
         )
         self.lost = LostLogs(self.checkpointer, self.flusher, recovered.tails)
         """Logs that lost durable records."""
+        self.swapper = Swapper(self.context, self.checkpointer)
         self.truncator = Truncator(self.context, self.checkpointer, self._failed)
         self.scrubber = Scrubber(self.context, self.logs, self.checkpointer)
         files.readers.on_unreadable = lambda path: loop.call_soon_threadsafe(self.scrubber.check_file, path)
@@ -167,6 +169,7 @@ class Storage:
             self.truncator,
             self.scrubber,
             self.set_aside,
+            self.swapper,
         )
         self._housekeeping = asyncio.Lock()
         self.report = recovered.report
@@ -656,6 +659,7 @@ class Storage:
     def _poll(self) -> None:
         self.space.poll()
         self._snapshots.retry()
+        self.context.background.poll()
         self._report_failures()
         for log in self._take_grown():
             if not log.deleted:

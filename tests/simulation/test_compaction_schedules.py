@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from engine.storage.errors import StorageFull
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.cluster.world import SMALL_FILES
@@ -146,18 +147,18 @@ async def test_a_write_cached_marker_is_synced_before_compaction_acts_on_it(clus
     await cluster.create_topic((0,), COMPACTED | {"write.caching": True, "flush.ms": 600_000})
     await cluster.produce(1)
     compactor = cluster.world.shards[0].storage._housekeeper.compactor
-    compact, swap, resume = compactor._compact, compactor._swap_group, asyncio.Event()
+    compact, swap, resume = compactor._compact, compactor._swap, asyncio.Event()
 
-    async def compact_later(log):
+    async def compact_later(*arguments):
         await resume.wait()
-        return await compact(log)
+        return await compact(*arguments)
 
     async def swap_and_lose_power(*arguments):
         await swap(*arguments)
         cluster.world.loop.call_soon(cluster.power_cut, 0)
         await asyncio.sleep(1)
 
-    compactor._compact, compactor._swap_group = compact_later, swap_and_lose_power
+    compactor._compact, compactor._swap = compact_later, swap_and_lose_power
     await asyncio.sleep(3)
     await cluster.send(Batch(((b"a", b"aborted"),), 7, 0, transactional=True))
     shard, log = cluster.world.shards[0], cluster.replica(0).log
@@ -189,13 +190,16 @@ def test_a_failed_checkpoint_after_a_swap_causes_no_damage(is_killed):
 
         disk.rename = fail_checkpoints_after_a_swap
         await cluster.admin.set_config("cleanup.policy", "compact")
-        await cluster.until(lambda: "swap" in suffixes)
+        await cluster.until(lambda: "cleaned" in suffixes)
+        await asyncio.sleep(3)
         del disk.rename
         if is_killed:
             cluster.kill(0)
             await cluster.start(0)
         await write(cluster, (b"key", b"last"))
-        await cluster.until(lambda: not any(path.endswith(".swapped") for path in disk.tree))
+        await cluster.until(
+            lambda: not any(path.endswith(".swap") for path in cluster.world.shards[0].disk.tree)
+        )
 
     run_script(script)
 
@@ -207,6 +211,7 @@ async def test_a_rollback_during_a_swap_keeps_the_compacted_segment(cluster):
     shard, log = cluster.world.shards[0], cluster.replica(0).log
     first = log.segments[0]
     final, first.path = first.path, f"{first.path}.swap"  # the file has its final name already
-    await shard.process.run(cluster.world.loop.create_task, shard.storage.truncator.truncate_files(log))
+    shard.process.run(shard.storage.fail, log, StorageFull("no descriptors"))
+    await cluster.until(lambda: log.suspended is None)
     first.path = final
     assert final in shard.disk.tree
