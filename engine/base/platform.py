@@ -30,6 +30,9 @@ if sys.platform == "darwin":
 
     sync_data = sync_file
 
+    def evict(handle: int, position: int, count: int) -> None:
+        """Do nothing: there is no posix_fadvise here."""
+
     def send_file(socket: int, file: int, position: int, count: int) -> int:
         """Send part of a file, and return the bytes sent. sendfile reports a partial write as an error here."""
         return os.write(socket, os.pread(file, count, position))
@@ -47,6 +50,10 @@ else:
     def sync_data(handle: int) -> None:
         """Flush a file's data, and the metadata that is needed to read it."""
         os.fdatasync(handle)
+
+    def evict(handle: int, position: int, count: int) -> None:
+        """Drop the clean pages of a range from the page cache."""
+        os.posix_fadvise(handle, position, count, os.POSIX_FADV_DONTNEED)
 
 
 def write_out(handle: int, position: int, count: int) -> None:

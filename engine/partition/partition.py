@@ -738,22 +738,18 @@ class Partition:
         """Roll back the producer state and fail waiting requests after a full or failing disk lost appends."""
         self.failed = self.failed or log.failed is not None
         self.producers.truncate(log.end_offset)
-        self._update_snapshot_source()
-        if self.producers.transactions is not None and not self.failed:
-            self._reload_after_failure()
+        if self.producers.transactions is None:
+            self._update_snapshot_source()
+        else:
+            log.before_resume = self._reload_after_failure
         self.waiters.committed.fail(ErrorCode.KAFKA_STORAGE_ERROR)
         self.waiters.committed_while_leading.fail(ErrorCode.KAFKA_STORAGE_ERROR)
         self.waiters.check_fetches(self)
 
     def _reload_after_failure(self) -> None:
         """Reload the producer state from the log, because lost markers may have raised producer epochs."""
-        try:
+        if not self.failed:
             self.reload_producers()
-        except (StorageError, OSError) as error:
-            _log.error(
-                "%s-%d: cannot load the producer state, rejecting appends: %s", *self.topic_partition, error
-            )
-            self.failed = True
 
     # As a replica of a group (`engine.raft.ports.GroupOwner`).
 

@@ -30,7 +30,8 @@ from engine.raft.durable_records import (
 from engine.raft.entries import Mark, Position
 from engine.raft.integrity import Integrity
 from engine.raft.ready import HardState, Reset, Truncation
-from engine.storage.errors import StorageError, StorageFailed, StorageFull
+from engine.storage.error_policy import Action, Operation, action_for
+from engine.storage.errors import StorageError, StorageFailed
 from engine.wire.batch_header import BatchHeader
 
 if TYPE_CHECKING:
@@ -305,16 +306,17 @@ class GroupStorage:
         self._retry = None
         if self.busy:  # a truncation rewrites all records at its end, but may have done so already
             self._retry = self._loop.call_later(RETRY_S, self._retry_records)
-        elif not self._closed:
-            self.rewrite()
+        elif not self._closed and self.log.failed is None:
+            self.rewrite(synced=self.log)  # the failed write may have been a mark that needed this sync
 
-    def rewrite(self) -> None:
-        """Write all metadata of the group."""
+    def rewrite(self, synced: "Log | None" = None) -> None:
+        """Write all metadata of the group, after the write-cached records of `synced`."""
         marks = self._stored.start.marks + len(self._stored.marks)
         self._storage.key_value.replace(
             self.log.log_id,
             self._stored.records(),
             partial(self._rewritten, self._records_lost, self.generation, marks, self._hard_number),
+            synced=synced,
         )
 
     def _rewritten(
@@ -341,17 +343,21 @@ class GroupStorage:
     async def _run_truncation(self, truncate: Callable[[], Coroutine[None, None, None]]) -> None:
         try:
             while True:
-                while (  # noqa: ASYNC110  # there is no event for free disk space
+                while (  # noqa: ASYNC110  # there is no event for the end of a suspension
                     self.log.suspended is not None and self.log.failed is None and not self._closed
                 ):
                     await asyncio.sleep(RETRY_S / 10)
                 try:
                     await truncate()
                     break
-                except StorageFull as error:
-                    if self._closed:
+                except (StorageError, OSError) as error:
+                    if (
+                        self._closed
+                        or action_for(Operation.MAINTENANCE, self.log.failed or error) is Action.STOP
+                    ):
                         raise
-                    logger.warning("%s", error)
+                    if not report_cause(error, f"truncating {self.log.partition}"):
+                        logger.warning("%s", error)
                 await asyncio.sleep(RETRY_S)
         except (StorageError, OSError) as error:
             logger.error("%s: cannot truncate the log: %s", self.log.partition, error)

@@ -13,7 +13,15 @@ from typing import NamedTuple
 
 from engine.storage.context import StorageContext
 from engine.storage.log import Log
-from engine.storage.segment_sync import FailedSync, FailLog, Unsynced, fail_logs, mark_synced, sync_files
+from engine.storage.segment_sync import (
+    FailedSync,
+    FailLog,
+    Unsynced,
+    fail_logs,
+    mark_synced,
+    sync_files,
+    unsynced_segments,
+)
 
 EARLY_SHARE = 0.25
 """The share of `flush.ms` by which a log may be synced early, in another log's round."""
@@ -86,7 +94,11 @@ class CachedSync:
         due = [log for log, entry in self._unsynced.items() if entry.earliest <= now]
         for log in due:
             del self._unsynced[log]
-        targets = [_target(log) for log in due if log.failed is None and not log.deleted]
+        targets = [
+            _Target(log, log.generation, unsynced_segments(log))
+            for log in due
+            if log.failed is None and not log.deleted
+        ]
         if targets:
             self._running = True
             self._context.background.spawn(lambda: self._run(targets))
@@ -115,24 +127,10 @@ class CachedSync:
         failed = []
         for log, _, dirty in targets:
             try:
-                sync_files(self._context.disk, self._context.files, dirty)
+                sync_files(log, dirty)
             except OSError as error:
                 failed.append((log, error))
         return failed
-
-
-def _target(log: Log) -> _Target:
-    durable = log.durable_segment
-    dirty = []
-    for segment in reversed(log.segments):
-        if segment.base_offset > durable.base_offset or not segment.on_disk:
-            continue
-        size = log.durable_position if segment is durable else segment.size
-        if segment.synced_bytes < size:
-            dirty.append(Unsynced(segment, segment.path, size))
-        elif segment is not durable:
-            break
-    return _Target(log, log.generation, dirty)
 
 
 def _forget_synced(log: Log) -> None:

@@ -56,7 +56,7 @@ FORMATS = (
     FileFormat(layout.CLEAN, CLEAN_MAGIC, CLEAN_VERSION),
 )
 FAILED_AT = "failed_at"
-"""The key in `LogState.facts` for a failed log's durable end offset, which may be ahead of its recovery point."""
+"""The key in `LogState.facts` for the durable end offset of a log that could not be synced, which may be ahead of its recovery point."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -76,7 +76,7 @@ class SegmentState:
 class LogState:
     """One log's entry in the checkpoint. The defaults describe a log of which nothing is synced.
 
-    Recovery ignores the log's frames below `floor_lsn`. `pinned_lsn` is -1 unless the log had a disk failure:
+    Recovery ignores the log's frames below `floor_lsn`. `pinned_lsn` is -1 unless the log could not be synced:
     its frames from there on are then replayed even if they are below the write-ahead log's floor.
     """
 

@@ -3,13 +3,12 @@ little.
 
 A run captures each log's flushed position on the loop, syncs the segments and saves the indexes of sealed
 ones on the background thread, advances the recovery points, writes the checkpoint file and recycles
-write-ahead files. Runs never overlap: a call during a run waits for a later one.
+write-ahead files, except those with frames of a log that it could not sync. A failed run is retried. Runs never overlap: a call during a run waits for a later one.
 """
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Executor
-from functools import partial
 from typing import NamedTuple
 
 from engine.base.pace import Pacer, paced
@@ -30,6 +29,7 @@ from engine.storage.segment_sync import (
     mark_synced,
     sync_each,
     sync_files,
+    unsynced_segments,
 )
 from engine.storage.wal import Wal
 
@@ -59,14 +59,17 @@ def log_state(log: Log) -> LogState:
     for segment in log.segments:
         if segment.on_disk and segment.base_offset <= log.recovery_base:
             sealed = segment.base_offset < log.recovery_base
+            next_offset = segment.next_offset if sealed else log.recovery_offset
+            # Recovery replays and scans what follows the recovery point.
+            damage = (part for part in segment.damage if sealed or part.start < next_offset)
             segments[segment.base_offset] = SegmentState(
                 base_offset=segment.base_offset,
                 size=segment.size if sealed else log.recovery_position,
-                next_offset=segment.next_offset if sealed else log.recovery_offset,
+                next_offset=next_offset,
                 max_timestamp=segment.max_timestamp,
                 max_timestamp_offset=segment.max_timestamp_offset,
                 created_ms=segment.created_ms,
-                damage=tuple(part for part in segment.damage if not isinstance(part, Unreadable)),
+                damage=tuple(part for part in damage if not isinstance(part, Unreadable)),
             )
     return LogState(
         log_id=log.log_id,
@@ -76,7 +79,7 @@ def log_state(log: Log) -> LogState:
         recovery_position=log.recovery_position,
         recovery_offset=log.recovery_offset,
         floor_lsn=log.floor_lsn,
-        pinned_lsn=log.pinned_lsn if log.failed is not None else -1,
+        pinned_lsn=log.pinned_lsn,
         cleaned_offset=log.cleaned_offset,
         horizon_ms=log.horizon_ms,
         epochs=log.epochs.entries(),
@@ -117,8 +120,8 @@ class Checkpointer:
         self.wal_floor = wal.lsn
         self.before_write: Callable[[], Awaitable[None]] | None = None
         """A hook that raises `StorageError` if the checkpoint file must not be written."""
-        self.swap_markers: list[str] = []
-        """The `.swapped` files that the next checkpoint makes obsolete."""
+        self._pins: dict[Log, tuple[int, range]] = {}
+        """For each log that could not be synced: its durable offset, and the LSNs of its frames up to there."""
         self.parallel: Executor | None = None
         """A thread pool that syncs even a few logs in parallel, set only while the storage is closing."""
 
@@ -146,26 +149,34 @@ class Checkpointer:
         async with self._lock:
             if self._started == started:
                 self._started += 1
-                markers = list(self.swap_markers)
                 try:
                     await self._run()
-                    for path in markers:
-                        await self._context.background.run(partial(self._context.disk.unlink, path))
-                        self.swap_markers.remove(path)
                     self.error = None
                 except (OSError, StorageError) as error:
                     self.error = error
+                    self._context.files.release_for(error)
+                    self._context.background.retry_later(self._retry)
             return self.error
+
+    async def _retry(self) -> None:
+        if self.error is not None:
+            await self.run()
 
     async def _run(self) -> None:
         lsn = self._context.flushed_lsn
-        targets = [target for log in self._logs.values() if (target := self._target(log)) is not None]
+        unsynced = {
+            log for log in self._logs.values() if log.failed is not None or log.syncs.error is not None
+        }
+        targets = [
+            target for log in self._logs.values() if log not in unsynced and (target := self._target(log))
+        ]
         await self._save_tails(targets)
         failed = await self._context.background.run(lambda: self._sync(targets)) if targets else []
-        broken = fail_logs(self._fail, failed)
+        unsynced |= fail_logs(self._fail, failed)
         for target in targets:
-            if target.log not in broken and not target.log.deleted:
+            if target.log not in unsynced and not target.log.deleted:
                 _advance_recovery_point(target, self._context.indexes)
+        pinned = self._pin(unsynced)
         pacer = Pacer(ROWS_PER_ITERATION)
         for log in list(self._logs.values()):
             await pacer.spend(len(log.segments))
@@ -185,7 +196,6 @@ class Checkpointer:
         key_values = self._key_value.rows()
         lost_logs = dict(self.lost_logs)
         number = self.number + 1
-        pinned = min((log.pinned_lsn for log in self._logs.values() if log.failed), default=None)
         await self._context.background.run(
             lambda: write_checkpoint(
                 self._context.disk,
@@ -203,26 +213,37 @@ class Checkpointer:
         self.wal_floor = lsn
         for log, start in starts:
             log.saved_start_offset = start
-        await self._context.background.run(lambda: self._wal.recycle(lsn, pinned_from=pinned))
+        await self._context.background.run(lambda: self._wal.recycle(lsn, pinned))
+
+    def _pin(self, unsynced: set[Log]) -> set[range]:
+        """Keep the frames of exactly these logs, and return their LSNs."""
+        for log in self._pins.keys() - unsynced:
+            log.pinned_lsn = -1
+            del self._pins[log]
+        for log in unsynced:
+            if log not in self._pins:
+                log.pinned_lsn = self.wal_floor
+            elif self._pins[log][0] == log.durable_offset:
+                continue  # later files have nothing of it, and would fill the disk
+            self._pins[log] = log.durable_offset, range(log.pinned_lsn, self._context.flushed_lsn)
+        return {lsns for _, lsns in self._pins.values()}
 
     def _target(self, log: Log) -> _Target | None:
-        if log.failed is not None or log.deleted:
+        if log.deleted:
             return None
         durable = log.durable_segment
-        dirty = []
+        dirty = [] if log.recovery_offset == log.durable_offset else unsynced_segments(log)
         indexes = []
         for segment in reversed(log.segments):
-            if segment.base_offset > durable.base_offset or not segment.on_disk:
-                continue
-            size = log.durable_position if segment is durable else segment.size
-            if segment.synced_bytes < size:
-                dirty.append(Unsynced(segment, segment.path, size))
-            sealed = segment is not log.active and segment is not durable
-            if sealed and segment.index is not None and not segment.index_saved:
-                indexes.append((segment, segment.index.copy(), segment.size))
-            if sealed and segment.synced_bytes >= size and segment.index_saved:
-                break
-        if not dirty and not indexes and log.recovery_offset == log.durable_offset:
+            if segment.base_offset < durable.base_offset and segment.on_disk:
+                if segment.index_saved:
+                    break
+                if segment.index is not None:
+                    indexes.append((segment, segment.index.copy(), segment.size))
+        if not indexes and (log.recovery_base, log.recovery_offset) == (
+            durable.base_offset,
+            log.durable_offset,
+        ):
             return None
         return _Target(
             log, log.generation, durable.base_offset, log.durable_position, log.durable_offset, dirty, indexes
@@ -247,7 +268,7 @@ class Checkpointer:
 
     def _sync_one(self, target: _Target) -> FailedSync | None:
         try:
-            sync_files(self._context.disk, self._context.files, target.dirty, paced=True)
+            sync_files(target.log, target.dirty, paced=True)
         except OSError as error:
             return target.log, error
         for segment, index, size in target.indexes:
@@ -258,6 +279,7 @@ class Checkpointer:
         """Return the log's encoded entry and the file version that it requires."""
         key = (
             log.local_start_offset,
+            log.recovery_base,
             log.recovery_offset,
             log.floor_lsn,
             log.pinned_lsn,
@@ -270,7 +292,7 @@ class Checkpointer:
             return cached[1:]
         state = log_state(log)
         state.facts = self.facts.get(log.log_id, {})
-        if log.failed is not None:
+        if log.failed is not None or log.pinned_lsn >= 0:
             state.facts = {**state.facts, FAILED_AT: log.durable_offset}
         row = state.encode()
         self._rows[log.log_id] = (key, row, state.version)

@@ -6,6 +6,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.disk import Buffer
 from engine.storage.segment import Segment
+from engine.storage.sync_guard import SyncGuard
 
 
 class FlushedLog(Protocol):
@@ -15,6 +16,7 @@ class FlushedLog(Protocol):
     partition: TopicPartition
     directory: str
     config: TopicConfig
+    syncs: SyncGuard
     directory_synced: bool
     """Whether the directory entries that lead to the log are durable."""
     cached_paths: set[str]

@@ -1,6 +1,7 @@
 """Exclusive ownership of a data directory, through an flock on the file `lock`, which holds the owner's pid."""
 
 import os
+from contextlib import suppress
 
 from engine.storage import layout
 from engine.storage.disk import Disk
@@ -21,8 +22,9 @@ class DirectoryLock:
             raise DirectoryLocked(
                 f"{directory} is in use by the process with pid {owner}; stop it first, or use another directory"
             )
-        disk.truncate(self._handle, 0)
-        disk.write(self._handle, [f"{os.getpid()}\n".encode()], 0)
+        with suppress(OSError):  # only the message above needs the pid
+            disk.truncate(self._handle, 0)
+            disk.write(self._handle, [f"{os.getpid()}\n".encode()], 0)
 
     def is_in_place(self) -> bool:
         """Whether the locked file is still the one at its path."""

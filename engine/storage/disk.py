@@ -42,6 +42,15 @@ def _sync_threads() -> ThreadPoolExecutor:
     return ThreadPoolExecutor(_SYNC_THREADS, "storage-sync")
 
 
+def error_of(call: Callable[[], object]) -> OSError | None:
+    """Make disk calls whose failure must not end the work on other logs, and return their error."""
+    try:
+        call()
+    except OSError as error:
+        return error
+    return None
+
+
 class FileStatus(NamedTuple):
     """The identity and size of a file or directory."""
 
@@ -99,8 +108,12 @@ class Disk(Protocol):
         """Write a range out in small steps before a background `sync`, whose burst would delay acknowledgements."""
         ...
 
-    def begin_syncs(self, handles: Sequence[int]) -> Syncs:
-        """Start a `sync` of each file, in parallel where that helps, and return a function that waits for them."""
+    def begin_syncs(self, syncs: Sequence[Callable[[], None]]) -> Syncs:
+        """Start calls that each `sync` a file, in parallel where that helps, and return a function that waits for them."""
+        ...
+
+    def evict(self, handle: int, position: int, length: int) -> None:
+        """Drop a range's clean pages from the cache, so that reads return what the disk has. Length 0 means to the end."""
         ...
 
     def truncate(self, handle: int, size: int) -> None:
@@ -226,20 +239,16 @@ class HostDisk:
         for position in range(start, end - _WRITE_BACK_BYTES, _WRITE_BACK_BYTES):
             platform.write_out(handle, position, _WRITE_BACK_BYTES)
 
-    def begin_syncs(self, handles: Sequence[int]) -> Syncs:
+    def begin_syncs(self, syncs: Sequence[Callable[[], None]]) -> Syncs:
         """Sync the files in parallel threads: ext4 and XFS merge concurrent syncs into one journal commit."""
-        if len(handles) == 1:
-            return lambda: [self._sync_error(handles[0])]
+        if len(syncs) == 1:
+            return lambda: [error_of(syncs[0])]
         pool = _sync_threads()
-        running = [pool.submit(self._sync_error, handle) for handle in handles]
+        running = [pool.submit(error_of, sync) for sync in syncs]
         return lambda: [each.result() for each in running]
 
-    def _sync_error(self, handle: int) -> OSError | None:
-        try:
-            self.sync(handle)
-        except OSError as error:
-            return error
-        return None
+    def evict(self, handle: int, position: int, length: int) -> None:
+        platform.evict(handle, position, length)
 
     def truncate(self, handle: int, size: int) -> None:
         os.ftruncate(handle, size)

@@ -8,7 +8,6 @@ expectation still holds afterwards.
 """
 
 import asyncio
-import errno
 import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
@@ -17,6 +16,7 @@ from engine.base.agenda import ChangeFeed
 from engine.storage import layout
 from engine.storage.context import StorageContext
 from engine.storage.disk import Disk, FileStatus
+from engine.storage.error_policy import Cause, cause_of
 from engine.storage.log import Log
 from engine.storage.open_files import OpenFile
 from engine.storage.scrubber import Scrubber
@@ -30,7 +30,6 @@ INTERVALS_MAX = 5
 IDLE_LOGS_PER_ROUND = 100
 SEALED_PER_ROUND = 2
 """Sealed segments of each log checked in one round; the next round continues after them."""
-_GONE = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
 
 logger = logging.getLogger(__name__)
 
@@ -40,7 +39,7 @@ def status_of(disk: Disk, path: str) -> FileStatus | None:
     try:
         return disk.status(path)
     except OSError as error:
-        if error.errno in _GONE:
+        if cause_of(error) is Cause.MISSING:
             return None
         raise
 
@@ -198,7 +197,7 @@ class FileWatch:
             self._on_wal(reasons[detached])
 
     def _is_watched(self, log: Log) -> bool:
-        # A suspended log is being truncated, and its files change on another thread.
+        # A suspended log has its files changed on another thread.
         return not log.deleted and log.suspended is None and log not in self.missing
 
     async def _check_logs(self, visits: list[tuple[Log, int]]) -> None:

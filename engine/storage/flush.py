@@ -7,25 +7,25 @@ commit.
 A flush runs on the flusher thread, or on the event loop if it needs no sync (see `flusher`).
 """
 
-import errno
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import compress
 from pathlib import PurePosixPath
 
 from engine.storage.chunk import Chunk, FlushedLog
 from engine.storage.config import StorageConfig
-from engine.storage.disk import Buffer, Disk, Syncs
+from engine.storage.disk import Buffer, Disk, Syncs, error_of
+from engine.storage.error_policy import Cause, cannot_grow, cause_of, write_error
 from engine.storage.errors import StorageError, StorageFailed, StorageFull
 from engine.storage.key_value import Put
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.reserve import NO_SPACE, PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
+from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
 from engine.storage.segment import Segment
 from engine.storage.wal import Entry, Wal
 
 _PARALLEL_FROM = 16
 _DIRECTORY_THREADS = 8
-_CANNOT_GROW = NO_SPACE | {errno.EFBIG}
 
 
 class FlushResult:
@@ -104,9 +104,8 @@ class Flush:
             result.size += chunk.size
         if self._created:
             self._sync_created()
-        for put in puts:
-            if put.synced is not None:
-                self._sync_before_put(put.synced)
+        if puts:
+            puts = [put for put in puts if self._sync_before_put(put)]
         syncs = self._begin_syncs() if self._unsynced else None
         if self._entries or self._segment_markers or puts:
             result.put_error = self._log_entries(puts)
@@ -178,7 +177,7 @@ class Flush:
         try:
             self._plain_disk.write(file.fd, buffers, chunk.position)
         except OSError as error:
-            if error.errno not in NO_SPACE or not isinstance(disk, ReservedDisk):
+            if cause_of(error) is not Cause.NO_SPACE or not isinstance(disk, ReservedDisk):
                 raise
             protected = protected_share(chunk.log.partition.topic)
             disk.write_protecting(protected, file.fd, buffers, chunk.position)
@@ -193,14 +192,16 @@ class Flush:
                 file = self._files.get(cached)
             except FileNotFoundError:
                 continue  # deleted by retention
-            self._disk.sync(file.fd)
-        log.cached_paths.clear()
+            log.syncs.run(self._disk.sync, file.fd)
+        log.cached_paths.intersection_update((path,))
 
-    def _sync_before_put(self, log: FlushedLog) -> None:
-        try:
-            self._sync_cached(log, "")
-        except OSError as error:
+    def _sync_before_put(self, put: Put) -> bool:
+        """Sync the write-cached records that must be durable before `put`, and return whether it may be written."""
+        log = put.synced
+        if log is not None and (error := error_of(partial(self._sync_cached, log, ""))) is not None:
+            put.error = write_error(log.partition, error)
             self._fail(log, error)
+        return put.error is None
 
     # --- syncing
 
@@ -230,11 +231,11 @@ class Flush:
         """
         own: list[Chunk] = []
         for chunk in logged:
-            if _is_no_space(error) and protected_share(chunk.log.partition.topic) < PROTECTED_FROM_CLIENTS:
+            if cannot_grow(error) and protected_share(chunk.log.partition.topic) < PROTECTED_FROM_CLIENTS:
                 own.append(chunk)
             else:
                 self._fail(chunk.log, error)
-        if _is_no_space(error) and (own or puts):
+        if cannot_grow(error) and (own or puts):
             chosen = set(map(id, own))
             entries = [
                 entry for entry, chunk in zip(self._entries, self._logged, strict=True) if id(chunk) in chosen
@@ -252,13 +253,17 @@ class Flush:
         return StorageFailed(f"key-value records were not written: {error}").caused_by(error)
 
     def _begin_syncs(self) -> Syncs:
-        return self._disk.begin_syncs([file.fd for _, file in self._unsynced.values()])
+        disk = self._disk
+        return disk.begin_syncs(
+            [partial(log.syncs.run, disk.sync, file.fd) for log, (_, file) in self._unsynced.items()]
+        )
 
     def _synced(self, syncs: Syncs) -> None:
         """Wait for the syncs of direct chunks, and record each as done or failed."""
         for (chunk, _), error in zip(self._unsynced.values(), syncs(), strict=True):
             if error is None:
                 chunk.direct = True
+                chunk.log.cached_paths.clear()
                 self._done.append(chunk)
             else:
                 self._fail(chunk.log, error)
@@ -289,24 +294,12 @@ class Flush:
             created[log].on_disk = error is None
 
     def _sync_directory(self, path: str) -> OSError | None:
-        try:
-            self._disk.sync_directory(path)
-        except OSError as error:
-            return error
-        return None
+        return error_of(partial(self._disk.sync_directory, path))
 
-    def _fail(self, log: FlushedLog, error: Exception) -> None:
-        if log in self._blocked:
-            return
-        self._blocked.add(log)
-        if _is_no_space(error):
-            self._failures.append((log, StorageFull(f"{log.partition}: {error}").caused_by(error)))
-        else:
-            self._failures.append((log, StorageFailed(f"{log.partition}: {error}").caused_by(error)))
-
-
-def _is_no_space(error: Exception) -> bool:
-    return isinstance(error, StorageFull) or (isinstance(error, OSError) and error.errno in _CANNOT_GROW)
+    def _fail(self, log: FlushedLog, error: OSError | StorageFull) -> None:
+        if log not in self._blocked:
+            self._blocked.add(log)
+            self._failures.append((log, write_error(log.partition, error)))
 
 
 def _directories(log: FlushedLog) -> list[str]:

@@ -41,7 +41,7 @@ if it is rejected.
 class Put:
     """One atomic change to a log's keys, queued for the flusher."""
 
-    __slots__ = ("changes", "done", "log_id", "payload", "reset", "synced")
+    __slots__ = ("changes", "done", "error", "log_id", "payload", "reset", "synced")
 
     def __init__(
         self,
@@ -57,6 +57,8 @@ class Put:
         self.reset = reset
         self.done = done
         self.synced = synced
+        self.error: StorageError | None = None
+        """Set by the flusher if the log `synced` could not be synced. The put is then not written."""
         self.payload = encode_changes(changes, reset=reset)
 
     @property
@@ -198,9 +200,16 @@ class KeyValueStore:
         """
         self._enqueue(Put(log_id, dict(changes), done, reset=False, synced=synced))
 
-    def replace(self, log_id: int, keys: Mapping[int, bytes], done: PutDone | None = None) -> None:
-        """Atomically replace all of the log's keys with `keys`. `done` is called as for `put`."""
-        self._enqueue(Put(log_id, dict(keys), done, reset=True))
+    def replace(
+        self,
+        log_id: int,
+        keys: Mapping[int, bytes],
+        done: PutDone | None = None,
+        *,
+        synced: "FlushedLog | None" = None,
+    ) -> None:
+        """Atomically replace all of the log's keys with `keys`. `done` and `synced` are as for `put`."""
+        self._enqueue(Put(log_id, dict(keys), done, reset=True, synced=synced))
 
     def delete(self, log_id: int) -> None:
         """Forget all keys of a log that is deleted. Written even if there are none, so that a restart knows that the log was deleted and not lost."""
@@ -230,16 +239,21 @@ class KeyValueStore:
         After an error they are undone in memory, but a restart may still find them. That is safe: they were
         never acknowledged, and later puts are replayed after them.
         """
+        failed = set()
         for put in puts:
             self._waiting.popleft()
-            if error is None:
+            put.error = put.error or error
+            # Nobody repeats a deletion, so it stands, and the next checkpoint makes it durable.
+            if put.error is None or not put.changes:
                 self._durable.apply(put.log_id, put.changes, reset=put.reset)
                 self._rows.pop(put.log_id, None)
-        if error is not None:
-            self._roll_back({put.log_id for put in puts})
+            else:
+                failed.add(put.log_id)
+        if failed:
+            self._roll_back(failed)
         for put in puts:
             if put.done is not None:
-                put.done(error)
+                put.done(put.error)
 
     def _roll_back(self, log_ids: set[int]) -> None:
         latest = self._latest

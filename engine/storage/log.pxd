@@ -59,6 +59,8 @@ cdef class Log:
     cdef public long long snapshot_bytes
     cdef public long long start_offset
     cdef public object suspended
+    cdef public object syncs
+    cdef public object before_resume
     cdef public object take_snapshot
     cdef public object transactions
     cdef public object copies

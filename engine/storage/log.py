@@ -4,7 +4,7 @@
 `on_durable` is called. Everything here runs on the shard's event loop; the flusher only sees chunks.
 
 A log is created by `Storage.create_log` or recovered by `Storage.open`, and removed by `Storage.delete_log`.
-After a disk error it is `failed` until the next start.
+After a failed disk call it is `suspended` or `failed`; see `log_faults`.
 """
 
 # ruff: noqa: FBT001, FBT002  # C has no keyword-only arguments
@@ -36,6 +36,7 @@ from engine.storage.segment_index import SegmentIndex
 from engine.storage.snapshot_writer import SnapshotWriter
 from engine.storage.snapshots import Snapshot, read_newest
 from engine.storage.space import Space
+from engine.storage.sync_guard import SyncGuard
 from engine.wire.batch_header import BatchHeader
 from engine.wire.records import newest_timestamp
 
@@ -84,6 +85,9 @@ class LogScrubber(Protocol):
     async def check(self, log: "Log", segment: Segment) -> None:
         """Verify the segment's checksums and timestamps now."""
 
+    async def retry_unreadable(self, log: "Log") -> None:
+        """Clear the damage from read errors that have passed."""
+
     def note(self, log: "Log", damage: Damage) -> None:
         """Record corruption that checksums cannot detect."""
 
@@ -126,6 +130,7 @@ class Log:
         "archive_start",
         "archived_offset",
         "bases",
+        "before_resume",
         "cached_paths",
         "cleaned_offset",
         "compaction_limit",
@@ -166,6 +171,7 @@ class Log:
         "snapshot_bytes",
         "start_offset",
         "suspended",
+        "syncs",
         "take_snapshot",
         "transactions",
         "unread",
@@ -223,16 +229,17 @@ class Log:
         """Every batch from this offset on has records."""
         self.floor_lsn = 0
         """Recovery ignores this log's frames below this LSN, which truncation sets."""
-        self.pinned_lsn = 0
-        """For a failed log, the LSN from which frames may be needed at the next start."""
+        self.pinned_lsn = -1
+        """If the last checkpoint could not sync this log, the LSN from which its frames are kept; otherwise -1."""
+        self.syncs = SyncGuard()
         self.generation = 0
-        """Incremented whenever a truncation or a rollback removes bytes from the end."""
+        """Incremented whenever a truncation, a rollback or a rewrite changes bytes at the end."""
         self.segments_version = 0
         self.epochs = epochs
         self.failed: StorageError | None = None
         """The disk error that failed this log, if any. Appends raise it."""
         self.suspended: StorageError | None = None
-        """The error that appends raise temporarily, while the disk is full or a truncation runs."""
+        """The error that appends raise temporarily, after a failed call or during a truncation."""
         self.deleted = False
         self.cleaned_offset = start_offset
         """The offset up to which the log is compacted. No records of aborted transactions remain below it."""
@@ -242,6 +249,8 @@ class Log:
         """Called on the loop when durable_offset rose."""
         self.on_failure: Callable[[Log, StorageError], None] | None = None
         """Called on the loop when appends were lost: end_offset is back at durable_offset."""
+        self.before_resume: Callable[[], None] | None = None
+        """Called before a suspended log accepts appends again, and cleared once it has not raised."""
         self.on_start_moved: Callable[[Log], None] | None = None
         """Called on the loop when local_start_offset rose (retention, trimming)."""
         self.delete_limit: int | None = None
@@ -309,7 +318,7 @@ class Log:
     def append(self, batch: bytearray | memoryview | bytes, header: BatchHeader) -> None:
         """Append one stamped batch with its parsed `header`. Keep `batch` unchanged until it is durable.
 
-        Offsets may skip ahead, but never go back. Raises `StorageFull` or `StorageFailed` without appending.
+        Offsets may skip ahead, but never go back. Raises `StorageSuspended` or `StorageFailed` without appending.
         """
         space = self._space
         if space.refusing or self.suspended is not None or self.failed is not None:
@@ -829,13 +838,13 @@ class Log:
     async def truncate(self, offset: int) -> None:
         """Durably drop every batch that ends after `offset`. No append may run meanwhile.
 
-        Raises `StorageFull`, with the log unchanged, if there is no space for the required checkpoint.
+        After `StorageSuspended` or `OSError`, repeat the call once the log is not `suspended`.
         """
         await self.context.truncator.truncate(self, offset)
 
     async def restart_at(self, offset: int) -> None:
         """Let an empty log start at `offset`, above where it is; durable on return. No append may run meanwhile.
 
-        Raises `StorageFull` as `truncate` does.
+        Raises as `truncate` does.
         """
         await self.context.truncator.restart_at(self, offset)

@@ -1,4 +1,4 @@
-"""Changes of a log's end other than appends, in memory. The caller makes the files match; see `truncation`."""
+"""Changes of a log's end other than appends, in memory. The caller makes the files match; see `log_faults`."""
 
 from engine.base.clock import stamp_ms
 from engine.storage.damage import Damage
@@ -11,15 +11,14 @@ from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 
 
 def roll_back(log: Log) -> None:
-    """Forget all appends that are not durable.
+    """Forget all appends that are not durable. It reads nothing, so the largest timestamp waits for `finish_rollback`."""
+    _cut_to(log, log.durable_segment, log.durable_position, log.durable_offset)
 
-    Raises `OSError` or `StorageError` if the segment is unreadable. Only its largest timestamp is then not restored.
-    """
-    end = log.durable_segment, log.durable_position, log.durable_offset
-    try:
-        _restore_max_timestamp(log, *end, wait=True)
-    finally:
-        _cut_to(log, *end)
+
+def finish_rollback(log: Log) -> None:
+    """Restore the largest timestamp of the active segment. Raises `NotCached`."""
+    _restore_max_timestamp(log, log.active, log.active.size, log.end_offset)
+    log.segments_version += 1
 
 
 def cut(log: Log, offset: int) -> None:
@@ -40,7 +39,7 @@ def cut(log: Log, offset: int) -> None:
     elif position < segment.size and damage is None:
         end_offset = min(offset, batch_at(log.readable(segment, wait=False).read, position).base_offset)
     end_offset = max(end_offset, log.local_start_offset)  # the start may lie within the first batch
-    _restore_max_timestamp(log, segment, position, end_offset, wait=False)
+    _restore_max_timestamp(log, segment, position, end_offset)
     _cut_to(log, segment, position, end_offset)
     log.durable_segment, log.durable_position, log.durable_offset = segment, position, end_offset
     if (segment.base_offset, position) < (log.recovery_base, log.recovery_position):
@@ -62,6 +61,7 @@ def begin_at(log: Log, offset: int) -> None:
     for dropped in log.segments:
         log.context.indexes.forget(dropped)
         segment.on_disk |= dropped.base_offset == offset and dropped.on_disk
+    log.context.snapshots.forget(log.directory)
     log.segments, log.bases = [segment], [offset]
     log.active = log.durable_segment = segment
     segment.is_active = True
@@ -82,12 +82,12 @@ def skip_to(log: Log, offset: int) -> None:
     log.end_offset = log.durable_offset = log.active.next_offset = offset
 
 
-def _restore_max_timestamp(log: Log, segment: Segment, position: int, end_offset: int, *, wait: bool) -> None:
-    index = log.context.indexes.index_of(segment, wait=wait)
+def _restore_max_timestamp(log: Log, segment: Segment, position: int, end_offset: int) -> None:
+    index = log.context.indexes.index_of(segment, wait=False)
     if not position:
         segment.max_timestamp, segment.max_timestamp_offset = NO_TIMESTAMP, segment.base_offset
     elif segment.max_timestamp_offset >= end_offset:
-        file = log.readable(segment, wait=wait)
+        file = log.readable(segment, wait=False)
         segment.max_timestamp, segment.max_timestamp_offset = largest_timestamp(file, index, position)
 
 

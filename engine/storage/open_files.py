@@ -18,6 +18,7 @@ from typing import NoReturn
 
 from engine.base.os_conditions import report_os_error
 from engine.storage.disk import FREE_STEP_BYTES, Disk
+from engine.storage.error_policy import Cause, cause_of
 from engine.storage.errors import UnreadableFile
 from engine.storage.readers import NotCached, Readers
 
@@ -28,7 +29,6 @@ LOAD_STEP_BYTES = 512 * 1024
 PRESUMED_S = 5.0
 PRESUMED_MAX = 64
 """How long, and for how many ranges of a file, loaded data counts as cached if the file system cannot tell."""
-_MEDIA_ERRORS = frozenset({errno.EIO, errno.ENODATA, errno.EBADMSG, errno.EILSEQ})
 
 
 class OpenFile:
@@ -115,7 +115,7 @@ class OpenFile:
 
     def raise_read_error(self, error: OSError) -> NoReturn:
         """Raise the error of a read. If the medium has failed, report that and raise `UnreadableFile`."""
-        if error.errno not in _MEDIA_ERRORS:
+        if cause_of(error) is not Cause.MEDIUM:
             raise error
         unreadable = UnreadableFile(errno.EIO, error.strerror, self.path)
         report_os_error(unreadable, "reading records")
@@ -181,6 +181,10 @@ class OpenFiles:
                 if (file := self._renaming) is None or file.path != path:
                     raise
                 return file
+            except OSError as error:
+                if not self.release_for(error):
+                    raise
+                continue
             if (file := self._add(opened, invalidations)) is not None:
                 return file
 
@@ -235,6 +239,14 @@ class OpenFiles:
                 len(files) > self._files_max or len(self._referenced) - len(evicted) > descriptors
             ):
                 evicted.append(files.popitem(last=False))
+
+    def release_for(self, error: Exception) -> bool:
+        """Evict half of the cache if `error` is a lack of descriptors, and return whether that evicted anything."""
+        if cause_of(error) is not Cause.NO_DESCRIPTORS:
+            return False
+        with self._lock:
+            evicted = [self._files.popitem(last=False) for _ in range((len(self._files) + 1) // 2)]
+        return bool(evicted)  # closed after the lock is released
 
     def peek(self, path: str) -> OpenFile | None:
         """The file at `path` if it is open; this does not count as a use."""

@@ -9,7 +9,6 @@ Offsets and transactions may use only half of it. The rest is for the controller
 operator needs to delete topics or change settings.
 """
 
-import errno
 import os
 import threading
 from collections.abc import Callable, Sequence
@@ -18,10 +17,10 @@ from typing import TypeVar
 from engine.model.topic_name import INTERNAL_TOPICS
 from engine.storage.config import MIB
 from engine.storage.disk import Buffer, Disk
+from engine.storage.error_policy import Cause, cause_of
 
 RESERVE_BYTES = 16 * MIB
 _STEP_BYTES = 2 * MIB
-NO_SPACE = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 PROTECTED_FROM_CLIENTS = 1.0
 PROTECTED_FROM_GROUPS = 0.5
@@ -60,6 +59,7 @@ class ReservedDisk:
         self.sync = disk.sync
         self.write_back = disk.write_back
         self.begin_syncs = disk.begin_syncs
+        self.evict = disk.evict
         self.sync_directory = disk.sync_directory
         self.list_directory = disk.list_directory
         self.unlink = disk.unlink
@@ -86,7 +86,7 @@ class ReservedDisk:
         try:  # every group commit comes through here, so the first attempt is a direct call
             self.plain.write_durable(handle, buffers, position)
         except OSError as error:
-            if error.errno not in NO_SPACE or not self._shrink(0.0):
+            if cause_of(error) is not Cause.NO_SPACE or not self._shrink(0.0):
                 raise
             self._retry_with_reserve(lambda: self.plain.write_durable(handle, buffers, position))
 
@@ -121,7 +121,7 @@ class ReservedDisk:
                     self._held = position
             except OSError as error:
                 self.plain.truncate(handle, position)
-                if error.errno not in NO_SPACE:
+                if cause_of(error) is not Cause.NO_SPACE:
                     raise
             finally:
                 self.plain.close(handle)
@@ -131,7 +131,7 @@ class ReservedDisk:
             try:
                 return work()
             except OSError as error:
-                if error.errno not in NO_SPACE or not self._shrink(protected):
+                if cause_of(error) is not Cause.NO_SPACE or not self._shrink(protected):
                     raise
 
     def _shrink(self, protected: float) -> bool:

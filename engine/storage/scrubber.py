@@ -94,7 +94,7 @@ class Scrubber:
                         self._checked_for_errors.add(segment)
                         self.check_soon(log, segment)
 
-    async def _retry_unreadable(self, log: Log) -> None:
+    async def retry_unreadable(self, log: Log) -> None:
         """Serve the ranges again that the disk can read by now."""
         for segment, part in [(each, part) for each in log.segments for part in each.damage]:
             if isinstance(part, Unreadable) and await self._context.files.readers.run(
@@ -111,7 +111,7 @@ class Scrubber:
                 self._verify_later(log)
         self._checked_for_errors.clear()
         for log in self.damaged():
-            await self._retry_unreadable(log)
+            await self.retry_unreadable(log)
         left = SCRUB_BYTES
         for log in tuple(self._unverified):
             for segment in tuple(log.unread):
@@ -148,7 +148,8 @@ class Scrubber:
         )
         if log.deleted or log.generation != generation or segment not in log.segments:
             return
-        if segment.path != path:  # compaction renamed the file meanwhile, so it may have seemed missing
+        # A file that was renamed meanwhile may have seemed missing, and dropped pages are about to be rewritten.
+        if segment.path != path or log.syncs.error is not None:
             return
         log.unread.discard(segment)
         known = [part for part in segment.damage if part is not cleared]

@@ -4,10 +4,9 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple, TypeVar
 
-from engine.storage.disk import Disk
-from engine.storage.errors import StorageError, StorageFailed
+from engine.storage.error_policy import write_error
+from engine.storage.errors import StorageError
 from engine.storage.log import Log
-from engine.storage.open_files import OpenFiles
 from engine.storage.segment import Segment
 
 PARALLEL_FROM = 256
@@ -28,19 +27,29 @@ class Unsynced(NamedTuple):
 
 FailedSync = tuple[Log, OSError]
 FailLog = Callable[[Log, StorageError], None]
-"""The signature of `Storage.fail`."""
+"""The signature of `LogFaults.sync_failed`."""
 
 
-def sync_files(disk: Disk, files: OpenFiles, unsynced: Iterable[Unsynced], *, paced: bool = False) -> None:
-    """Sync the files of segments; files removed meanwhile are skipped. Raises `OSError`."""
+def unsynced_segments(log: Log) -> list[Unsynced]:
+    """Return the segments with flushed bytes that are not known to be synced, newest first."""
+    return [
+        Unsynced(segment, segment.path, size)
+        for segment in reversed(log.segments[log.segment_number(log.recovery_base) :])
+        if segment.on_disk and segment.synced_bytes < (size := log.written_bytes(segment))
+    ]
+
+
+def sync_files(log: Log, unsynced: Iterable[Unsynced], *, paced: bool = False) -> None:
+    """Sync the files of segments; files removed meanwhile are skipped. Raises `OSError`, which may be `SyncFailed`."""
+    disk, files = log.context.disk, log.context.files
     for segment, path, size in unsynced:
         try:
             file = files.get(path)  # referenced during the sync, or an eviction would close it
         except FileNotFoundError:
             continue
         if paced:
-            disk.write_back(file.fd, segment.synced_bytes, size)
-        disk.sync(file.fd)
+            log.syncs.run(disk.write_back, file.fd, segment.synced_bytes, size)
+        log.syncs.run(disk.sync, file.fd)
 
 
 def sync_each(sync: Callable[[T], R], logs: Sequence[T]) -> list[R]:
@@ -60,9 +69,9 @@ def mark_synced(unsynced: Iterable[Unsynced]) -> None:
 
 
 def fail_logs(fail: FailLog, failed: Iterable[FailedSync]) -> set[Log]:
-    """Fail the logs whose sync failed, since the content of their files is unknown; returns these logs."""
+    """Suspend or stop the logs that could not be synced, and return them."""
     broken = set()
     for log, error in failed:
-        fail(log, StorageFailed(f"{log.partition}: {error}").caused_by(error))
+        fail(log, write_error(log.partition, error))
         broken.add(log)
     return broken

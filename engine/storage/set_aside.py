@@ -17,6 +17,7 @@ from engine.storage.checked_file import read_whole, replace_file, seal, unseal
 from engine.storage.context import StorageContext
 from engine.storage.disk import Disk
 from engine.storage.errors import StorageError, StorageFailed
+from engine.storage.sync_guard import SyncGuard
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -76,12 +77,11 @@ class SetAside:
         disk = context.disk
 
         def make_safe() -> str:
+            # Nothing rewrites a stopped log, so an earlier failed sync must not keep it here.
+            syncs = log.syncs if log.failed is None else SyncGuard()
             for path in segments:
-                handle = disk.open(path)
-                try:
-                    disk.sync(handle)
-                finally:
-                    disk.close(handle)
+                file = context.files.get(path)
+                syncs.run(disk.sync, file.fd)
             replace_file(
                 disk, f"{log.directory}/{REASON_FILE}", seal(_MAGIC, _VERSION, json.dumps(about).encode())
             )

@@ -9,7 +9,6 @@ from functools import partial
 from engine.base.os_conditions import report_cause
 from engine.storage.background import Background
 from engine.storage.disk import Disk
-from engine.storage.reserve import NO_SPACE
 from engine.storage.snapshots import Snapshot, read_newest, write_snapshot
 
 logger = logging.getLogger(__name__)
@@ -24,7 +23,7 @@ class SnapshotWriter:
         self._waiting: dict[str, tuple[Snapshot, int | None]] = {}
         """Directory of a log → its newest state that is not saved, and the settled offset."""
         self._attempted: dict[str, tuple[Snapshot, int | None]] = {}
-        """The snapshot being written and those that failed on a full disk, by directory."""
+        """The snapshot being written and those that failed, by directory."""
         self._is_writing = False
 
     def save(self, directory: str, snapshot: Snapshot, settled_offset: int | None = None) -> None:
@@ -35,7 +34,7 @@ class SnapshotWriter:
             self._background.spawn(self._write_all)
 
     def retry(self) -> None:
-        """Queue the snapshots again that found the disk full, because retention may delete their records."""
+        """Queue the snapshots again that could not be written, because retention may delete their records."""
         if not self._is_writing:
             for directory, waiting in self._attempted.items():
                 self.save(directory, *waiting)
@@ -50,14 +49,13 @@ class SnapshotWriter:
                 except OSError as error:
                     if not report_cause(error, f"saving the producers' state in {directory}"):
                         logger.warning("cannot save the producers' state in %s: %s", directory, error)
-                    if error.errno in NO_SPACE:
-                        continue
-                self._attempted.pop(directory, None)
+                else:
+                    self._attempted.pop(directory, None)
         finally:
             self._is_writing = False
 
     def forget(self, directory: str) -> None:
-        """Drop the queued snapshot of a deleted log."""
+        """Drop the queued snapshot of a log."""
         self._waiting.pop(directory, None)
         self._attempted.pop(directory, None)
 
@@ -70,8 +68,3 @@ class SnapshotWriter:
     async def newest(self, directory: str, end_offset: int) -> Snapshot | None:
         """Return the newest saved snapshot; see `read_newest`."""
         return await self._background.run(partial(read_newest, self._disk, directory, end_offset))
-
-    def forget_all(self) -> None:
-        """Drop all queued snapshots. `Storage.close` writes the final ones itself."""
-        self._waiting.clear()
-        self._attempted.clear()

@@ -1,6 +1,5 @@
 """Producer snapshot files: opaque state as of an offset, stored with a checksum in the log's directory."""
 
-import errno
 import struct
 from itertools import pairwise
 from typing import NamedTuple
@@ -9,6 +8,7 @@ from engine.base.os_conditions import report_os_error
 from engine.storage import layout
 from engine.storage.checked_file import read_whole, replace_file, seal, unseal
 from engine.storage.disk import Disk
+from engine.storage.error_policy import Cause, cause_of
 from engine.storage.errors import CorruptFile
 
 MAGIC = b"RPSN"
@@ -51,7 +51,7 @@ def read_newest(disk: Disk, directory: str, end_offset: int) -> Snapshot | None:
             except CorruptFile:
                 pass
             except OSError as error:
-                if error.errno != errno.EIO:
+                if cause_of(error) is not Cause.MEDIUM:
                     raise
                 report_os_error(error, "reading a producer snapshot")
                 continue  # the file stays, because the error may pass

@@ -83,6 +83,7 @@ class Space:
         "pending_bytes_hard_max",
         "read_only",
         "refusing",
+        "syncs_fail",
         "usage",
     )
 
@@ -106,6 +107,8 @@ class Space:
         """Whether the file system is mounted read-only, as of the last `refresh`."""
         self._no_space = False
         """Whether a client's append got ENOSPC."""
+        self.syncs_fail = False
+        """Whether syncs keep failing for lack of space, as on a thin volume whose file system still reports free bytes."""
         self._exhausted = False
         """Whether an internal append got ENOSPC since the last `refresh`, meaning that the reserve is used up."""
         self._reported_full = False
@@ -115,7 +118,7 @@ class Space:
     @property
     def full(self) -> bool:
         """Whether clients' records are rejected for lack of disk space."""
-        return self._no_space or self.free_bytes < self._context.config.min_free_bytes
+        return self._no_space or self.syncs_fail or self.free_bytes < self._context.config.min_free_bytes
 
     @property
     def congested(self) -> bool:
@@ -212,6 +215,8 @@ class Space:
         DISK_FULL.report("", f"{self._low_space()}; produce requests are rejected until space is available")
 
     def _low_space(self) -> str:
+        if self.syncs_fail:
+            return f"the broker's disk is full: syncs in {self._context.directory} find no space; check the volume's thin pool or quota"
         return (
             f"the broker's disk is full: {max(self.free_bytes, 0)} bytes are free in {self._context.directory}, "
             f"storage_min_free_bytes reserves {self._context.config.min_free_bytes}"

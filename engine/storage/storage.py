@@ -5,7 +5,7 @@ Used on the shard's loop only. One process owns a data directory; see `directory
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -22,17 +22,16 @@ from engine.base.pace import paced
 from engine.metrics.histogram import LatencyHistogram
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
-from engine.storage import layout, log_end
+from engine.storage import layout
 from engine.storage.background import Background
 from engine.storage.cached_sync import CachedSync
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import write_clean_marker
 from engine.storage.checkpointer import Checkpointer
-from engine.storage.chunk import Chunk
 from engine.storage.config import StorageConfig
 from engine.storage.context import StorageContext
 from engine.storage.directory_lock import DirectoryLock
-from engine.storage.disk import Disk, HostDisk
+from engine.storage.disk import Disk, HostDisk, error_of
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import DiskFailure, StorageError, StorageFailed, StorageFull
 from engine.storage.file_watch import FileWatch, status_of
@@ -42,6 +41,7 @@ from engine.storage.housekeeping import STANDALONE, DeletionAuthority, Housekeep
 from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext
+from engine.storage.log_faults import LogFaults
 from engine.storage.lost_logs import LostLogs
 from engine.storage.open_files import OpenFiles
 from engine.storage.own_name import write_name
@@ -53,7 +53,7 @@ from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.set_aside import SetAside
 from engine.storage.snapshot_writer import SnapshotWriter
-from engine.storage.snapshots import Snapshot, drop_above, install_snapshot, stage_snapshot, write_snapshot
+from engine.storage.snapshots import Snapshot, install_snapshot, stage_snapshot, write_snapshot
 from engine.storage.space import Space
 from engine.storage.swaps import Swapper
 from engine.storage.truncation import Truncator
@@ -111,8 +111,6 @@ class Storage:
         )
         self.changes: ChangeFeed[Log] = ChangeFeed()
         """Logs that were opened, written, rolled, shortened, configured, damaged or removed. Periodic jobs skip the others."""
-        self._failed: dict[Log, None] = {}
-        """The logs whose `failed` is set."""
         self._take_changed = self.changes.subscribe()
         self._take_grown = self.changes.subscribe()
         self._unsynced: dict[Log, None] = {}
@@ -123,12 +121,13 @@ class Storage:
         self.key_value = KeyValueStore(recovered.checkpoint.key_values, self.flusher)
         """The key-value store for Raft metadata."""
         self.checkpointer = Checkpointer(
-            self.context, self.logs, self.wal, self.key_value, self.fail, recovered.checkpoint
+            self.context, self.logs, self.wal, self.key_value, self._sync_failed, recovered.checkpoint
         )
         self.lost = LostLogs(self.checkpointer, self.flusher, recovered.tails)
         """Logs that lost durable records."""
+        self._faults = LogFaults(self.context, self.checkpointer, self.wal, self.space)
         self.swapper = Swapper(self.context, self.checkpointer)
-        self.truncator = Truncator(self.context, self.checkpointer, self._failed)
+        self.truncator = Truncator(self.context, self.checkpointer, self._faults, self.swapper)
         self.scrubber = Scrubber(self.context, self.logs, self.checkpointer)
         files.readers.on_unreadable = lambda path: loop.call_soon_threadsafe(self.scrubber.check_file, path)
         self.set_aside = SetAside(self.context, self.move_log)
@@ -143,7 +142,7 @@ class Storage:
             on_wal=self._wal_missing,
         )
         self.checkpointer.before_write = self._check_directory
-        self.cached_sync = CachedSync(self.context, self.fail)
+        self.cached_sync = CachedSync(self.context, self._sync_failed)
         self._snapshots = SnapshotWriter(disk, background)
         self.start_moves = 0
         """How often the start offset of a log has changed."""
@@ -195,6 +194,8 @@ class Storage:
         self._poll_timer: asyncio.TimerHandle | None = None
         self._preparing = False
         self._trash_number = 0
+        self._moves: dict[Log, str] = {}
+        """The target of each removed log whose directory is not durably moved yet."""
         self._removed_ids: set[int] = set()
         """Ids of removed logs that the checkpoint or the write-ahead log may still describe."""
         self._removed_until = 0
@@ -233,7 +234,7 @@ class Storage:
         lock = DirectoryLock(disk, path)
         files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
         indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
-        background = Background(loop)
+        background, storage = Background(loop), None
         try:
             recovery = Recovery(
                 disk, path, SegmentScanner(files, indexes, config.index_interval_bytes, stamp_ms(clock))
@@ -249,6 +250,8 @@ class Storage:
         except BaseException:
             background.stop(wait=True)
             files.clear()
+            if storage is not None:
+                storage.wal.close()
             lock.release()
             raise
         return storage
@@ -327,7 +330,10 @@ class Storage:
         if self._poll_timer is not None:
             self._poll_timer.cancel()
         self.cached_sync.close()
-        self._snapshots.forget_all()
+        for log in self.logs.values():
+            if log.take_snapshot is not None and not self._faults.stopped:
+                self._snapshots.forget(log.directory)  # `_close_clean` saves a newer one
+        self._snapshots.retry()
         clean = True
         try:
             await asyncio.wait_for(self.flusher.run(lambda: None), self.config.close_timeout_ms / 1000)
@@ -338,6 +344,7 @@ class Storage:
         async with self._housekeeping:
             pass
         await self.checkpointer.settle()
+        self.spawn(self.context.background.retry_now)
         await self.context.background.finish_tasks(self.config.close_timeout_ms / 1000)
         if clean:
             clean = await self._close_clean()
@@ -347,11 +354,12 @@ class Storage:
         self.context.background.stop(wait=stopped)
         self.context.files.readers.stop(wait=stopped)
         self.context.files.clear()
-        self.wal.close()
+        if stopped:  # otherwise the flusher may still use the descriptors
+            self.wal.close()
         self._lock.release()
 
     async def _close_clean(self) -> bool:
-        if self._failed:
+        if self._faults.stopped or self._faults.suspended:
             with suppress(OSError, StorageError):
                 await self.checkpointer.run()  # records where the failed logs ended
             return False
@@ -367,6 +375,8 @@ class Storage:
             with ThreadPoolExecutor(_SYNC_THREADS, "storage-close") as pool:
                 self.checkpointer.parallel = pool
                 await self.checkpointer.run()
+                if self._faults.stopped or self._faults.suspended:
+                    raise StorageFailed("a log could not be synced")
                 indexes = [
                     (segment.index_path, segment.index.coarse(segment.size).encode(segment.size))
                     for log in self.logs.values()
@@ -460,6 +470,8 @@ class Storage:
         After a crash, recovery would otherwise apply the old log's segment sizes and frames to the new log.
         """
         was_used = log_id in self._removed_ids
+        if any(log.log_id == log_id for log in self._moves):
+            await self._finish_moves()
         if was_used:
             await self.checkpointer.run()
         return was_used
@@ -481,23 +493,25 @@ class Storage:
                 continue
             log.deleted = True
             log.suspended = StorageFailed(f"{log.partition} is deleted")
-            self.drop_queued(log)
+            self._faults.drop_queued(log)
             self.key_value.delete(log.log_id)
             moves.append((log, self._trash_path(log)))
         if not moves:
             return
         await self.flusher.run(lambda: None)
         await self._move_logs(moves)
-        self.spawn(partial(self._remove_trees, [trash for _, trash in moves]))
 
-    async def _remove_trees(self, paths: Sequence[str]) -> None:
-        """Remove directories one at a time, so that other disk work can interleave. The next start removes
-        any left at shutdown.
-        """
-        for path in paths:
-            if self.context.closed:
-                return
-            await self.in_background(partial(self.disk.remove_tree, path))
+    def _empty_trash(self, paths: Iterable[str]) -> None:
+        """Remove those of the directories that are in the trash, in the background."""
+        trash = [path for path in paths if path.startswith(f"{self.directory}/{layout.TRASH_DIRECTORY}/")]
+
+        async def remove() -> None:
+            # One at a time, so that other disk work can interleave. The next start removes any that are left.
+            while trash and not self.context.closed:
+                await self.in_background(partial(self.disk.remove_tree, trash[-1]))
+                trash.pop()
+
+        self.spawn(partial(self.context.background.attempt, remove))
 
     async def move_log(self, log: Log, target: str) -> None:
         """Move the log's directory to `target`, whose parent exists; the storage no longer has the log."""
@@ -507,32 +521,37 @@ class Storage:
         await self._move_logs([(log, target)])
 
     async def _move_logs(self, moves: Sequence[tuple[Log, str]]) -> None:
-        """Move the logs' directories to their targets. One failed move does not prevent the others."""
+        """Remove the logs from the storage, and move their directories. A move that fails is retried."""
         async with self.context.files_lock:
-            missing = {log for log, _ in moves if log in self.watch.missing}
-            async for log, _ in paced(moves, RELEASES_PER_ITERATION):
+            async for log, target in paced(moves, RELEASES_PER_ITERATION):
                 self.lost.ends.pop(log.log_id, None)
                 self.watch.missing.pop(log, None)
                 self._forget(log)
+                self._moves[log] = target
                 self._removed_ids.add(log.log_id)
                 self._removed_until = self.checkpointer.number + 2  # the next one may be in progress
-            sources = dict.fromkeys(log.directory.rpartition("/")[0] for log, _ in moves)
-            targets = dict.fromkeys(target.rpartition("/")[0] for _, target in moves)
+        await self.context.background.attempt(self._finish_moves)
 
-            def move() -> None:
-                failure = None
-                for log, target in moves:
-                    try:
-                        if log not in missing or status_of(self.disk, log.directory) is not None:
-                            self.disk.rename(log.directory, target)
-                    except OSError as error:
-                        failure = error
+    def _move_directory(self, source: str, target: str) -> None:
+        if status_of(self.disk, source) is not None:  # it may be missing, or an earlier attempt moved it
+            self.disk.rename(source, target)
+
+    async def _finish_moves(self) -> None:
+        async with self.context.files_lock:
+            moves = dict(self._moves)
+            sources = dict.fromkeys(log.directory.rpartition("/")[0] for log in moves)
+            targets = dict.fromkeys(target.rpartition("/")[0] for target in moves.values())
+
+            def move() -> dict[Log, OSError | None]:
+                errors = {
+                    log: error_of(partial(self._move_directory, log.directory, to))
+                    for log, to in moves.items()
+                }
                 self._sync_directories([path for path in (*sources, *targets) if status_of(self.disk, path)])
-                if failure is not None:
-                    raise failure
+                return errors
 
             try:
-                await self.in_background(move)
+                errors = await self.in_background(move)
             finally:
                 # Background work may have reopened files before the move; a new log with this id must not write to them.
                 # Each call scans all open files, so it covers a whole topic.
@@ -546,11 +565,15 @@ class Storage:
 
             # `make_log_directory` uses the same thread, so the two cannot race.
             await self.context.background.run_metadata(remove_empty)
+            self._empty_trash([self._moves.pop(log) for log, error in errors.items() if error is None])
+            if (failure := next(filter(None, errors.values()), None)) is not None:
+                raise failure
 
     def _forget(self, log: Log) -> None:
         self.logs.pop(log.log_id, None)
         self.changes.add(log)
-        self._failed.pop(log, None)
+        self._faults.forget(log)
+        self.swapper.unfinished.pop(log, None)
         self.scrubber.forget(log)
         self.checkpointer.forget(log)
         self._snapshots.forget(log.directory)
@@ -565,7 +588,7 @@ class Storage:
         with the given reason, or deleted if that is None. Raises `OSError`, `StorageError`.
         """
         for log in logs:
-            log.suspended = log.suspended or StorageFailed(f"{log.partition} is being replaced")
+            log.suspended = StorageFailed(f"{log.partition} is being replaced")
             if log.durable_offset > 0:
                 self.lost.ends[log.log_id] = max(log.durable_offset, self.lost.ends.get(log.log_id, 0))
         await self.flusher.run(lambda: list(map(self.flusher.unblock, logs)))
@@ -577,7 +600,7 @@ class Storage:
                     continue
                 if reason is None:
                     trash.append(self._trash_path(log))
-                    await self.in_background(partial(self.disk.rename, log.directory, trash[-1]))
+                    await self.in_background(partial(self._move_directory, log.directory, trash[-1]))
                     await self.in_background(
                         partial(self.disk.sync_directory, log.directory.rpartition("/")[0])
                     )
@@ -591,8 +614,7 @@ class Storage:
         await self.flusher.run(lambda: None)
         # From this checkpoint on, recovery does not replay the old logs' frames into the new logs.
         await self.checkpointer.run()
-        if trash:
-            self.spawn(partial(self._remove_trees, trash))
+        self._empty_trash(trash)
 
     def _trash_path(self, log: Log) -> str:
         self._trash_number += 1
@@ -616,14 +638,20 @@ class Storage:
         return self.space.full
 
     def failures(self) -> list[DiskFailure]:
-        """Directories and partitions on which the disk failed since the start."""
+        """Directories and partitions that cannot be written because of a failed call."""
         failures = [
             DiskFailure(
                 str(log.failed),
                 str(log.partition),
                 "ENOENT" if log in self.watch.missing else errno_name(log.failed),
             )
-            for log in self._failed
+            for log in self._faults.stopped
+        ]
+        # A full disk has a report of its own, and a truncation has no errno.
+        failures += [
+            DiskFailure(str(error), str(log.partition), errno_name(error))
+            for log, error in self._faults.suspended.items()
+            if errno_name(error) and not isinstance(error, StorageFull)
         ]
         if self.space.failure is not None:
             failures.append(DiskFailure(str(self.space.failure), None, "ENOENT"))
@@ -664,7 +692,7 @@ class Storage:
         for log in self._take_grown():
             if not log.deleted:
                 self.context.indexes.keep(log.active)
-        if self.checkpointer.number >= self._removed_until:
+        if self.checkpointer.number >= self._removed_until and not self._moves:
             self._removed_ids.clear()
         clock = self.context.clock
         if self.wal.needs_checkpoint or clock.monotonic() >= self._next_checkpoint:
@@ -680,7 +708,9 @@ class Storage:
     def _report_failures(self) -> None:
         """Keep the causes of failed logs and checkpoints active. A log stays failed after its cause has passed."""
         report_cause(self.checkpointer.error, "writing a checkpoint")
-        for log in islice(self._failed, FAILURES_REPORTED_MAX):
+        for log, error in islice(self._faults.suspended.items(), FAILURES_REPORTED_MAX):
+            report_cause(error, f"writing {log.partition}")
+        for log in islice(self._faults.stopped, FAILURES_REPORTED_MAX):
             report_cause(log.failed, f"{log.partition} is offline until the broker restarts, because a write")
 
     def _is_checkpoint_due(self) -> bool:
@@ -753,49 +783,12 @@ class Storage:
 
         self.spawn(prepare)
 
-    def drop_queued(self, log: Log) -> None:
-        """Drop the log's chunks that the flusher has not taken yet."""
-        with self.flusher.lock:
-            kept: list[Chunk] = []
-            for chunk in self.flusher.queue:
-                if chunk.log is log:
-                    self.space.pending_bytes -= chunk.size
-                else:
-                    kept.append(chunk)
-            self.flusher.queue = kept
-            log.open_chunk = None
-        log.forget_unsynced()
-
     def fail(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end after lost appends, and notify its owner."""
-        if log.deleted or log.failed is not None:
-            return
-        self.drop_queued(log)
-        self.changes.add(log)
-        log.take_snapshot = None  # the owner's state includes the lost appends, until it sets this again
-        try:
-            log_end.roll_back(log)
-        except (OSError, StorageError) as unreadable:
-            if isinstance(error, StorageFull):
-                error = StorageFailed(f"{log.partition}: {unreadable}").caused_by(unreadable)
-        if isinstance(error, StorageFull):
-            self.space.no_space_for(log.partition.topic)
-            log.suspended = error
-            self.spawn(lambda: self._resume(log))
-        else:
-            log.failed = error
-            self._failed[log] = None
-            log.pinned_lsn = self.checkpointer.wal_floor
-        logger.error("%s", error)
-        report_cause(error, f"writing {log.partition}")
-        if log.on_failure is not None:
-            log.on_failure(log, error)
+        self._faults.appends_lost(log, error)
 
-    async def _resume(self, log: Log) -> None:
-        """Truncate the failed writes from the files, then accept appends again."""
-        await self.truncator.truncate_files(log)
-        await self.in_background(partial(drop_above, self.disk, log.directory, log.end_offset))
-        log.suspended = None
+    def _sync_failed(self, log: Log, error: StorageError) -> None:
+        self._faults.sync_failed(log, error)
 
     def set_table_offsets(self, offsets: Mapping[int, int]) -> None:
         """Set the offset up to which each log's Iceberg table has its records, by log id. Retention keeps

@@ -1,30 +1,35 @@
 """Shortening of logs: trimming the start, truncating the end, and restarting at an offset.
 
 A checkpoint makes each change durable before any file is removed, so a crash in between can leave extra data
-but never a hole. Loop thread only; file operations run on the flusher or the background thread.
+but never a hole. Loop thread only; file operations run on the background thread.
 """
 
 import asyncio
-import errno
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from functools import partial
 
 from engine.base.errors import invariant
-from engine.storage import layout, log_end
+from engine.storage import log_end
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
-from engine.storage.errors import OffsetOutOfRange, StorageError, StorageFailed, StorageFull
+from engine.storage.error_policy import Operation, log_error
+from engine.storage.errors import OffsetOutOfRange, StorageError, StorageSuspended
 from engine.storage.log import Log
-from engine.storage.snapshots import drop_above
+from engine.storage.log_faults import LogFaults
+from engine.storage.swaps import Swapper
 
 
 class Truncator:
     """Trims and truncates the logs of one storage."""
 
-    def __init__(self, context: StorageContext, checkpointer: Checkpointer, failed: dict[Log, None]) -> None:
-        """A log whose truncation fails is added to `failed`."""
-        self._failed = failed
+    def __init__(
+        self, context: StorageContext, checkpointer: Checkpointer, faults: LogFaults, swapper: Swapper
+    ) -> None:
         self._context = context
         self._checkpointer = checkpointer
+        self._faults = faults
+        self._swapper = swapper
 
     # --- from the front
 
@@ -44,7 +49,7 @@ class Truncator:
                 raise OffsetOutOfRange(offset, log.start_offset, log.durable_offset)
         if offset > log.start_offset:
             log.delete_before(offset)
-        if offset == log.end_offset and log.active.size:
+        if offset == log.end_offset and log.active.size and not (log.failed or log.suspended):
             log.roll()
         await self._checkpointer.run()
         await self.drop_trimmed(log)
@@ -53,6 +58,7 @@ class Truncator:
         """Remove the segments that are entirely below both the saved start offset and the recovery point."""
         async with self._context.files_lock:
             if not log.deleted:
+                await self._swapper.finish(log)
                 await self._drop_trimmed(log)
 
     async def _drop_trimmed(self, log: Log) -> None:
@@ -71,11 +77,11 @@ class Truncator:
             self._context.indexes.forget(segment)
 
         def remove() -> None:
-            for segment in dropped:
+            for segment in () if log.deleted else dropped:  # by a retry, another log may have the directory
                 self._context.disk.unlink(segment.path)
                 self._context.disk.unlink(segment.index_path)
 
-        await self._context.background.run(remove)
+        await self._context.background.attempt(partial(self._context.background.run, remove))
 
     # --- from the back
 
@@ -92,86 +98,45 @@ class Truncator:
             return
         if offset < log.local_start_offset:
             raise OffsetOutOfRange(offset, log.local_start_offset, log.end_offset)
-        if log.suspended is not None:
-            raise type(log.suspended)(*log.suspended.args)
-        log.suspended = StorageFailed(f"{log.partition} is being truncated")
-        try:
-            await self._context.flusher.run(lambda: None)
-            await asyncio.sleep(0)
-            async with self._context.files_lock:
-                await self._checkpoint_before(log)
-                if log.failed is not None:
-                    raise type(log.failed)(*log.failed.args)
-                await self._context.files.readers.when_cached(log, lambda: log_end.cut(log, offset))
-                log.floor_lsn = self._context.flushed_lsn
-                await self._checkpointer.run()
-                await self.truncate_files(log)
-            end_offset = log.end_offset
-            await self._context.background.run(
-                lambda: drop_above(self._context.disk, log.directory, end_offset)
-            )
-        finally:
-            log.suspended = None
-            log.context.changed(log)
+        if log.damage:  # a cut within a damaged range drops all of its bytes
+            await log.context.scrubber.retry_unreadable(log)
+        async with self._synced(log):
+            await self._context.files.readers.when_cached(log, lambda: log_end.cut(log, offset))
+            await self._faults.finish_truncation(log, log.end_offset)
 
     async def restart_at(self, log: Log, offset: int) -> None:
         """Implement `Log.restart_at`: checkpoint the new start offset, then remove the old files and snapshots."""
         invariant(log.local_start_offset == log.end_offset, f"{log.partition} is not empty")
-        if log.failed is not None:
-            raise type(log.failed)(*log.failed.args)
-        log.suspended = StorageFailed(f"{log.partition} is being reset")
+        async with self._synced(log):
+            log_end.begin_at(log, offset)
+            await self._faults.finish_truncation(log, -1)
+
+    @asynccontextmanager
+    async def _synced(self, log: Log) -> AsyncIterator[None]:
+        """Suspend and sync the log, and hold `files_lock`. Raises `StorageError` with the log unchanged."""
+        if (refusal := log.failed or log.suspended) is not None:
+            raise type(refusal)(*refusal.args)
+        log.suspended = own = StorageSuspended(f"{log.partition} is being truncated")
         try:
             await self._context.flusher.run(lambda: None)
             await asyncio.sleep(0)
             async with self._context.files_lock:
-                await self._checkpoint_before(log)
-                log_end.begin_at(log, offset)
-                log.floor_lsn = self._context.flushed_lsn
-                await self._checkpointer.run()
-                await self.truncate_files(log)
-            await self._context.background.run(lambda: drop_above(self._context.disk, log.directory, -1))
+                try:
+                    await self._swapper.finish(log)
+                    await self._checkpointer.run()
+                except OSError as error:
+                    raise log_error(
+                        f"{log.partition} cannot be truncated now", Operation.MAINTENANCE, error
+                    ) from error
+                if (
+                    log.failed is not None
+                    or log.suspended is not own
+                    or log.recovery_offset != log.end_offset
+                ):
+                    refusal = log.failed or log.suspended or own
+                    raise type(refusal)(*refusal.args)
+                yield
         finally:
-            log.suspended = None
+            if log.suspended is own:
+                log.suspended = None
             log.context.changed(log)
-
-    async def _checkpoint_before(self, log: Log) -> None:
-        """Checkpoint before changing anything, so that a full disk raises `StorageFull` with the log intact."""
-        try:
-            await self._checkpointer.run()
-        except OSError as error:
-            if error.errno not in {errno.ENOSPC, errno.EDQUOT}:
-                raise
-            raise StorageFull(f"{log.partition} cannot be truncated now: {error}") from error
-
-    async def truncate_files(self, log: Log) -> None:
-        """Truncate the log's files to match its in-memory state. An error fails the log."""
-        keep = set(log.bases)  # not paths: compaction may be renaming a `.swap` file
-        active = log.active
-
-        def cut() -> None:
-            for name, _, _ in self._context.disk.list_directory(log.directory):
-                path = f"{log.directory}/{name}"
-                base = layout.parse_numbered(name, "log")
-                if base is not None and base not in keep:
-                    self._context.files.forget(path)
-                    self._context.disk.unlink(path)
-                    self._context.disk.unlink(f"{log.directory}/{layout.numbered(base, 'index')}")
-            if active.on_disk:
-                self._context.disk.unlink(active.index_path)
-                file = self._context.files.get(active.path)  # the reference keeps an evicted file open
-                self._context.disk.truncate(file.fd, active.size)
-                self._context.disk.sync(file.fd)
-            else:
-                # Its first write may have failed half-way.
-                self._context.files.forget(active.path)
-                self._context.disk.unlink(active.path)
-            self._context.disk.sync_directory(log.directory)
-            self._context.flusher.unblock(log)
-
-        try:
-            await self._context.flusher.run(cut)
-        except OSError as error:
-            log.failed = StorageFailed(f"{log.partition}: {error}")
-            log.pinned_lsn = self._checkpointer.wal_floor
-            self._failed[log] = None
-            raise log.failed from error

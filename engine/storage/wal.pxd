@@ -17,10 +17,12 @@ cdef class Wal:
     cdef object _lock
     cdef object _next_file
     cdef object _next_sequence
-    cdef bint _no_space_for_spare
+    cdef bint _spare_failed
     cdef tuple _previous
     cdef list _spares
     cdef list _used
+    cdef dict _closed
+    cdef public object failed_below
     cdef public object lsn
     cdef public long long rotations
 

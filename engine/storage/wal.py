@@ -5,14 +5,16 @@ a checkpoint has synced the segments, so that a file's frames are no longer need
 """
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from functools import partial
 from mmap import PAGESIZE
 
 from engine.storage import layout
 from engine.storage.config import MIB, StorageConfig
-from engine.storage.disk import Buffer, Disk
+from engine.storage.disk import Buffer, Disk, error_of
+from engine.storage.error_policy import Cause, cause_of
 from engine.storage.errors import StorageFull
-from engine.storage.reserve import NO_SPACE, without_reserve
+from engine.storage.reserve import without_reserve
 from engine.storage.wal_frame import (
     FILE_HEADER_BYTES,
     FRAME_HEADER_BYTES,
@@ -46,16 +48,18 @@ class Wal:
 
     __slots__ = (
         "_active",
+        "_closed",
         "_config",
         "_directory",
         "_disk",
         "_lock",
         "_next_file",
         "_next_sequence",
-        "_no_space_for_spare",
         "_previous",
+        "_spare_failed",
         "_spares",
         "_used",
+        "failed_below",
         "lsn",
         "rotations",
     )
@@ -68,8 +72,12 @@ class Wal:
         self._active: WalFile | None = None
         self._used: list[WalFile] = []
         self._spares: list[WalFile] = []
-        self._no_space_for_spare = False
-        """Set when there is no space for another full-size file; cleared by the next checkpoint."""
+        self._spare_failed = False
+        """Set when a spare file could not be created; cleared by the next checkpoint."""
+        self._closed: dict[str, range] = {}
+        """The LSNs in each file that is out of use but not yet removed, by path."""
+        self.failed_below = 0
+        """Frames of failed writes, which may have reached the disk, are below this LSN. Later frames are not."""
         self._next_sequence = next_sequence
         self._next_file = next_sequence
         self._previous = (0, 0)
@@ -84,13 +92,12 @@ class Wal:
     @property
     def size_bytes(self) -> int:
         """The total size of the active, full and spare files, excluding those left on disk for failed logs."""
-        # Like `needs_spare`, this runs on the event loop, so it avoids the lock that threads hold during I/O.
         return sum(file.size for file in (*self._used, *self._spares, self._active) if file)
 
     def find_file(self, matches: Callable[[str, int], bool]) -> str | None:
         """Return the path of an open file for which `matches(path, handle)` is true, or None.
 
-        Also return None while another thread holds the lock, since deleting a large file takes long.
+        Also return None while another thread holds the lock, since the event loop must not wait.
         """
         if not self._lock.acquire(blocking=False):
             return None
@@ -110,7 +117,7 @@ class Wal:
         return (
             not self._spares
             and self._active is not None
-            and not self._no_space_for_spare
+            and not self._spare_failed
             and self._file_count() < self._config.wal_files_max
         )
 
@@ -121,9 +128,9 @@ class Wal:
         try:
             file = self._create(without_reserve(self._disk), self._config.wal_file_bytes)
         except OSError as error:
-            if error.errno not in NO_SPACE:
+            self._spare_failed = True
+            if cause_of(error) is not Cause.NO_SPACE:
                 raise
-            self._no_space_for_spare = True
             return
         with self._lock:
             self._spares.append(file)
@@ -149,7 +156,8 @@ class Wal:
             disk.sync_directory(self._directory)
         except OSError:
             disk.close(handle)
-            disk.unlink(path)
+            if error_of(partial(disk.unlink, path)) is not None:
+                self._closed[path] = range(0)
             raise
         return WalFile(path, handle, size)
 
@@ -157,13 +165,12 @@ class Wal:
         """Write the entries durably with one system call, and return the LSN after them. Flusher thread only.
 
         If there is no space for a full-size file, a minimal one is created, from the reserve if `use_reserve`
-        is set. A failed write is retried once in a fresh file, because a file cannot be trusted after a
-        failed sync. Raises `OSError` if the retry fails, or `StorageFull` if no file becomes free in time.
+        is set. A failed write is retried once under a new sequence number, which invalidates whatever it
+        left. Raises `OSError` if the retry fails, or `StorageFull` if no file becomes free in time.
         """
         try:
             return self._write(entries, use_reserve)
         except OSError:
-            self._rotate(_bytes_of(entries), use_reserve=use_reserve)
             return self._write(entries, use_reserve)
 
     def _write(self, entries: list[Entry], use_reserve: bool) -> int:  # noqa: FBT001  # a C method has no keyword-only arguments
@@ -188,13 +195,17 @@ class Wal:
         if total + padding >= PAGESIZE:
             # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
             buffers.append(_ZEROS[: min(padding, file.size - position - total)])
-        self._disk.write_durable(file.handle, buffers, position)
+        try:
+            self._disk.write_durable(file.handle, buffers, position)
+        except OSError:
+            self.failed_below = lsn_of(self._next_sequence, 0)
+            self._seal()
+            raise
         file.end = position + total
         self.lsn = lsn_of(file.sequence, file.end)
         return self.lsn
 
-    def _rotate(self, total: int, *, use_reserve: bool) -> WalFile:
-        min_bytes = total + FILE_HEADER_BYTES
+    def _seal(self) -> None:
         with self._lock:
             old = self._active
             if old is not None:
@@ -202,7 +213,10 @@ class Wal:
                 self._used.append(old)
                 self._active = None
                 self.rotations += 1
-        file = self._take_spare(min_bytes, use_reserve=use_reserve)
+
+    def _rotate(self, total: int, *, use_reserve: bool) -> WalFile:
+        self._seal()
+        file = self._take_spare(total + FILE_HEADER_BYTES, use_reserve=use_reserve)
         with self._lock:
             file.sequence = self._next_sequence
             file.end = 0
@@ -218,42 +232,49 @@ class Wal:
                         return self._spares.pop(at)
                 if self._file_count() < self._config.wal_files_max:
                     break
+                # A file whose first write failed needs no checkpoint, which is probably failing too.
+                for at, used in enumerate(self._used):
+                    if not used.end and used.size >= min_bytes:
+                        return self._used.pop(at)
                 timeout_ms = self._config.wal_space_timeout_ms
                 if not self._lock.wait_for(self._can_rotate, timeout_ms / 1000):
                     raise StorageFull(f"no write-ahead log file became free within {timeout_ms} ms")
         try:
             return self._create(without_reserve(self._disk), max(min_bytes, self._config.wal_file_bytes))
         except OSError as error:
-            if error.errno not in NO_SPACE:
+            if cause_of(error) is not Cause.NO_SPACE:
                 raise
             disk = self._disk if use_reserve else without_reserve(self._disk)
             return self._create(disk, max(min_bytes, self._config.wal_first_file_bytes))
 
-    def recycle(self, lsn: int, *, pinned_from: int | None = None) -> None:
-        """Turn full files whose frames are all below `lsn` into spares.
+    def recycle(self, lsn: int, pinned: Collection[range] = ()) -> None:
+        """Turn full files whose frames are all below `lsn` into spares, or remove them. Background thread only.
 
-        Files with frames at or above `pinned_from` are closed and left on disk instead, because a failed log
-        may need them at the next start.
+        Files with `pinned` LSNs stay on disk, because a log that could not be synced needs them. Raises `OSError`.
         """
+        config, handles = self._config, []
         with self._lock:
             keep = []
             for file in self._used:
-                end = lsn_of(file.sequence, file.end)
+                lsns = range(lsn_of(file.sequence, 0), lsn_of(file.sequence, file.end))
+                is_surplus = file.size < config.wal_file_bytes or len(self._spares) >= config.wal_files_max
                 # Recovery expects the file with the floor. A later one whose first write failed has no frames.
-                if end == lsn or (file.end and end > lsn):
+                if lsns.stop == lsn or (file.end and lsns.stop > lsn):
                     keep.append(file)
-                elif pinned_from is not None and file.end and end > pinned_from:
-                    self._disk.close(file.handle)
-                elif (
-                    file.size < self._config.wal_file_bytes or len(self._spares) >= self._config.wal_files_max
-                ):
-                    self._disk.close(file.handle)
-                    self._disk.unlink(file.path)
+                elif is_surplus or _overlaps(lsns, pinned):
+                    self._closed[file.path] = lsns
+                    handles.append(file.handle)
                 else:
                     self._spares.append(file)
             self._used = keep
-            self._no_space_for_spare = False
+            self._spare_failed = False
             self._lock.notify_all()
+        for handle in handles:
+            self._disk.close(handle)
+        for path, lsns in self._closed.copy().items():
+            if not _overlaps(lsns, pinned):
+                self._disk.unlink(path)
+                del self._closed[path]
 
     def close(self) -> None:
         """Close the files; they stay on disk."""
@@ -261,6 +282,10 @@ class Wal:
             for file in [*self._used, *self._spares, *([self._active] if self._active else [])]:
                 self._disk.close(file.handle)
             self._used, self._spares, self._active = [], [], None
+
+
+def _overlaps(lsns: range, others: Collection[range]) -> bool:
+    return any(max(lsns.start, other.start) < min(lsns.stop, other.stop) for other in others)
 
 
 def _bytes_of(entries: list[Entry]) -> int:

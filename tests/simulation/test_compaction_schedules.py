@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from engine.storage.errors import StorageFull
+from engine.storage.errors import StorageSuspended
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.cluster.world import SMALL_FILES
@@ -211,7 +211,7 @@ async def test_a_rollback_during_a_swap_keeps_the_compacted_segment(cluster):
     shard, log = cluster.world.shards[0], cluster.replica(0).log
     first = log.segments[0]
     final, first.path = first.path, f"{first.path}.swap"  # the file has its final name already
-    shard.process.run(shard.storage.fail, log, StorageFull("no descriptors"))
+    shard.process.run(shard.storage.fail, log, StorageSuspended("no descriptors"))
     await cluster.until(lambda: log.suspended is None)
     first.path = final
     assert final in shard.disk.tree

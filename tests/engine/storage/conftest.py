@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from engine.storage.disk import FileStatus
+from engine.storage.disk import FileStatus, error_of
 
 
 class PowerCut(OSError):
@@ -259,15 +259,8 @@ class SimulatedDisk:
     def write_back(self, handle, start, end):
         """Makes nothing durable."""
 
-    def begin_syncs(self, handles):
-        errors = []
-        for handle in handles:
-            try:
-                self.sync(handle)
-            except OSError as error:
-                errors.append(error)
-            else:
-                errors.append(None)
+    def begin_syncs(self, syncs):
+        errors = list(map(error_of, syncs))
         return lambda: errors
 
     def truncate(self, handle, size):

@@ -90,9 +90,6 @@ class FaultyDisk:
         self.write(handle, buffers, position)
         self.sync(handle)
 
-    def begin_syncs(self, handles):
-        return type(self.disk).begin_syncs(self, handles)
-
     def _call(self, call, *arguments):
         if self._fault is not None:
             self._fail_if_due(call, *arguments)

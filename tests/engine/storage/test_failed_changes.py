@@ -105,7 +105,7 @@ async def test_a_rollback_completes_if_the_segment_is_unreadable(monkeypatch, ha
     with monkeypatch.context() as patch:
         patch.setattr(disk, "read", unreadable)
         storage.fail(log, StorageFull("no space"))
+        await until(lambda: log.failed, "the log stops")
     assert (log.end_offset, log.size_bytes, log.epochs.latest) == (10, size, 1)
-    assert log.failed is not None
     log.check_invariants()
     assert await after_power_cut(disk, storage) == (0, 10, False)

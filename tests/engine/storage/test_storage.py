@@ -91,10 +91,14 @@ async def test_segments_roll_and_reads_span_them(tmp_path):
 async def test_logs_are_deleted_together(tmp_path):
     storage = await open_storage(tmp_path)
     logs = [storage.create_log(at, TopicPartition("t", at), TopicConfig()) for at in range(1, 5)]
-    (tmp_path / "kafka" / "t" / "2_2").rename(tmp_path / "taken")
-    with pytest.raises(FileNotFoundError):
+    (tmp_path / "kafka" / "t" / "1_1").rename(tmp_path / "taken")
+    (tmp_path / "trash" / "2_2").touch()
+    with pytest.raises(NotADirectoryError):
         await storage.delete_logs([*logs[:3], logs[0]])
     assert list(storage.logs) == [4]
+    assert sorted(entry.name for entry in (tmp_path / "kafka" / "t").iterdir()) == ["2_2", "4_4"]
+    (tmp_path / "trash" / "2_2").unlink()
+    await storage.release_log_id(2)
     assert [entry.name for entry in (tmp_path / "kafka" / "t").iterdir()] == ["4_4"]
     await storage.close()
 

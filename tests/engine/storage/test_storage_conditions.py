@@ -9,6 +9,7 @@ from engine.model.topic_config import TopicConfig
 from engine.storage import held_back, space
 from engine.storage.config import StorageConfig
 from engine.wire.records import build_batch
+from tests.engine.storage.faulty_disk import Fault, FaultyDisk
 from tests.engine.storage.helpers import PARTITION, append, open_simulated, wait_durable
 from tests.engine.storage.housekeeping_helpers import START_MS, compacting, open_test_storage, put
 from tests.support.waiting import until
@@ -33,21 +34,38 @@ async def filled(tmp_path, config, first_timestamp_ms=START_MS):
     return clock, storage, log
 
 
-async def test_open_file_limit_is_reported_while_a_log_is_failed(simulated_disk):
+async def test_the_cause_is_reported_while_a_log_is_failed(simulated_disk):
     disk = simulated_disk()
     storage = await open_simulated(disk, StorageConfig(free_bytes_poll_ms=5))
     log = storage.create_log(1, PARTITION, TopicConfig())
-    disk.fail_next["write kafka"] = errno.EMFILE
+    disk.fail_next["write kafka"] = errno.EIO
     append(log, b"v")
     await until(lambda: log.failed is not None)
-    assert active() == [("open_file_limit", "")]
+    assert active() == [("disk_io_error", "")]
     TABLE.reset()
-    await until(lambda: active() == [("open_file_limit", "")])
+    await until(lambda: active() == [("disk_io_error", "")])
     assert "until the broker restarts" in TABLE.active()[0].cause
     await storage.delete_log(log)
     TABLE.reset()
     storage._report_failures()
     assert not active()
+    await storage.close()
+
+
+async def test_open_file_limit_is_reported_while_a_log_is_suspended(simulated_disk):
+    disk = FaultyDisk(simulated_disk())
+    storage = await open_simulated(disk, StorageConfig(free_bytes_poll_ms=5))
+    log = storage.create_log(1, PARTITION, TopicConfig())
+    disk.inject(Fault(errno.EMFILE, is_lasting=True))
+    append(log, b"v")
+    await until(lambda: log.suspended is not None)
+    TABLE.reset()
+    await until(lambda: active() == [("open_file_limit", "")])
+    assert (str(PARTITION), "EMFILE") in [(each.partition, each.errno) for each in storage.failures()]
+    assert not storage.full
+    disk.heal()
+    await until(lambda: not storage.failures())
+    assert log.refusal() is None
     await storage.close()
 
 

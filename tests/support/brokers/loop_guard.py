@@ -92,15 +92,11 @@ EXCEPTIONS = {
     "loading code": lambda call: call.under("importlib.", "linecache:"),
     "applying the controller's log": lambda call: call.reads_under("engine.controller.applier:"),
     "a small write-cached flush": _is_small_cached_write,
-    "a rollback after a failed write": lambda call: call.reads_under("engine.storage.log_end:roll_back"),
     "rebuilding producer state after a repair": lambda call: call.reads_under(
         "engine.partition.recovery:restore_producers"
     ),
     "locating one batch": lambda call: call.reads_under(
         "engine.raft.log_start:first_batch_range", "engine.raft.catch_up:_verify_and_deliver"
-    ),
-    "renaming a repaired segment": lambda call: (
-        call.operation == "rename" and call.under("engine.storage.segment_rewrite:finish")
     ),
     "saving the cluster secret": lambda call: call.under("engine.controller.members.cluster_secret:_save"),
 }

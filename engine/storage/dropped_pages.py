@@ -1,0 +1,76 @@
+"""Rewriting of the pages that a failed sync dropped (ADR 65). Background thread only.
+
+The records come from the write-ahead log or, under write caching, from the page cache.
+"""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from engine.storage.disk import FREE_STEP_BYTES, Disk
+from engine.storage.errors import CorruptFile
+from engine.storage.open_files import OpenFile, OpenFiles
+from engine.storage.recovery.scan import WalFiles
+from engine.storage.scan import checked_batches
+from engine.storage.segment import Segment
+
+
+class Extent(NamedTuple):
+    """The bytes [start, stop) of a segment."""
+
+    segment: Segment
+    start: int
+    stop: int
+
+
+class Rewrite(NamedTuple):
+    """The part of a log between its recovery point and its durable end."""
+
+    extents: Mapping[int, Extent]
+    """By the segment's base offset."""
+    lsns: range
+    """The part of the write-ahead log that has its frames."""
+
+
+def rewrite_logs(
+    disk: Disk, files: OpenFiles, wal_directory: str, rewrites: Mapping[int, Rewrite]
+) -> dict[int, OSError | CorruptFile]:
+    """Durably rewrite logs, and return the errors by log id. Raises `OSError` if the write-ahead log is unreadable."""
+    errors: dict[int, OSError | CorruptFile] = {}
+    wal = WalFiles(disk, wal_directory)
+    for frame in (frame for header, path in wal.headers for frame in wal.frames(header, path)):
+        rewrite = rewrites.get(frame.log_id)
+        if rewrite is None or frame.lsn not in rewrite.lsns or frame.log_id in errors:
+            continue
+        extent = rewrite.extents.get(frame.segment_base)
+        if extent is not None and extent.start <= frame.position < extent.stop:
+            try:
+                file = files.get(extent.segment.path)
+                disk.write(file.fd, [frame.payload], frame.position)
+            except OSError as error:
+                errors[frame.log_id] = error
+    for log_id in rewrites.keys() - errors.keys():
+        try:
+            for extent in rewrites[log_id].extents.values():
+                _rewrite_extent(disk, files.get(extent.segment.path), extent)
+        except (OSError, CorruptFile) as error:
+            errors[log_id] = error
+    return errors
+
+
+def _rewrite_extent(disk: Disk, file: OpenFile, extent: Extent) -> None:
+    """Write the extent's cached bytes to the disk, and verify what the disk returns."""
+    segment, start, stop = extent
+    # The kernel evicts only whole folios, so the windows are aligned.
+    for window in range(start - start % FREE_STEP_BYTES, stop, FREE_STEP_BYTES):
+        position = max(window, start)
+        data = disk.read(file.fd, min(window + FREE_STEP_BYTES, stop) - position, position)
+        # The first pass shows that the disk works before the cached copy is evicted. The second writes fresh pages:
+        # a file system may take the blocks of the old ones for initialized, and go on returning zeros.
+        for _ in range(2):
+            disk.write(file.fd, [data], position)
+            disk.sync(file.fd)
+            disk.evict(file.fd, window, FREE_STEP_BYTES)
+    for _batch in checked_batches(
+        file, start, stop, name=file.path, offset_min=segment.base_offset, offset_end=segment.next_offset
+    ):
+        pass

@@ -1,0 +1,276 @@
+"""Logs after a failed call: stopped until the next start, or suspended until their files match their state in memory.
+
+A rollback, a failed sync and a truncation all resume through the same steps, each of which can be repeated (ADR 65).
+"""
+
+import logging
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+
+from engine.base.os_conditions import report_cause
+from engine.storage import layout, log_end
+from engine.storage.checkpointer import Checkpointer
+from engine.storage.chunk import Chunk
+from engine.storage.context import StorageContext
+from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
+from engine.storage.error_policy import Cause, Operation, cause_of, log_error
+from engine.storage.errors import StorageError, StorageFull, StorageSuspended
+from engine.storage.log import Log
+from engine.storage.segment_sync import Unsynced, mark_synced, sync_each, sync_files, unsynced_segments
+from engine.storage.snapshots import drop_above
+from engine.storage.space import Space
+from engine.storage.wal import Wal
+
+logger = logging.getLogger(__name__)
+
+_Errors = Mapping[Log, OSError | StorageError]
+
+
+class LogFaults:
+    """The stopped and suspended logs of one storage. Loop thread only."""
+
+    def __init__(self, context: StorageContext, checkpointer: Checkpointer, wal: Wal, space: Space) -> None:
+        self._context = context
+        self._checkpointer = checkpointer
+        self._wal = wal
+        self._space = space
+        self.stopped: dict[Log, None] = {}
+        """The logs whose `failed` is set."""
+        self.suspended: dict[Log, StorageError] = {}
+        """The logs that wait to be resumed, each with its latest error."""
+        self._truncated: dict[Log, int] = {}
+        """Those of them that were truncated, each with the offset above which its snapshots are obsolete."""
+
+    def appends_lost(self, log: Log, error: StorageError) -> None:
+        """Roll `log` back to its durable end, suspend or stop it according to `error`, and notify its owner."""
+        if log.deleted or log.failed is not None:
+            return
+        self.drop_queued(log)
+        log.context.changed(log)
+        log.take_snapshot = None  # the owner's state includes the lost appends, until it sets this again
+        log_end.roll_back(log)
+        if isinstance(error, StorageSuspended):
+            self._suspend(log, error)
+        else:
+            self._release(log)
+            log.failed = error
+            self.stopped[log] = None
+            _report(log, error)
+        if log.on_failure is not None:
+            log.on_failure(log, error)
+
+    def sync_failed(self, log: Log, error: StorageError) -> None:
+        """Suspend or stop a log that a background sync left unsynced. Appends in flight complete unless it stops."""
+        if not isinstance(error, StorageSuspended):
+            self.appends_lost(log, error)
+        elif not log.deleted and log.failed is None and log not in self.suspended:
+            self._suspend(log, error)
+
+    async def finish_truncation(self, log: Log, snapshots_upto: int) -> None:
+        """Make durable that a synced log was shortened in memory. Hold `files_lock`.
+
+        Raises `StorageFailed`, or `StorageSuspended` if the truncation will be completed later.
+        """
+        log.suspended = self.suspended[log] = StorageSuspended(f"{log.partition} is being truncated")
+        self._truncated[log] = snapshots_upto
+        self._invalidate_frames(log)
+        await self._resume([log])
+        if (error := log.failed or self.suspended.get(log)) is not None:
+            raise type(error)(*error.args) from error
+
+    def drop_queued(self, log: Log) -> None:
+        """Drop the log's chunks that the flusher has not taken yet."""
+        flusher = self._context.flusher
+        with flusher.lock:
+            kept: list[Chunk] = []
+            for chunk in flusher.queue:
+                if chunk.log is log:
+                    self._space.pending_bytes -= chunk.size
+                else:
+                    kept.append(chunk)
+            flusher.queue = kept
+            log.open_chunk = None
+        log.forget_unsynced()
+
+    def forget(self, log: Log) -> None:
+        """Drop a removed log."""
+        for logs in (self.stopped, self.suspended, self._truncated):
+            logs.pop(log, None)
+
+    def _suspend(self, log: Log, error: StorageError) -> None:
+        if not (
+            self.suspended or self._context.closed
+        ):  # otherwise an attempt is in progress, or a retry is due
+            self._context.background.spawn(self._resume_all)
+        log.suspended = self.suspended[log] = error
+        if isinstance(error, StorageFull):
+            self._space.no_space_for(log.partition.topic)
+        _report(log, error)
+
+    def _release(self, log: Log) -> None:
+        self._truncated.pop(log, None)
+        if log.suspended is self.suspended.pop(log, None):  # otherwise it is being removed
+            log.suspended = None
+        log.context.changed(log)
+
+    def _invalidate_frames(self, log: Log) -> None:
+        """Have recovery ignore the frames of a synced log, including those of failed writes."""
+        log.floor_lsn = max(self._context.flushed_lsn, self._wal.failed_below)
+
+    # --- resuming ---
+
+    async def _resume_all(self) -> None:
+        logs = list(self.suspended)
+        await self._context.flusher.run(lambda: None)  # their appends in flight complete or fail
+        async with self._context.files_lock:
+            await self._resume(logs)
+
+    async def _resume(self, logs: list[Log]) -> None:
+        # A truncation is committed before files are cut. A rollback cuts them first, which frees space.
+        steps = (
+            self._rewrite,
+            partial(self._checkpoint, truncated=True),
+            self._cut_files,
+            self._reload,
+            partial(self._checkpoint, truncated=False),
+            self._accept_appends,
+        )
+        errors = {log: self.suspended.get(log) for log in logs}
+        try:
+            for step in steps:
+                # A log with a newer error starts again at the next attempt.
+                logs = [
+                    log for log in logs if self.suspended.get(log, log) is errors[log] and not log.deleted
+                ]
+                if logs:
+                    await self._run_step(step, logs)
+        finally:
+            self._space.syncs_fail = any(
+                cause_of(log.syncs.error) is Cause.NO_SPACE for log in self.suspended
+            )
+            self._space.update()
+            if self.suspended:
+                self._context.background.retry_later(self._resume_all)
+
+    async def _run_step(self, step: Callable[[list[Log]], Awaitable[_Errors]], logs: list[Log]) -> None:
+        for log, cause in (await step(logs)).items():
+            error = (
+                cause
+                if isinstance(cause, StorageSuspended)
+                else log_error(log.partition, Operation.RESUME, cause)
+            )
+            if not isinstance(error, StorageSuspended):
+                self.appends_lost(log, error)
+            elif log in self.suspended:
+                if log.suspended is self.suspended[log]:
+                    log.suspended = error
+                self.suspended[log] = error
+
+    async def _rewrite(self, logs: list[Log]) -> _Errors:
+        context = self._context
+        logs = [log for log in logs if log.syncs.error is not None]
+        if not logs:
+            return {}
+        rewrites = {log.log_id: self._plan_rewrite(log) for log in logs}
+        directory = f"{context.directory}/{layout.WAL_DIRECTORY}"
+        try:
+            errors = await context.background.run(
+                partial(rewrite_logs, context.disk, context.files, directory, rewrites)
+            )
+        except OSError as error:
+            return dict.fromkeys(logs, error)
+        for log in logs:
+            if log.log_id not in errors:
+                log.syncs.error = None
+                for segment, start, _ in rewrites[log.log_id].extents.values():
+                    segment.damage = tuple(part for part in segment.damage if part.position < start)
+                log.generation += 1  # a scan in progress may have read the dropped pages
+                log.segments_changed()
+                logger.warning(
+                    "%s: rewrote offsets %d to %d after a failed sync",
+                    log.partition,
+                    log.recovery_offset,
+                    log.durable_offset,
+                )
+        return {log: errors[log.log_id] for log in logs if log.log_id in errors}
+
+    def _plan_rewrite(self, log: Log) -> Rewrite:
+        extents = {}
+        for segment in log.segments[log.segment_number(log.recovery_base) :]:
+            start = log.recovery_position if segment.base_offset == log.recovery_base else 0
+            if start < log.written_bytes(segment):
+                extents[segment.base_offset] = Extent(segment, start, log.written_bytes(segment))
+        first = log.pinned_lsn if log.pinned_lsn >= 0 else self._checkpointer.wal_floor
+        return Rewrite(extents, range(max(first, log.floor_lsn), self._context.flushed_lsn))
+
+    async def _checkpoint(self, logs: list[Log], *, truncated: bool) -> _Errors:
+        logs = [log for log in logs if (log in self._truncated) is truncated]
+        try:
+            if logs:
+                await self._checkpointer.run()
+        except (OSError, StorageError) as error:
+            return {log: log_error(log.partition, Operation.MAINTENANCE, error) for log in logs}
+        return {}
+
+    async def _cut_files(self, logs: list[Log]) -> _Errors:
+        unsynced = {log: unsynced_segments(log) for log in logs}
+        errors = {}
+
+        def cut(log: Log) -> None:
+            try:
+                self._cut(log, unsynced[log])
+            except OSError as error:
+                errors[log] = error
+
+        await self._context.background.run(partial(sync_each, cut, logs))
+        for log in logs:
+            if log not in errors:
+                mark_synced(unsynced[log])
+                self._invalidate_frames(log)
+        return errors
+
+    def _cut(self, log: Log, unsynced: list[Unsynced]) -> None:
+        """Remove what the suspended log no longer has from its files, and sync the rest. Not on the loop."""
+        disk, files, active = self._context.disk, self._context.files, log.active
+        # The first write of the active segment may have failed halfway.
+        kept = range(log.bases[0], active.base_offset + active.on_disk)
+        for name, _, _ in disk.list_directory(log.directory):
+            base = layout.parse_numbered(name, "log")
+            if base is not None and base not in kept:
+                files.forget(f"{log.directory}/{name}")
+                disk.unlink(f"{log.directory}/{layout.numbered(base, 'index')}")
+                disk.unlink(f"{log.directory}/{name}")
+        if active.on_disk:
+            disk.unlink(active.index_path)
+            file = files.get(active.path)  # the reference keeps an evicted file open
+            disk.truncate(file.fd, active.size)
+            log.syncs.run(disk.sync, file.fd)
+        sync_files(log, [each for each in unsynced if each.segment is not active])
+        disk.sync_directory(log.directory)
+        drop_above(disk, log.directory, self._truncated.get(log, log.end_offset))
+
+    async def _reload(self, logs: list[Log]) -> _Errors:
+        """Rebuild the state that a rollback invalidated, now that the files can be read."""
+        errors: dict[Log, OSError | StorageError] = {}
+        for log in logs:
+            try:
+                await self._context.files.readers.when_cached(log, partial(log_end.finish_rollback, log))
+                if log.before_resume is not None:
+                    log.before_resume()
+                    log.before_resume = None
+            except (OSError, StorageError) as error:
+                errors[log] = error
+        return errors
+
+    async def _accept_appends(self, logs: list[Log]) -> _Errors:
+        flusher = self._context.flusher
+        await flusher.run(lambda: list(map(flusher.unblock, logs)))
+        for log in logs:
+            if log.syncs.error is None:  # a background sync may have failed meanwhile
+                self._release(log)
+        return {}
+
+
+def _report(log: Log, error: StorageError) -> None:
+    logger.error("%s", error)
+    report_cause(error, f"writing {log.partition}")
