@@ -4,9 +4,11 @@ After a second `yield`, the fault has ended, and the operation is repeated if th
 """
 
 import asyncio
+import errno
 from dataclasses import replace
 
 from engine.storage.segment_rewrite import SegmentRewrite
+from tests.engine.storage.faulty_disk import Fault
 from tests.engine.storage.sweep.owners import LARGE_BYTES
 from tests.engine.storage.sweep.shard import TOPICS, reported_errors
 
@@ -87,6 +89,18 @@ async def checkpoint(shard, *_owners):
     await asyncio.sleep(0.001)
     await shard.write_some()
     await running
+
+
+@operation("plain")
+async def resumption(shard, owner):
+    """Each fault is the second one: it meets the rollback and the rewrite after a failed sync."""
+    await shard.write_some()
+    shard.disk.inject(Fault(errno.ENOSPC, evicts=True))
+    async with shard.storage.context.files_lock:
+        owner.write(size=LARGE_BYTES)
+        await asyncio.sleep(0.1)
+        assert owner.log.suspended
+        yield
 
 
 @operation("follower")

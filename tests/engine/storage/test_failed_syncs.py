@@ -1,0 +1,111 @@
+"""Failed syncs in the situations that the sweep lacks: real threads, a second fault, and a long outage."""
+
+import asyncio
+import errno
+import threading
+
+import pytest
+
+from engine.storage.errors import SyncFailed
+from engine.storage.sync_guard import SyncGuard
+from tests.engine.storage.faulty_disk import Fault
+from tests.engine.storage.sweep.shard import CONFIG, Shard
+from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
+from tests.support.virtual_time import run_virtually
+
+
+def test_a_sync_beside_a_failing_one_fails_too():
+    guard, errors = SyncGuard(), []
+
+    def sync_beside():
+        try:
+            guard.run(lambda: None)
+        except SyncFailed as error:
+            errors.append(error.errno)
+
+    beside = threading.Thread(target=sync_beside)
+
+    def fail():
+        beside.start()
+        beside.join(0.1)  # without the guard's lock, it succeeds meanwhile
+        raise OSError(errno.ENOSPC, "no space")
+
+    with pytest.raises(SyncFailed):
+        guard.run(fail)
+    beside.join()
+    assert errors == [errno.ENOSPC]
+
+
+def scenario(body):
+    """Run `body(shard, log)` with unsynced records in the log, then compare with the model, also after a power cut."""
+
+    async def main(_loop):
+        shard = Shard()
+        await shard.start()
+        await shard.create("plain")
+        await shard.write_some()
+        await body(shard, shard.owners["plain"].log)
+        await shard.check()
+        restarted = shard.after_power_cut()
+        await shard.stop()
+        await restarted.start()
+        await restarted.check()
+        await restarted.stop()
+
+    def test():
+        run_virtually(main)
+
+    return test
+
+
+def fail_segment_syncs(shard, code):
+    """Drop and evict the pages at each sync of a segment, while all other files work. Undo it with `del disk.sync`."""
+    disk = shard.disk.disk
+    sync = disk.sync
+
+    def failing(handle):
+        if not disk.handles[handle].path.endswith(".log"):
+            return sync(handle)
+        disk.drop_dirty_pages(handle)
+        disk.evict(handle, 0, 0)
+        raise OSError(code, "injected")
+
+    disk.sync = failing
+    return disk
+
+
+async def fill_wal_files(shard, count):
+    for _ in range(count):
+        shard.storage.key_value.put(99, {0: bytes(3_800)})
+        await asyncio.sleep(0.3)
+    return [path for path in shard.disk.tree if path.endswith(".wal")]
+
+
+@scenario
+async def test_a_full_thin_pool_counts_as_a_full_disk_until_the_records_are_rewritten(shard, log):
+    disk = fail_segment_syncs(shard, errno.ENOSPC)
+    first, *_ = await fill_wal_files(shard, 12)
+    assert first.endswith("01.wal")
+    assert "thin pool" in str(shard.storage.space.refusal("other"))
+    del disk.sync
+    assert first not in await fill_wal_files(shard, 8)
+    assert log.refusal() is None
+
+
+@scenario
+async def test_a_stopped_log_keeps_only_the_write_ahead_files_with_its_records(shard, log):
+    fail_segment_syncs(shard, errno.EIO)
+    assert len(await fill_wal_files(shard, 20)) <= CONFIG.wal_files_max + 2
+    assert log.failed is not None
+
+
+@scenario
+async def test_dropped_pages_that_were_read_before_the_sync_failed_do_not_stay_damaged(shard, log):
+    file = shard.storage.context.files.get(log.active.path)
+    shard.disk.drop_dirty_pages(file.fd)  # by the kernel's own write-back
+    shard.disk.evict(file.fd, 0, 0)
+    shard.disk.inject(Fault(errno.ENOSPC, evicts=True))
+    await shard.storage.scrubber.check(log, log.active)
+    assert log.damage
+    await asyncio.sleep(2)
+    assert not log.damage
