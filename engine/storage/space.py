@@ -70,10 +70,10 @@ class Space:
 
     __slots__ = (
         "_context",
-        "_exhausted",
         "_filling_reserve",
         "_no_space",
         "_refreshing",
+        "_refused_share",
         "_reported_full",
         "_was_out_of_bytes",
         "ahead_bytes_left",
@@ -109,8 +109,8 @@ class Space:
         """Whether a client's append got ENOSPC."""
         self.syncs_fail = False
         """Whether syncs keep failing for lack of space, as on a thin volume whose file system still reports free bytes."""
-        self._exhausted = False
-        """Whether an internal append got ENOSPC since the last `refresh`, meaning that the reserve is used up."""
+        self._refused_share = PROTECTED_FROM_CLIENTS
+        """A full disk refuses topics from this `protected_share` on: the lowest that got ENOSPC since the last `refresh`."""
         self._reported_full = False
         self._was_out_of_bytes = False
         self._filling_reserve = False
@@ -135,7 +135,7 @@ class Space:
             return StorageFull(
                 f"{self.pending_bytes} bytes are waiting to be written, which reaches the limit"
             )
-        if self.full and (self._exhausted or protected_share(topic) == PROTECTED_FROM_CLIENTS):
+        if self.full and protected_share(topic) >= self._refused_share:
             return StorageFull(self._low_space())
         return None
 
@@ -148,7 +148,7 @@ class Space:
 
     def no_space_for(self, topic: str) -> None:
         self._no_space = True
-        self._exhausted = self._exhausted or protected_share(topic) < PROTECTED_FROM_CLIENTS
+        self._refused_share = min(self._refused_share, protected_share(topic))
         self.update()
 
     def poll(self) -> None:
@@ -192,7 +192,7 @@ class Space:
             if self._was_out_of_bytes:  # otherwise inodes ran out, which free bytes say nothing about
                 NO_SPACE.clear()
         self._was_out_of_bytes = not has_space
-        self._exhausted = False  # the next append tries again
+        self._refused_share = PROTECTED_FROM_CLIENTS  # the next append tries again
         self.update()
         if self._reported_full:
             self._report_full()

@@ -69,6 +69,17 @@ async def test_open_file_limit_is_reported_while_a_log_is_suspended(simulated_di
     await storage.close()
 
 
+async def test_offsets_that_used_up_their_reserve_do_not_block_the_controller(simulated_disk):
+    storage = await open_simulated(simulated_disk(), StorageConfig())
+    storage.space.no_space_for("__consumer_offsets")
+    refused = [
+        bool(storage.space.refusal(topic))
+        for topic in ("orders", "__consumer_offsets", "redpanda/controller")
+    ]
+    await storage.close()
+    assert refused == [True, True, False]
+
+
 async def test_low_space_and_a_read_only_file_system_are_reported_while_they_last(simulated_disk):
     disk = simulated_disk()
     storage = await open_simulated(disk, StorageConfig(min_free_bytes=1 << 30))
