@@ -10,7 +10,7 @@ from engine.model.topic_config import TopicConfig
 from engine.storage.housekeeping import DeletionAuthority
 from engine.wire.records import build_batch
 from tests.engine.storage.helpers import wait_durable
-from tests.engine.storage.housekeeping_helpers import START_MS, open_test_storage, put
+from tests.engine.storage.housekeeping_helpers import START_MS, compacting, open_test_storage, put, records_of
 
 CONFIG = TopicConfig(segment_bytes=100, retention_ms=25_000)
 
@@ -82,4 +82,21 @@ async def test_set_aside_log_expires_only_after_a_confirmation(tmp_path):
     for is_current, count in ((False, 1), (True, 0)):
         await storage.housekeep(authority=Authority(is_current=is_current))
         assert len(storage.set_aside.logs) == count
+    await storage.close()
+
+
+@pytest.mark.parametrize(
+    ("is_current", "lag_ms", "kept"), [(True, 0, 2), (False, 0, 4), (True, 3_600_000, 4)]
+)
+async def test_compaction_is_confirmed_again_before_it_takes_effect(tmp_path, is_current, lag_ms, kept):
+    async def confirm():
+        response, latest_ms = next(responses, (is_current, lag_ms))
+        log.set_config(replace(log.config, min_compaction_lag_ms=latest_ms))
+        return response
+
+    storage, _, log = await half_expired(tmp_path, compacting(segment_bytes=100))
+    responses, authority = iter([(True, 0)]), DeletionAuthority()
+    authority.confirm = confirm
+    await storage.housekeep(authority=authority)
+    assert len(records_of(log)) == kept
     await storage.close()
