@@ -17,7 +17,6 @@ from engine.objectstore.errors import TakenOver
 from engine.objectstore.store import ObjectStore
 from engine.tiered.upload.commit import commit_manifest, load_manifest
 from engine.tiered.upload.merge import merge_segments
-from engine.tiered.upload.ownership import check_owner
 from engine.tiered.upload.retention import apply_retention, apply_trim, delete_replaced
 from engine.tiered.upload.scrub import scrub
 from engine.tiered.upload.segment import upload
@@ -32,6 +31,7 @@ from engine.tiered.upload.state import (
     ManifestRecorder,
     Upload,
 )
+from engine.tiered.upload.topic_manifest import upload_topic_manifest
 from engine.tiered.upload.transfer import interval_max_s, next_range, upload_next
 
 logger = logging.getLogger(__name__)
@@ -264,13 +264,7 @@ async def _run_steps(job: Job) -> None:
         archive.reset()  # another leader has recorded a newer manifest
     if archive.manifest is None:
         await load_manifest(job)
-    if led.topic is not None:
-        data = led.topic.encode()
-        if data != archive.topic:
-            if archive.topic:
-                await check_owner(job)
-            await job.store.put(led.topic.topic.manifest_key, data, timeout_s=settings.manifest_timeout_s)
-            archive.topic = data
+    await upload_topic_manifest(job)
     await apply_trim(job)
     began_s = now_s = context.clock.monotonic()
     if job.recorded_start() > archive.written_start and archive.is_write_due(now_s):

@@ -125,7 +125,7 @@ class ArchiveState:
     name: str = ""
     """The name of the recorded manifest."""
     attempted: str = ""
-    """A manifest whose commit has an unknown outcome."""
+    """A manifest whose upload or commit has an unknown outcome."""
     number: int = 0
     written_start: int = 0
     """The start offset in the recorded manifest."""
@@ -146,6 +146,8 @@ class ArchiveState:
     is_taken_over: bool = False
     topic: bytes = b""
     """The topic manifest as last written."""
+    topic_checked_s: float = 0.0
+    """When the bucket was last known to have it."""
     task: asyncio.Task[None] | None = None
     spilled: dict[SpilloverName, tuple[Segment, ...]] = field(default_factory=dict)
     """The segments of the spillover manifest that was read last."""
