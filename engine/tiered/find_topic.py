@@ -66,13 +66,16 @@ async def newest_manifest(
     """Return the partition's newest manifest, or None if it has none newer than `known`. Raises `TieredError`."""
     names = await _names(store, partition)
     newest = max(names, default=None)
-    if newest is None or (known is not None and newest <= known):
+    if newest is None or (known is not None and newest.number < known.number):
+        return None
+    # Only the number orders manifests: `known` may be an attempt that one with a lower checksum replaced.
+    names = [name for name in names if name.number == newest.number]
+    if names == [known]:
         return None
     manifests = {}
     for name in names:
-        if name.number == newest.number:
-            data = await store.get(partition.manifest_key(name), timeout_s=TIMEOUT_S)
-            manifests[name] = PartitionManifest.decode(data, name)
+        data = await store.get(partition.manifest_key(name), timeout_s=TIMEOUT_S)
+        manifests[name] = PartitionManifest.decode(data, name)
     # Among manifests with the same number, a retry lists its writer's earlier attempts as replaced.
     replaced = {name for manifest in manifests.values() for name in manifest.replaced}
     candidates = {name: manifest for name, manifest in manifests.items() if str(name) not in replaced}
@@ -93,7 +96,7 @@ async def _most_complete(
         info.key.rpartition("/")[2] async for page in store.list(folder, timeout_s=TIMEOUT_S) for info in page
     }
 
-    def rank(name: ManifestName) -> tuple[int, int, int, ManifestName]:
+    def rank(name: ManifestName) -> tuple[int, int, int, int, ManifestName]:
         listed = {str(segment.name) for segment in manifests[name].segments}
         maybe_deleted = {
             purged_revisions
@@ -101,7 +104,8 @@ async def _most_complete(
             if other != name
             for purged_revisions in manifest.replaced
         }
-        return -len(listed - existing), manifests[name].end_offset, -len(listed & maybe_deleted), name
+        start, end = manifests[name].start_offset, manifests[name].end_offset
+        return -len(listed - existing), end, -len(listed & maybe_deleted), start, name
 
     return max(manifests, key=rank)
 

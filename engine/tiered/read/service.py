@@ -229,7 +229,7 @@ class ReadService:
         before = None if recorded is None else ManifestName.parse(recorded.manifest)
         known = ManifestName.parse(log.manifest_name)
         newer = await newest_manifest(self.bucket(log.bucket), topic.remote(cluster).partition(index), known)
-        if before is not None and known is None and (newer is None or newer[0] < before):
+        if before is not None and known is None and (newer is None or newer[0].number < before.number):
             # Offsets must not decrease, or consumers would reset their positions.
             raise StoreError(
                 f"the bucket {log.bucket} has no manifest of the partition, or only manifests older than the last one read"

@@ -101,12 +101,14 @@ async def commit_manifest(job: Job) -> None:
     if len(manifest.segments) > SEGMENTS_MAX:
         manifest, spillover, data = manifest.spill(SEGMENTS_MAX // 2)
         await store.put(led.partition.spillover_key(spillover), data, timeout_s=timeout_s)
-    old = {archive.name, archive.attempted} - {"", archive.inherited_manifest, *manifest.replaced}
-    manifest = replace(manifest, replaced=(*manifest.replaced, *sorted(old)))
-    archive.manifest = manifest
+    manifest = _replacing(manifest, archive.name, archive.inherited_manifest)
     name, data = manifest.encode(term=led.term, number=archive.number + 1)
+    if archive.attempted not in {"", str(name)}:
+        # Even a failed upload may be in the bucket, where readers must tell it from this one.
+        manifest = _replacing(manifest, archive.attempted, archive.inherited_manifest)
+        name, data = manifest.encode(term=led.term, number=archive.number + 1)
+    archive.manifest, archive.attempted = manifest, str(name)
     await store.put(led.partition.manifest_key(name), data, timeout_s=timeout_s)
-    archive.attempted = str(name)
     # Check after the put, so that any later owner finds this manifest. If there is a new owner, it may use it: keep it.
     await check_owner(job)
     new_record = RecordedManifest(str(name), manifest.start_offset, manifest.end_offset)
@@ -127,6 +129,13 @@ async def commit_manifest(job: Job) -> None:
     archive.manifest_written_s = context.clock.monotonic()
     archive.replaced = manifest.replaced
     archive.delete_later()
+
+
+def _replacing(manifest: PartitionManifest, name: str, inherited: str) -> PartitionManifest:
+    """Return `manifest` with the manifest `name` listed as replaced, unless that is the previous owner's."""
+    if name in {"", inherited, *manifest.replaced}:
+        return manifest
+    return replace(manifest, replaced=(*manifest.replaced, name))
 
 
 async def _check_bucket(job: Job, timeout_s: float) -> None:

@@ -59,3 +59,21 @@ def test_complete_manifest_wins_among_those_with_the_same_number(tmp_path):
         assert (await newest_manifest(store, partition))[0] == name
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize("is_listed", [True, False])
+def test_reader_advances_to_a_retry_whose_name_sorts_lower(tmp_path, is_listed):
+    """The first attempt got no response, and the retry has a trim. After a restart, it does not list the attempt."""
+    partition = RemoteTopic(UUID(int=1), "t", UUID(int=2)).partition(0)
+    manifest = PartitionManifest.empty(partition, 0).add(Segment(SegmentName(0, 9, 5, 1, 1), 0, 0), ())
+    attempt = manifest.encode(term=2, number=4)
+    retry = replace(manifest.start_at(3), replaced=(str(attempt[0]),) * is_listed).encode(term=1, number=4)
+
+    async def run():
+        store = ObjectStore(StoreSettings(bucket=str(tmp_path)))
+        for name, data in (attempt, retry):
+            await store.put(partition.manifest_key(name), data, timeout_s=60)
+        assert (await newest_manifest(store, partition, attempt[0]))[0] == retry[0]
+        assert await newest_manifest(store, partition, retry[0]) is None
+
+    asyncio.run(run())
