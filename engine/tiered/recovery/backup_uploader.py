@@ -35,6 +35,7 @@ from engine.tiered.recovery.metadata_backup import (
     encode_manifest,
     encode_offsets_backup,
     encode_state,
+    obsolete_keys,
 )
 
 if TYPE_CHECKING:
@@ -191,7 +192,7 @@ class BackupUploader:
 
     async def _write_state(self, store: "ObjectStore") -> None:
         cluster = self._controller.cluster_uuid
-        keys = await self._list(store, f"{FOLDER}{cluster}/manifests/")
+        keys = await self._list(store, f"{FOLDER}{cluster}/")
         existing = sorted(name for key in keys if (name := BackupName.parse(key)) is not None)
         # Taken as late as possible: a restore compares the age of this object with that of topic manifests.
         self._is_stale, applied = False, self._controller.applied
@@ -203,8 +204,7 @@ class BackupUploader:
         await store.put(backup_name.state_key, data, timeout_s=TIMEOUT_S)
         await store.put(backup_name.manifest_key, encode_manifest(backup_name, applied), timeout_s=TIMEOUT_S)
         self._checksums["state"] = zlib.crc32(data)
-        old = [key for backup in existing[:-BACKUPS_KEPT] for key in (backup.manifest_key, backup.state_key)]
-        await store.delete(old, timeout_s=TIMEOUT_S)
+        await store.delete(obsolete_keys(keys, BACKUPS_KEPT), timeout_s=TIMEOUT_S)
 
     async def _write_offsets(self, store: "ObjectStore") -> None:
         offsets = OffsetsName(str(self._controller.cluster_uuid), self._controller.node_id, 0)

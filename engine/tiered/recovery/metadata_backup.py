@@ -20,6 +20,7 @@ from engine.objectstore.errors import ManifestError
 FOLDER = "cluster_metadata/"
 VERSION = 1
 _MANIFEST = re.compile(r"cluster_metadata/([0-9a-f-]{36})/manifests/(\d+)/cluster_manifest\.json")
+_STATE = re.compile(r"cluster_metadata/([0-9a-f-]{36})/(\d+)/controller\.snapshot")
 _OFFSETS = re.compile(r"cluster_metadata/([0-9a-f-]{36})/offsets/(\d+)/(\d+)\.snapshot")
 
 Entry = tuple[str, int, str]
@@ -187,6 +188,21 @@ def latest_offsets(offsets: Iterable[GroupOffset]) -> dict[str, list[GroupOffset
     for commit in latest.values():
         groups.setdefault(commit.group, []).append(commit)
     return groups
+
+
+def obsolete_keys(keys: Sequence[str], kept: int) -> list[str]:
+    """Return the manifests, then the snapshots, that precede the last `kept` complete backups of one cluster.
+
+    This includes the snapshots that a failed upload or deletion left without a manifest.
+    """
+    complete = sorted(name.number for key in keys if (name := BackupName.parse(key)) is not None)
+    oldest_kept = min(complete[-kept:], default=0)
+    return [
+        key
+        for pattern in (_MANIFEST, _STATE)
+        for key in keys
+        if (match := pattern.fullmatch(key)) is not None and int(match[2]) < oldest_kept
+    ]
 
 
 def newest_backups(keys: Iterable[str], own_cluster: UUID) -> list[BackupName]:
