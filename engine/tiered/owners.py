@@ -140,6 +140,19 @@ async def return_ownership(store: ObjectStore, topic: RemoteTopic, owner: Owner)
     raise StoreError(f"topic {topic.name} is being taken over by another cluster")
 
 
+async def return_deleted(store: ObjectStore, topic: RemoteTopic, owner: Owner) -> None:
+    """Return the ownership of the deleted topic `owner`, and of earlier attempts to create it. Raises `TieredError`.
+
+    A recovery that an outage interrupts cannot undo its takeover, and its retry has another topic ID. Since a
+    cluster has one topic per name, earlier owners with this cluster and name no longer exist.
+    """
+    history = await read_ownership(store, topic)
+    last = history.takeover_number(owner) or 0
+    for number, holder in history.takeovers:  # `owner` last, so that a retry still finds the others
+        if number <= last and (holder.cluster, holder.name) == (owner.cluster, owner.name):
+            await return_ownership(store, topic, holder)
+
+
 async def begin_deletion(store: ObjectStore, topic: RemoteTopic) -> Owners:
     """Block takeovers of a topic that its first cluster has deleted. Raises `TakenOver` if another one has it."""
     history = await read_ownership(store, topic)

@@ -14,7 +14,7 @@ from engine.objectstore.errors import TakenOver, TieredError
 from engine.objectstore.names import RemoteTopic
 from engine.objectstore.store import ObjectStore
 from engine.tiered.conditions import PURGE_FAILED
-from engine.tiered.owners import Owner, begin_deletion, delete_ownership_records, return_ownership
+from engine.tiered.owners import Owner, begin_deletion, delete_ownership_records, return_deleted
 
 logger = logging.getLogger(__name__)
 
@@ -62,7 +62,7 @@ class TopicPurger:
         cluster, done = self._controller.cluster_uuid, ""
         try:
             if pending.origin is not None:
-                await return_ownership(store, pending.origin.remote, Owner(cluster, topic_id, pending.name))
+                await return_deleted(store, pending.origin.remote, Owner(cluster, topic_id, pending.name))
                 done = "its objects were returned to their previous owner"
             else:
                 topic = RemoteTopic(cluster, pending.name, topic_id)
