@@ -1,18 +1,21 @@
 """Marker objects for unmounted topics.
 
-    migration/LABEL/kafka/TOPIC/REVISION             the topic can be mounted
+    migration/LABEL/kafka/TOPIC/REVISION             the topic can be mounted; names the topic ID that was unmounted
     migration/LABEL/kafka/TOPIC/REVISION.claim       the cluster that created this object is mounting it
 
 `engine.objectstore.names` defines LABEL and REVISION.
 """
 
+import asyncio
+import json
 import re
 from uuid import UUID
 
-from engine.objectstore.errors import ObjectMissing
+from engine.objectstore.errors import ManifestError, ObjectMissing
 from engine.objectstore.exclusive import create_exclusively
 from engine.objectstore.names import NAMESPACE, RemoteTopic
 from engine.objectstore.store import ObjectStore
+from engine.tiered.owners import read_ownership
 
 FOLDER = "migration/"
 TIMEOUT_S = 20.0
@@ -29,7 +32,25 @@ def _claim_key(topic: RemoteTopic) -> str:
 
 
 async def mountable(store: ObjectStore) -> list[RemoteTopic]:
-    """Return all mountable topics, by name. Raises `StoreError`."""
+    """Return the marked topics that no cluster has taken over since their unmount, by name. Raises `StoreError`."""
+    topics = await marked(store)
+    outdated = await asyncio.gather(*(_is_outdated(store, topic) for topic in topics))
+    return [topic for topic, is_outdated in zip(topics, outdated, strict=True) if not is_outdated]
+
+
+async def _is_outdated(store: ObjectStore, topic: RemoteTopic) -> bool:
+    """Return whether the topic has another owner. A delayed or repeated write can recreate a marker after the mount."""
+    try:
+        unmounted = UUID(hex=json.loads(await store.get(marker_key(topic), timeout_s=TIMEOUT_S))["topic_id"])
+        return (await read_ownership(store, topic)).owner_other_than(unmounted) is not None
+    except ObjectMissing:
+        return True
+    except (AttributeError, KeyError, ManifestError, TypeError, ValueError):
+        return False  # markers of earlier releases are empty
+
+
+async def marked(store: ObjectStore) -> list[RemoteTopic]:
+    """Return the topics that have a marker and no claim, by name. Raises `StoreError`."""
     keys = [info.key async for page in store.list(FOLDER, timeout_s=TIMEOUT_S) for info in page]
     claimed = {key.removesuffix(".claim") for key in keys if key.endswith(".claim")}
     matches = [_MARKER.fullmatch(key) for key in keys if key not in claimed]
@@ -39,10 +60,11 @@ async def mountable(store: ObjectStore) -> list[RemoteTopic]:
     return sorted(topics, key=lambda topic: (topic.name, topic.label, topic.revision))
 
 
-async def mark_mountable(store: ObjectStore, topic: RemoteTopic) -> None:
-    """Let any cluster mount the topic. Raises `StoreError`."""
+async def mark_mountable(store: ObjectStore, topic: RemoteTopic, topic_id: UUID | None = None) -> None:
+    """Let any cluster mount the topic, which had `topic_id` when it was unmounted. Raises `StoreError`."""
     await store.delete([_claim_key(topic)], timeout_s=TIMEOUT_S)
-    await store.put(marker_key(topic), b"{}", timeout_s=TIMEOUT_S)
+    body = {} if topic_id is None else {"topic_id": topic_id.hex}
+    await store.put(marker_key(topic), json.dumps(body).encode(), timeout_s=TIMEOUT_S)
 
 
 async def claim(store: ObjectStore, topic: RemoteTopic, cluster: UUID) -> str | None:

@@ -11,7 +11,7 @@ accept another record. All replicas must therefore be up. Loaded when object sto
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 from uuid import uuid4
@@ -41,7 +41,14 @@ from engine.rpc.methods import Method
 from engine.tiered.find_topic import newest_manifests
 from engine.tiered.manifest import TopicManifest
 from engine.tiered.owners import Owner, read_ownership, return_ownership, take_over
-from engine.tiered.recovery.mount_markers import claim, mark_mountable, mountable, release, remove_markers
+from engine.tiered.recovery.mount_markers import (
+    claim,
+    mark_mountable,
+    marked,
+    mountable,
+    release,
+    remove_markers,
+)
 from engine.tiered.recovery.readable_configs import readable_configs
 from engine.tiered.recovery.remote_topics import archived_topic
 from engine.tiered.status import MountView
@@ -101,7 +108,7 @@ class MountService:
 
     async def mount(self, names: Sequence[tuple[str, str]]) -> int:
         """Start mounting topics. Raises `ChangeRefused`."""
-        available = await self._mountable_topics()
+        available = await self._list_topics(marked)
         topics = []
         for source, name in names:
             matches = [
@@ -120,10 +127,12 @@ class MountService:
             topics.append(MountedTopic(name=name or remote.name, topic_id=uuid4(), origin=origin))
         return await self._begin(topics, leaves=False)
 
-    async def _mountable_topics(self) -> Sequence[RemoteTopic]:
+    async def _list_topics(
+        self, listing: "Callable[[ObjectStore], Awaitable[list[RemoteTopic]]]"
+    ) -> Sequence[RemoteTopic]:
         store = self._open_store()
         try:
-            return await mountable(store)
+            return await listing(store)
         except StoreError as error:
             raise ChangeRefused(503, str(error)) from error
 
@@ -137,7 +146,7 @@ class MountService:
 
     async def mountable(self) -> Sequence[tuple[str, str]]:
         """Return the unmounted topics in the bucket. Raises `ChangeRefused`."""
-        return [(candidate.name, _location(candidate)) for candidate in await self._mountable_topics()]
+        return [(candidate.name, _location(candidate)) for candidate in await self._list_topics(mountable)]
 
     def mounts(self) -> Sequence[MountView]:
         return [
@@ -256,7 +265,7 @@ class MountService:
         """Advance an unmount by one step; return what it is waiting for."""
         if mount.state == CUT_OVER:
             for mounted in mount.topics:
-                await mark_mountable(store, mounted.origin.remote)
+                await mark_mountable(store, mounted.origin.remote, mounted.topic_id)
             await self._advance(mount, FINISHED)
             return ""
         topics = [
