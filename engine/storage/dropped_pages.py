@@ -64,12 +64,9 @@ def _rewrite_extent(disk: Disk, file: OpenFile, extent: Extent) -> None:
     for window in range(start - start % FREE_STEP_BYTES, stop, FREE_STEP_BYTES):
         position = max(window, start)
         data = disk.read(file.fd, min(window + FREE_STEP_BYTES, stop) - position, position)
-        # The first pass shows that the disk works before the cached copy is evicted. The second writes fresh pages:
-        # a file system may take the blocks of the old ones for initialized, and go on returning zeros.
-        for _ in range(2):
-            disk.write(file.fd, [data], position)
-            disk.sync(file.fd)
-            disk.evict(file.fd, window, FREE_STEP_BYTES)
+        disk.write(file.fd, [data], position)
+        disk.sync(file.fd)
+        disk.evict(file.fd, window, FREE_STEP_BYTES)
     for _batch in checked_batches(
         file, start, stop, name=file.path, offset_min=segment.base_offset, offset_end=segment.next_offset
     ):
