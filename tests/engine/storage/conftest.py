@@ -352,6 +352,9 @@ class SimulatedDisk:
     def free_bytes(self, path):
         return self.space
 
+    def restrict(self, path):
+        return False
+
     def lock(self, handle):
         return True
 
