@@ -5,7 +5,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,
@@ -128,8 +128,8 @@ def test_conflict_blocks_the_restore_until_it_is_resolved(broker, bucket):
 
 def test_a_failed_item_is_reported_and_a_second_run_restores_it(broker, bucket):
     clients = Clients(broker)
-    clients.admin("list_consumer_group_offsets", [ConsumerGroupTopicPartitions("billing")])
     member = Consumer({**clients.settings, "group.id": "billing", "enable.auto.commit": False})
+    member.committed([TopicPartition("orders", 0)], 60)  # waits for the coordinator, and so for its topic
     member.subscribe(["__consumer_offsets"])
     wait_until(lambda: member.poll(0.05) is not False and member.assignment(), "the group has a member")
     paths = list(bucket.directory.glob("*/meta/kafka/other/*/manifest.json.*"))
