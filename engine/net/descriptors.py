@@ -27,11 +27,14 @@ COUNTING_DUTY = 0.02
 
 
 class Priority(IntEnum):
-    """A kind of listener. The value is the number of shares that its connections must leave free."""
+    """A kind of listener. The value is the number of shares that its connections must leave free.
 
-    CLIENT = 8
-    ADMIN = 6
-    PEER = 3
+    This includes about three descriptors per listener for refused connections that are being closed.
+    """
+
+    CLIENT = 9
+    ADMIN = 7
+    PEER = 4
 
 
 class FileCache(Protocol):

@@ -27,12 +27,12 @@ class Process:
         before = self.others
         while self.budget.admit(priority):
             self.others += 1
-            assert self.others + self.open_count <= LIMIT - 24
+            assert self.others + self.open_count <= LIMIT - 32
         return self.others - before
 
 
 @pytest.mark.parametrize("duty", [float("inf"), 1e-12], ids=["counted", "estimated"])
-@pytest.mark.parametrize(("in_use", "clients"), [(0, 906), (400, 530)])
+@pytest.mark.parametrize(("in_use", "clients"), [(0, 898), (400, 522)])
 def test_cache_yields_to_clients_and_clients_to_peers(monkeypatch, duty, in_use, clients):
     monkeypatch.setattr(descriptors, "COUNTING_DUTY", duty)
 
