@@ -347,6 +347,8 @@ class Partition:
             )
         has_producer = header.producer_id >= 0
         if has_producer:
+            if self.producers.transactions is not None:
+                self._require_producer_epochs()
             known = self._check_sequence(header)
             if known is not None:
                 return Appended(known.base_offset, known.next_offset, known.timestamp)
@@ -465,6 +467,7 @@ class Partition:
         harmless. Raises `RecordError`: INVALID_PRODUCER_EPOCH and TRANSACTION_COORDINATOR_FENCED are final,
         all others retriable.
         """
+        self._require_producer_epochs()
         entry = self.producers.get(producer_id)
         is_open = self.transaction_start(producer_id) >= 0
         if self.leads and entry is not None:
@@ -745,6 +748,11 @@ class Partition:
         self.waiters.committed.fail(ErrorCode.KAFKA_STORAGE_ERROR)
         self.waiters.committed_while_leading.fail(ErrorCode.KAFKA_STORAGE_ERROR)
         self.waiters.check_fetches(self)
+
+    def _require_producer_epochs(self) -> None:
+        """Raise a retriable error until `_reload_after_failure` has run, because a wrong epoch causes a final one."""
+        if self.log.before_resume is not None:
+            raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.log.refusal()))
 
     def _reload_after_failure(self) -> None:
         """Reload the producer state from the log, because lost markers may have raised producer epochs."""

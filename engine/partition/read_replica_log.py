@@ -26,7 +26,7 @@ class ReadReplicaLog(Log):
         self.stale_code: ErrorCode | None = None
         """Set if the last sync failed: INVALID_TOPIC_EXCEPTION if the source topic is gone, else KAFKA_STORAGE_ERROR."""
         self.on_durable = self.on_failure = self.take_snapshot = self.transactions = None
-        self.snapshot = self.failed = None
+        self.snapshot = self.failed = self.before_resume = None
         self.damage = ()
         self.unread = set()
         self.segments = []

@@ -1,6 +1,7 @@
 """Transactions on a real log, read as Kafka's clients read it: through compaction, retention, segments and restarts."""
 
 import asyncio
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -13,6 +14,7 @@ from engine.partition.partition import READ_COMMITTED, Partition
 from engine.partition.recovery import restore_producers
 from engine.partition.verification import Verification
 from engine.storage.damage import Damage
+from engine.storage.errors import StorageSuspended
 from engine.wire.batch_header import TRANSACTIONAL
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -21,7 +23,7 @@ from tests.engine.partition.conftest import LocalBroker, committed
 from tests.engine.partition.transactional_producer import COMPACTED, Producer
 from tests.support.clients.read_committed import committed_records
 from tests.support.properties import examples
-from tests.support.waiting import WAIT_SECONDS_MAX
+from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 UNCOMPACTED = TopicConfig(segment_bytes=300)
 
@@ -219,15 +221,17 @@ def test_a_marker_that_was_lost_can_be_written_again(with_local_broker):
         producer.send(partition, [(b"k", b"v")])
         await committed(partition, 1)
         producer.epoch = 1
-        end_offset = producer.end(partition, commit=True, transaction_version=2)
-        # Simulate a full disk: storage rolls the log back to its durable end.
-        partition.log.on_durable = None
-        partition.log.end_offset = 1
-        partition._log_failed(partition.log, OSError())
+        end = partial(producer.end, partition, commit=True, transaction_version=2)
+        await until(lambda: broker.storage.flusher.idle)
+        end()
+        broker.storage.fail(partition.log, StorageSuspended("no descriptors"))
+        # The lost marker raised the epoch, which must not cause a final error.
+        refused(ErrorCode.KAFKA_STORAGE_ERROR, end)
+        refused(ErrorCode.KAFKA_STORAGE_ERROR, Producer(7).send, partition, [(b"k", b"v")])
+        await until(lambda: partition.log.suspended is None)
         assert partition.has_open_transaction(7, 0)
         assert partition.last_stable_offset == 0
-        partition.log.end_offset = end_offset
-        producer.end(partition, commit=True, transaction_version=2)
+        end()
         assert not partition.has_open_transaction(7, 0)
 
     with_local_broker(scenario)
