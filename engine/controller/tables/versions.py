@@ -39,6 +39,7 @@ Until then an upgrade can be rolled back.
 | 24 | ACL hosts in CIDR notation | cidr_acls |
 | 24 | calls relayed around a broken link | relayed_calls |
 | 25 | brokers that report being unfit to lead, hand over their leaderships, and forward topic lookups | leader_fitness |
+| 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata | |
 """
 
 from collections.abc import Iterable
@@ -62,7 +63,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=25)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=26)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
