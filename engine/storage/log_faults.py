@@ -120,9 +120,9 @@ class LogFaults:
     # --- resuming ---
 
     async def _resume_all(self) -> None:
-        logs = list(self.suspended)
-        await self._context.flusher.run(lambda: None)  # their appends in flight complete or fail
-        async with self._context.files_lock:
+        async with self._context.files_lock:  # first, or another attempt could resume a listed log
+            logs = list(self.suspended)
+            await self._context.flusher.run(lambda: None)  # their appends in flight complete or fail
             await self._resume(logs)
 
     async def _resume(self, logs: list[Log]) -> None:
@@ -133,6 +133,7 @@ class LogFaults:
             self._cut_files,
             self._reload,
             partial(self._checkpoint, truncated=False),
+            self._unblock,
             self._accept_appends,
         )
         errors = {log: self.suspended.get(log) for log in logs}
@@ -262,9 +263,12 @@ class LogFaults:
                 errors[log] = error
         return errors
 
-    async def _accept_appends(self, logs: list[Log]) -> _Errors:
+    async def _unblock(self, logs: list[Log]) -> _Errors:
         flusher = self._context.flusher
         await flusher.run(lambda: list(map(flusher.unblock, logs)))
+        return {}
+
+    async def _accept_appends(self, logs: list[Log]) -> _Errors:
         for log in logs:
             if log.syncs.error is None:  # a background sync may have failed meanwhile
                 self._release(log)

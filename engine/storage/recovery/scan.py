@@ -84,7 +84,11 @@ class WalFiles:
         for name, _, _ in disk.list_directory(directory):
             if (number := layout.parse_numbered(name, "wal")) is not None:
                 path = f"{directory}/{name}"
-                if header := decode_file_header(OpenFile(disk, path).read(FILE_HEADER_BYTES, 0), path):
+                try:
+                    file = OpenFile(disk, path)
+                except FileNotFoundError:
+                    continue  # during a rewrite, the flusher removes a new file that it cannot fill
+                if header := decode_file_header(file.read(FILE_HEADER_BYTES, 0), path):
                     self.headers.append((header, path))
                 self.newest = max(self.newest, number, header.sequence if header else 0)
         self.headers.sort()
