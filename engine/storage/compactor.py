@@ -368,6 +368,7 @@ class Compactor:
     async def _remove_outputs(self) -> None:
         for log in list(self._abandoned):
             if log in self._abandoned and not log.deleted:
+                self._abandoned[log] = self._abandoned.pop(log)  # if it fails again, the others go first
                 await self._context.background.run(partial(remove_outputs, self._context.disk, log.directory))
             self._abandoned.pop(log, None)
 

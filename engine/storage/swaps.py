@@ -8,6 +8,7 @@
 `recovery.swaps` decides what becomes of a `.swap` file after a crash.
 """
 
+import asyncio
 from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
@@ -49,6 +50,7 @@ class Swapper:
         self._checkpointer = checkpointer
         self.unfinished: dict[Log, Sequence[Swap]] = {}
         """The logs that may have `.swap` files, each with the swaps that its readers use."""
+        self._needs_checkpoint = False
 
     async def stage(self, log: Log, swaps: Sequence[Swap]) -> None:
         """Apply all swaps in memory, or none if this raises `OSError` or `StorageError`. Then call `finish`."""
@@ -67,6 +69,7 @@ class Swapper:
 
         await context.background.run(rename)
         self.unfinished[log] = swaps
+        self._needs_checkpoint = True
         for swap in swaps:
             log.unread.difference_update(swap.old)
             log.replace_segments(swap.old, swap.new)
@@ -79,7 +82,9 @@ class Swapper:
         if swaps is None:
             return
         if swaps:
-            await self._checkpointer.run()
+            if self._needs_checkpoint:
+                await self._checkpointer.run()
+                self._needs_checkpoint = False
             await context.background.run(partial(self._remove_old, log, swaps))
             for swap in swaps:
                 await self._rename(swap.new, swap.old[0].path)
@@ -118,7 +123,12 @@ class Swapper:
         replaced = await in_thread(partial(context.files.keep_open, [final]))
         file = await in_thread(partial(context.files.get, segment.path))
         with context.files.renaming(file, final):
-            await in_thread(partial(context.disk.rename, segment.path, final))
-        segment.path = final
+            rename = asyncio.ensure_future(in_thread(partial(context.disk.rename, segment.path, final)))
+            try:
+                await asyncio.shield(rename)
+            finally:
+                await asyncio.wait([rename])  # a cancellation does not stop the thread
+                if rename.exception() is None:
+                    segment.path = final
         if replaced:
             await context.background.run(replaced.clear)

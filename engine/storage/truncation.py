@@ -57,8 +57,8 @@ class Truncator:
     async def drop_trimmed(self, log: Log) -> None:
         """Remove the segments that are entirely below both the saved start offset and the recovery point."""
         async with self._context.files_lock:
-            if not log.deleted:
-                await self._swapper.finish(log)
+            # Housekeeping returns to a log whose swap is still being retried.
+            if not log.deleted and log not in self._swapper.unfinished:
                 await self._drop_trimmed(log)
 
     async def _drop_trimmed(self, log: Log) -> None:
