@@ -167,7 +167,7 @@ class Housekeeper:
     async def _remove_trimmed(self, logs: Sequence[Log]) -> int:
         """Delete the segments below each log's local start offset, and return their number."""
         shortened = [
-            log async for log in paced(logs, LOGS_PER_ITERATION) if _writable(log) and _has_leftover(log)
+            log async for log in paced(logs, LOGS_PER_ITERATION) if _may_trim(log) and _has_leftover(log)
         ]
         if not shortened:
             return 0
@@ -199,9 +199,11 @@ class Housekeeper:
 
     def _deletable(self, log: Log, authority: DeletionAuthority) -> int:
         """Return how many expired segments this replica may delete without a trim from its leader."""
-        if not _writable(log) or not log.config.deletes:
+        if not _may_trim(log) or not log.config.deletes:
             return 0
         count = self._expired(log, authority)
+        if log.suspended is not None:
+            count = min(count, log.segment_number(log.recovery_base))
         # Deleting the local copy of records that are readable from the bucket does not move the log's start.
         stays_readable = log.config.remote_read and log.has_archive
         return count if count and (stays_readable or authority.leads(log)) else 0
@@ -278,6 +280,11 @@ def _aged(segments: Sequence[Segment], number: int) -> RetentionSegment:
 def _has_leftover(log: Log) -> bool:
     """Return whether a segment below the local start offset has not been deleted yet."""
     return len(log.segments) > 1 and log.bases[1] <= log.local_start_offset
+
+
+def _may_trim(log: Log) -> bool:
+    """Return whether retention applies. A log that waits for a rewrite may need the space of its expired segments."""
+    return _writable(log) or (log.syncs.error is not None and log.failed is None and not log.deleted)
 
 
 def _writable(log: Log) -> bool:
