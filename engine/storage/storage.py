@@ -5,6 +5,7 @@ Used on the shard's loop only. One process owns a data directory; see `directory
 
 import asyncio
 import logging
+from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import suppress
@@ -331,7 +332,7 @@ class Storage:
             self._poll_timer.cancel()
         self.cached_sync.close()
         for log in self.logs.values():
-            if log.take_snapshot is not None and not self._faults.stopped:
+            if log.take_snapshot is not None and not (self._faults.stopped or self._faults.suspended):
                 self._snapshots.forget(log.directory)  # `_close_clean` saves a newer one
         self._snapshots.retry()
         clean = True
@@ -503,11 +504,13 @@ class Storage:
 
     def _empty_trash(self, paths: Iterable[str]) -> None:
         """Remove those of the directories that are in the trash, in the background."""
-        trash = [path for path in paths if path.startswith(f"{self.directory}/{layout.TRASH_DIRECTORY}/")]
+        prefix = f"{self.directory}/{layout.TRASH_DIRECTORY}/"
+        trash = deque(path for path in paths if path.startswith(prefix))
 
         async def remove() -> None:
             # One at a time, so that other disk work can interleave. The next start removes any that are left.
             while trash and not self.context.closed:
+                trash.rotate()  # after a failure, the others go first
                 await self.in_background(partial(self.disk.remove_tree, trash[-1]))
                 trash.pop()
 
@@ -593,14 +596,27 @@ class Storage:
                 self.lost.ends[log.log_id] = max(log.durable_offset, self.lost.ends.get(log.log_id, 0))
         await self.flusher.run(lambda: list(map(self.flusher.unblock, logs)))
         await self.checkpointer.run()
-        trash = []
+        trash: list[str] = []
+        try:
+            await self._discard_files(logs, trash)
+        finally:
+            self._empty_trash(trash)  # a repeated call does not know these paths
+        for log in logs:
+            self.key_value.mark_replaced(log.log_id)
+        await self.flusher.run(lambda: None)
+        # From this checkpoint on, recovery does not replay the old logs' frames into the new logs.
+        await self.checkpointer.run()
+
+    async def _discard_files(self, logs: Mapping[Log, str | None], trash: list[str]) -> None:
+        """Move the logs' files away, adding to `trash` each directory that is to be deleted."""
         async with self.context.files_lock:
             for log, reason in logs.items():
                 if log.deleted:
                     continue
                 if reason is None:
-                    trash.append(self._trash_path(log))
-                    await self.in_background(partial(self._move_directory, log.directory, trash[-1]))
+                    target = self._trash_path(log)
+                    await self.in_background(partial(self._move_directory, log.directory, target))
+                    trash.append(target)
                     await self.in_background(
                         partial(self.disk.sync_directory, log.directory.rpartition("/")[0])
                     )
@@ -609,12 +625,6 @@ class Storage:
                 log.deleted = True
                 self._forget(log)
                 self.context.files.forget_under(log.directory)
-        for log in logs:
-            self.key_value.mark_replaced(log.log_id)
-        await self.flusher.run(lambda: None)
-        # From this checkpoint on, recovery does not replay the old logs' frames into the new logs.
-        await self.checkpointer.run()
-        self._empty_trash(trash)
 
     def _trash_path(self, log: Log) -> str:
         self._trash_number += 1
