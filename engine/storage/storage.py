@@ -494,7 +494,7 @@ class Storage:
                 continue
             log.deleted = True
             log.suspended = StorageFailed(f"{log.partition} is deleted")
-            self._faults.drop_queued(log)
+            self.drop_queued(log)
             self.key_value.delete(log.log_id)
             moves.append((log, self._trash_path(log)))
         if not moves:
@@ -792,6 +792,10 @@ class Storage:
                 self._preparing = False
 
         self.spawn(prepare)
+
+    def drop_queued(self, log: Log) -> None:
+        """Drop the log's chunks that the flusher has not taken yet."""
+        self._faults.drop_queued(log)
 
     def fail(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end after lost appends, and notify its owner."""
