@@ -19,6 +19,10 @@ RAREST = {"lost_host", "unsafe_recover"}
 SOAK_SEEDS = 2_000
 SOAK_CHUNK = 100
 EFFECTS = (
+    "EIO",
+    "EMFILE",
+    "ENOSPC",
+    "EROFS",
     "acknowledged",
     "brokers removed",
     "compacted",
@@ -26,10 +30,13 @@ EFFECTS = (
     "crashed while ahead of its disk",
     "delayed wake-ups",
     "dropped",
+    "dropped pages",
     "lost majorities",
     "moved",
+    "restarts after disk errors",
     "retries",
     "segments removed",
+    "short writes",
     "unsafe recoveries",
 )
 

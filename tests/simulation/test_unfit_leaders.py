@@ -164,11 +164,11 @@ async def test_writes_resume_after_every_write_ahead_file_has_failed(cluster):
     def fail(*_):
         raise OSError(errno.ENOSPC, "a copy-on-write file system is full")
 
-    shard.disk.write_durable = fail
+    shard.errors.write_durable = fail
     for _ in range(4):
         shard.process.run(shard.storage.key_value.put, 999, {1: b"value"}, errors.append)
         await asyncio.sleep(0.1)
     assert all(errors)
-    del shard.disk.write_durable
+    del shard.errors.write_durable
     await asyncio.sleep(2)
     await cluster.produce()

@@ -175,12 +175,17 @@ class Checks:
                 f"not durable: {entry} of {history} is on {sorted(holders)}, not on {copies} disks"
             )
         if leader.leads:
-            check_readable(f"{history} on {shard}", leader, entry)
+            with shard.errors.checking():
+                check_readable(f"{history} on {shard}", leader, entry)
 
     # Reads.
 
     def check_replica(self, history: History, shard: Shard, *, is_current: bool = False) -> None:
         """Check what the shard serves now, if it serves consumers."""
+        with shard.errors.checking(is_final=is_current):
+            self._check_replica(history, shard, is_current=is_current)
+
+    def _check_replica(self, history: History, shard: Shard, *, is_current: bool) -> None:
         partition, name = history.replica(shard), f"{history} on {shard}"
         if (
             partition is None
@@ -189,6 +194,8 @@ class Checks:
         ):
             return
         if partition.log.damage:
+            if shard.errors.may_be_unreadable:
+                return  # `has_converged` awaits the repair
             raise Violation(f"false damage: {name} reports {partition.log.damage[0]} on an intact disk")
         if not (partition.leads or partition.follows or is_current):
             return
@@ -211,7 +218,8 @@ class Checks:
             earlier = (group.high_watermark for group in self._groups[history.log_id, shard.node])
             end = min(max((partition.high_watermark, *earlier)), partition.end_offset)
             log = history.model.prefix(_last_term(partition, end), end)
-            if shard.disk.was_full:  # so do those whose committed markers a full disk lost (ADR 62)
+            # So do those whose committed markers a failed write lost (ADR 62).
+            if shard.disk.was_full or shard.node in self._world.faults.had_errors:
                 later = (each for each in history.model.acknowledged if each.offset >= end)
                 log += sorted(
                     (each for each in later if each.batch.commits is not None), key=lambda each: each.offset

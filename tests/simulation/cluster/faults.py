@@ -1,6 +1,7 @@
 """Faults of machines, disks and links, and the record of which replicas they have damaged."""
 
 import asyncio
+import errno
 from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
@@ -10,6 +11,7 @@ from engine.controller.tables.state_copy import read_copy
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.partition.partition import Partition
 from engine.storage.checkpoint import read_checkpoint
+from tests.engine.storage.faulty_disk import Fault
 from tests.simulation.cluster.disk import HostDisk
 from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.shard import DATA, Shard
@@ -33,6 +35,8 @@ class Faults:
         """Nodes whose controller log is not refilled yet."""
         self._lost_disks: set[int] = set()
         """Nodes that lost files of all logs and have not started since."""
+        self.had_errors: set[int] = set()
+        """Nodes on which a disk call has failed."""
 
     def held_by(self, shard: Shard) -> list[History]:
         return [each for each in self._world.histories.values() if shard.node in each.metadata.holders]
@@ -41,11 +45,14 @@ class Faults:
 
     def power_cut(self, host: int, *, lose_all: bool = True) -> None:
         for shard in self._world.on_host(host):
-            for history in self.held_by(shard):
-                if history.was_caching:
-                    history.lost_caches.add(shard.node)
-                    history.lost_page_cache = True
+            self._lose_page_cache(shard)
             shard.kill(power_cut=True, lose_all=lose_all)
+
+    def _lose_page_cache(self, shard: Shard) -> None:
+        for history in self.held_by(shard):
+            if history.was_caching:
+                history.lost_caches.add(shard.node)
+                history.lost_page_cache = True
 
     def lose_host(self, host: int) -> None:
         self._world.trace(f"host {host} is permanently lost")
@@ -87,10 +94,23 @@ class Faults:
         self._world.counts["full while ahead of its disk"] += shard.leads_ahead_of_disk()
         shard.disk.fill()
 
+    def inject(self, shard: Shard, fault: Fault, skip: int = 0) -> None:
+        self._world.trace(f"the disk of {shard} gets {fault} after {skip} calls")
+        shard.errors.inject(fault, skip)
+
+    def call_failed(self, shard: Shard, call: str, fault: Fault) -> None:
+        self.had_errors.add(shard.node)
+        self._world.counts[errno.errorcode[fault.code]] += 1
+        self._world.counts["short writes"] += call == "write" and fault.is_partial
+        if call in {"sync", "write_back"} and not fault.is_partial:
+            self._world.counts["dropped pages"] += 1
+            self._lose_page_cache(shard)
+
     def heal_disks(self) -> None:
         for shard in self._world.shards:
             shard.device.sync_delay_s = 0.0
             shard.disk.free()
+            shard.errors.heal()
             self.resume(shard)
 
     def lose_log(self, shard: Shard, history: History) -> None:

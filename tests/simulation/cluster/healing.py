@@ -46,14 +46,32 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
         lambda: not any(broker.draining or broker.maintenance for broker in world.brokers.values()),
         "no decommission",
     )
+    await world.until(partial(_have_disks_recovered, world), "still failed")
     checked: list[History] = []
     while histories := [each for each in world.histories.values() if each not in checked]:
         await asyncio.gather(*(FinalChecks(world, history).run() for history in histories))
         checked += histories
+    if world.faults.had_errors:
+        await world.until(lambda: not any(each.reports_failure() for each in world.ready()), "still reported")
+        # The page cache may hide what the disks lack.
+        for host in sorted({world.shards[node].host for node in world.faults.had_errors - world.gone()}):
+            world.faults.power_cut(host)
+        await world.until(is_up, "no start")
+        await asyncio.gather(*(FinalChecks(world, each).compare() for each in world.histories.values()))
     await world.until(partial(_has_controller, world), "no controller")
     await world.until(partial(_are_all_members, world), "not a member of the controller's group")
     await world.until(
         lambda: not any(shard.cluster.groups.stalls.current for shard in world.ready()), "stalled"
+    )
+
+
+def _have_disks_recovered(world: "World") -> bool:
+    """Return whether no log is suspended or failed because of an injected error. `repair` handles removed files."""
+    return not any(
+        (log.failed or log.suspended) and log not in shard.storage.watch.missing
+        for shard in world.ready()
+        if shard.errors.has_failed
+        for log in shard.storage.logs.values()
     )
 
 
@@ -92,6 +110,11 @@ class FinalChecks:
     async def run(self) -> None:
         with suppress(_Ended):
             await self._run()
+
+    async def compare(self) -> None:
+        """Only compare the replicas with the model and with each other."""
+        with suppress(_Ended):
+            await self._check_replicas()
 
     async def _run(self) -> None:
         history = self._history
@@ -166,7 +189,9 @@ class FinalChecks:
             partition = history.replica(shard)
             if partition is None or not partition.high_watermark == partition.end_offset == end:
                 return False
-            if shard.node in history.lost_while_running:
+            if shard.node in history.lost_while_running or (
+                partition.log.damage and shard.errors.may_be_unreadable
+            ):
                 return False
             if (group := partition.group) is not None:
                 members = group.configuration

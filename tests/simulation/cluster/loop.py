@@ -11,6 +11,7 @@ from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
 from engine.controller.errors import ControllerError
+from engine.controller.runtime import Controller
 
 ITERATIONS_MAX = 10_000
 """The most loop iterations at one instant."""
@@ -124,7 +125,9 @@ class ProcessLoop(asyncio.AbstractEventLoop):
     def _task_ended(self, task: asyncio.Task) -> None:
         self._tasks.pop(task, None)
         error = None if task.cancelled() else task.exception()
-        if error is not None and not isinstance(error, ControllerError):  # `Cluster.start` awaits such a task
+        if error is None or isinstance(error, ControllerError):
+            return
+        if task.get_coro().__qualname__ != Controller.start.__qualname__:  # `Cluster.start` awaits that task
             self.fail(error)
 
     def fail(self, error: BaseException) -> None:

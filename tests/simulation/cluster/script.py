@@ -14,6 +14,7 @@ import itertools
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 
 from engine.partition.partition import Partition
+from tests.engine.storage.faulty_disk import Fault
 from tests.simulation.cluster.consumer import consume
 from tests.simulation.cluster.healing import FinalChecks, heal_and_check
 from tests.simulation.cluster.history import History
@@ -175,6 +176,13 @@ class Script:
     def slow_syncs(self, node: int, delay_s: float) -> None:
         """Add `delay_s` to each of the broker's flushes; 0 ends the fault."""
         self.world.faults.slow_syncs(self.world.shards[node], delay_s)
+
+    def inject(self, node: int, fault: Fault, skip: int = 0) -> None:
+        """Fail disk calls of the running broker after `skip` more, at most until `heal_disks`."""
+        self.world.faults.inject(self.world.shards[node], fault, skip)
+
+    def heal_disks(self) -> None:
+        self.world.faults.heal_disks()
 
     def lose_files(self, node: int, kind: str) -> None:
         """Remove the partition's "log", or kill the broker and remove its "wal", "checkpoint" or "metadata"."""

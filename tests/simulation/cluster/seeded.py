@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from engine.partition.manager import CONTROLLER_LOG_ID
+from tests.engine.storage.faulty_disk import FAULTS
 from tests.simulation.cluster import lost_majority
 from tests.simulation.cluster.faults import SHARED_FILES
 from tests.simulation.cluster.healing import EXPIRY_S, heal_and_check
@@ -52,7 +53,22 @@ SICK_DISK_KINDS = {
     "all_in_sync": (0.3, 2),
 }
 RETENTION_KINDS = {"retention_change": (0.7, 3), "raise_while_lagging": (0.7, 3)}
-FAMILIES = {"disks": (0.5, SICK_DISK_KINDS), "retention": (0.3, RETENTION_KINDS)}
+DISK_ERROR_KINDS = {"disk_error": (1.0, 6), "disk_error_at_start": (0.4, 2), "disk_error_in_event": (0.7, 4)}
+DISK_HEAVY_KINDS = (
+    "move",
+    "recreate",
+    "add_partition",
+    "transfer",
+    "trim",
+    "controller_snapshot",
+    "kill",
+    "partition",
+)
+FAMILIES = {
+    "disks": (0.5, SICK_DISK_KINDS),
+    "errors": (0.35, DISK_ERROR_KINDS),
+    "retention": (0.3, RETENTION_KINDS),
+}
 """Further kinds, each family for a share of the seeds. Its separate generator leaves the other seeds unchanged."""
 RETENTION_LIMITS = {
     "retention.ms": ((1_000, 2_000, 3_000), (-1, 600_000)),
@@ -60,7 +76,10 @@ RETENTION_LIMITS = {
     "delete.retention.ms": ((100, 500), (600_000,)),
 }
 """The low and the high values of each config."""
-WEIGHTS = {kind: weight for kind, (_, weight) in (KINDS | SICK_DISK_KINDS | RETENTION_KINDS).items()}
+WEIGHTS = {
+    kind: weight
+    for kind, (_, weight) in (KINDS | SICK_DISK_KINDS | DISK_ERROR_KINDS | RETENTION_KINDS).items()
+}
 
 
 def _draw_settings(draw: random.Random) -> Settings:
@@ -88,12 +107,15 @@ class SeededRun:
 
     def __init__(self, seed: int, *, traced: bool = False) -> None:
         self._random = draw = random.Random(f"schedule {seed}")
-        self.world = world = World(seed, _draw_settings(draw), traced=traced)
+        settings = _draw_settings(draw)
         self.kinds = [kind for kind, (share, _) in KINDS.items() if draw.random() < share] or ["kill"]
         for name, (family_share, kinds) in FAMILIES.items():
             family = random.Random(f"{name} {seed}")
             if family.random() < family_share:
                 self.kinds += [kind for kind, (share, _) in kinds.items() if family.random() < share]
+        if "disk_error" in self.kinds and draw.random() < 0.5:  # reads must open files too
+            settings = replace(settings, storage=replace(settings.storage, open_files_max=1))
+        self.world = world = World(seed, settings, traced=traced)
         self._admin, self._faults = world.admin, world.faults
         self._hosts = range(len(world.settings.shards))
         self._loses_majorities = draw.random() < 0.15
@@ -165,12 +187,17 @@ class SeededRun:
         await world.until(lambda: all(event.done() for event in self._events), "no response")
         for shard in world.shards:
             shard.disk.steps_left = None
+            shard.errors.heal()
         if draw.random() < 0.5 and (shards := [each for each in world.ready() if each not in faults.backups]):
             for shard in draw.sample(shards, min(len(shards), 3)):
                 await faults.back_up(shard)
             await asyncio.sleep(draw.uniform(0.5, 2))
         faults.forget_refilled()
-        staying = [shard for shard in world.shards if shard.host not in self._leaving_hosts]
+        staying = [
+            shard
+            for shard in world.shards
+            if shard.host not in self._leaving_hosts and not shard.errors.may_need_restart
+        ]
         if not (complete := [shard for shard in staying if lost_majority.has_all_metadata(world, shard)]):
             return
         keeper = draw.choice(complete)
@@ -327,6 +354,34 @@ class SeededRun:
             self._after_outage(shard.disk.free)
         self._faults.resume(shard)
         return fills
+
+    def _inject(self, shard: Shard, skip_max: int) -> None:
+        fault = self._random.choice(FAULTS)
+        self._faults.inject(shard, fault, self._random.randint(0, skip_max))
+        if fault.is_lasting:
+            self._after_outage(shard.errors.heal)
+
+    async def disk_error(self, history: History) -> bool:
+        """Fail calls on one disk, or on those of all replicas, where no intact copy can hide a loss."""
+        for shard in history.holders() if self._random.random() < 0.2 else [self._victim(history)]:
+            self._inject(shard, self._random.choice((2, 10, 40)))
+        await history.producers.burst()
+        return True
+
+    async def disk_error_in_event(self, _history: History) -> bool:
+        """Fail calls while logs are created, removed or truncated, or votes are cast."""
+        for shard in self.world.ready():
+            if self._random.random() < 0.5:
+                self._inject(shard, 30)
+        self._begin(self._random.choice(DISK_HEAVY_KINDS))
+        return True
+
+    async def disk_error_at_start(self, history: History) -> bool:
+        shard = self._victim(history)
+        shard.kill()
+        shard.start()
+        self._inject(shard, self._random.choice((20, 100)))
+        return True
 
     async def older_copy(self, history: History) -> bool:
         restorable = [shard for shard in self._faults.restorable() if self._may_lose_disk(shard)]

@@ -32,9 +32,11 @@ from tests.engine.storage.conftest import SimulatedDisk
 from tests.simulation.cluster.device import Device
 from tests.simulation.cluster.discovery import address, discover
 from tests.simulation.cluster.disk import HostDisk
+from tests.simulation.cluster.disk_errors import DiskErrors
 from tests.simulation.cluster.loop import CURRENT, Process
 from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.network import Endpoint
+from tests.simulation.cluster.votes import Votes
 from tests.support.virtual_time import LoopFlusher
 
 if TYPE_CHECKING:
@@ -44,6 +46,8 @@ DATA = "/simulated"
 """Absent from the real file system, whose free space would otherwise reach the balancer."""
 PRODUCER_EXPIRY_MS = 86_400_000
 HOUSEKEEPING_S = 0.7
+RESTART_S = 0.5
+"""The delay after which a service manager restarts a broker that exited."""
 
 
 class _Flusher(LoopFlusher):
@@ -114,6 +118,8 @@ class Shard:
         self.node = node
         self.host = host
         self.disk = HostDisk(SimulatedDisk(world.random.getrandbits(32)))
+        self.errors = DiskErrors(self)
+        self._votes = Votes(self)
         self.device = Device(world.loop)
         self.process = Process(str(self))
         self.process.alive = False
@@ -142,10 +148,18 @@ class Shard:
             if each is not None and each.group is not None
         )
 
+    def reports_failure(self) -> bool:
+        """Return whether its health report names a failed or damaged log, or a failed disk."""
+        if self.cluster is None:
+            return False
+        report = self.process.run(self.cluster._health_report)
+        return bool(report.failed or report.damaged)
+
     def start(self) -> None:
         if not self.process.alive and not self.is_gone:
             self.world.trace(f"{self} starts")
             self.process = Process(str(self))
+            self.errors = DiskErrors(self)
             self.process.run_job = self.device.run
             self._stopping = asyncio.Event()
             self.process.run(self.world.loop.create_task, self._run())
@@ -162,6 +176,8 @@ class Shard:
         """End the process at once. A power cut also loses the page cache, or a random part of it."""
         self.world.trace(f"{self} {'loses power' if power_cut else 'ends'}")
         self.world.counts["crashed while ahead of its disk"] += self.leads_ahead_of_disk()
+        if self.cluster is not None:
+            self._votes.record(self.cluster.groups)
         self.world.hub.disconnect(self.node, resets=not power_cut)
         self.process.alive = False
         self.cluster = self.storage = self.operations = None
@@ -169,17 +185,17 @@ class Shard:
 
     async def _run(self) -> None:
         world = self.world
-        local = await self._open_data_directory()
-        cluster = await self._open_cluster(local)
-        CURRENT.get().after_step = partial(world.checks.after_step, self, local.storage)
         try:
+            local = await self._open_data_directory()
+            cluster = await self._open_cluster(local)
+            CURRENT.get().after_step = partial(world.checks.after_step, self, local.storage)
             await cluster.start()
-        except (ControllerError, StartFailed) as error:
-            if self.expects_refusal:
+        except (ControllerError, StartFailed, OperatingError, OSError) as error:
+            if self.expects_refusal and isinstance(error, ControllerError | StartFailed):
                 self.refusal = error
                 self.kill()
             elif not self.is_gone:
-                self._failed(error)
+                self._failed(error, is_starting=True)
             return
         if not CURRENT.get().alive:
             return
@@ -199,6 +215,7 @@ class Shard:
         world.hub.disconnect(self.node, resets=True)
         await self.device.until_resumed()
         self.disk.steps_left = None  # a clean shutdown writes from real threads
+        self.errors.heal()
         await local.storage.close()
         self.kill()
 
@@ -221,16 +238,18 @@ class Shard:
             config=world.settings.storage,
             clock=world.clock,
             loop=world.loop,
-            disk=self.disk,
+            disk=self.errors,
             flusher=partial(_Flusher, self.device),
         )
+        if CURRENT.get().alive:
+            self._votes.check(storage)
         return LocalParts(
             config=config,
             cluster_config=ClusterConfig(),
             tls=SimpleNamespace(expiry_warnings=list),
             memory=plan_memory(1 << 30),
             clock=world.clock,
-            disk=self.disk,
+            disk=self.errors,
             storage=storage,
         )
 
@@ -265,7 +284,14 @@ class Shard:
         controller.writer.on_failure = self._failed
         return cluster
 
-    def _failed(self, error: Exception) -> None:
+    def _failed(self, error: Exception, *, is_starting: bool = False) -> None:
+        """Exit if a disk error justifies it, and otherwise fail the run."""
+        if CURRENT.get().alive and (self.errors.may_need_restart or (is_starting and self.errors.has_failed)):
+            self.world.trace(f"{self} exits: {error!r}")
+            self.world.counts["exits after disk errors"] += 1
+            self.kill()
+            self.world.after(RESTART_S, self.start)
+            return
         violation = Violation(f"broker failed: {self}: {error!r}")
         violation.__cause__ = error
         self.world.loop.fail(violation)

@@ -1,0 +1,72 @@
+"""Failed system calls on a broker's disk, and the restarts that they justify (ADR 65)."""
+
+import asyncio
+import errno
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from engine.partition.errors import PartitionError
+from engine.wire.error_codes import ErrorCode
+from tests.engine.storage.faulty_disk import FaultyDisk
+
+if TYPE_CHECKING:
+    from tests.simulation.cluster.shard import Shard
+
+SHORTAGES = errno.ENOSPC, errno.EMFILE
+"""The errors from which a running broker must recover by itself."""
+HEALTH_POLL_S = 1.0
+
+
+class DiskErrors(FaultyDisk):
+    """The disk as one process sees it. A fault ends with the process; the pages that it dropped stay lost."""
+
+    def __init__(self, shard: "Shard") -> None:
+        super().__init__(shard.disk)
+        self._shard = shard
+        self.has_failed = False
+        self.may_need_restart = False
+        """Whether an error was no shortage, or evicted write-cached records, which cannot be rewritten."""
+        self.may_be_unreadable = False
+        """Whether a read failed or dropped pages were evicted, which looks like damage until it is repaired."""
+
+    @contextmanager
+    def checking(self, *, is_final: bool = False) -> Iterator[None]:
+        """Inject nothing into a check's reads. Until the final check, unreadable records may give a retriable error."""
+        fault, self._fault = self._fault, None
+        try:
+            yield
+        except PartitionError as error:
+            if is_final or not self.may_be_unreadable or error.code is not ErrorCode.KAFKA_STORAGE_ERROR:
+                raise
+        finally:
+            self._fault = fault
+
+    def _fail_if_due(self, call: str, target: str | int, *arguments: object) -> None:
+        fault, world = self._fault, self._shard.world
+        try:
+            super()._fail_if_due(call, target, *arguments)
+        except OSError:
+            if not self.disk.off:
+                _, path = self.failed_calls[-1]
+                world.trace(f"  {self._shard}: {call} of {path} fails with {fault}")
+                is_cached = "/kafka/" in path and any(each.was_caching for each in world.histories.values())
+                if not self.may_need_restart and (
+                    fault.code not in SHORTAGES or (fault.evicts and is_cached)
+                ):
+                    self.may_need_restart = True
+                    world.spawn(self._restart_if_reported())
+                self.has_failed = True
+                self.may_be_unreadable |= call == "read" or fault.evicts
+                world.faults.call_failed(self._shard, call, fault)
+            raise
+
+    async def _restart_if_reported(self) -> None:
+        """Act as the operator, who learns of a failed log only from the broker's health report."""
+        shard = self._shard
+        while not self.disk.off:
+            if self._fault is None and shard.reports_failure():
+                shard.world.counts["restarts after disk errors"] += 1
+                shard.kill()
+                shard.start()
+            await asyncio.sleep(HEALTH_POLL_S)
