@@ -13,7 +13,7 @@ from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.base.pace import paced
-from engine.base.tasks import end_tasks
+from engine.base.tasks import BackgroundTask, end_tasks
 from engine.controller.effects import Effects
 from engine.controller.errors import ControllerUnavailable
 from engine.controller.record_log import RecordLog
@@ -38,6 +38,7 @@ BATCH_BYTES_MAX = 64 * 1024
 REPAIR_S_MAX = 60.0
 """The broker stops if a corrupt log is not repaired within this time."""
 REPAIR_POLL_S = 0.2
+OPEN_RETRY_S = 1.0
 
 _Entry = tuple[int, bytes | None, bytes | None]
 """Offset, key and value of a record."""
@@ -63,6 +64,7 @@ class Applier:
         self._wakeup = asyncio.Event()
         self._waiting: list[tuple[int, asyncio.Future[None]]] = []
         self._task: asyncio.Task[None] | None = None
+        self._open_retries = BackgroundTask(self._retry_opens, "replica open retries")
         self._snapshot_start: int | None = None
         self._skipped_to_snapshot = False
         """Whether records were skipped, and the snapshot that replaces them is not applied yet."""
@@ -91,6 +93,7 @@ class Applier:
         """Stop following the log, and cancel pending waits."""
         task, self._task = self._task, None
         await end_tasks(task)
+        await self._open_retries.stop()
         for _, future in self._waiting:
             future.cancel()
         self._waiting = []
@@ -100,7 +103,7 @@ class Applier:
         async with self.lock:
             await effects.reconcile()
             self._effects = effects
-            self._changed()
+            self._partitions_changed()
 
     def wake(self) -> None:
         """Check for newly committed records."""
@@ -228,7 +231,7 @@ class Applier:
             if snapshot_start is not None and self._skipped_to_snapshot:
                 await effects.reconcile()
             await self._update_partitions(effects, records, deleted_topics)
-            self._changed()
+            self._partitions_changed()
         if snapshot_start is not None:
             self._skipped_to_snapshot = False
             if snapshot_start > self._log.start:
@@ -249,6 +252,18 @@ class Applier:
                 failure = await effects.apply(record)
                 if failure is not None:
                     self.failures[getattr(record, "topic_id", None)] = failure
+
+    def _partitions_changed(self) -> None:
+        self._changed()
+        if self._effects is not None and self._effects.pending_opens:
+            self._open_retries.start()
+
+    async def _retry_opens(self) -> None:
+        while (effects := self._effects) is not None and effects.pending_opens:
+            await asyncio.sleep(OPEN_RETRY_S)
+            async with self.lock:
+                await effects.retry_opens()
+                self._changed()
 
     def _track_snapshot_part(self, part: SnapshotPart, offset: int) -> int | None:
         """Track a snapshot part. Once the snapshot is complete, return its first offset."""

@@ -7,7 +7,7 @@ from itertools import islice
 from uuid import UUID
 
 from engine.base.errors import OperatingError
-from engine.base.os_conditions import report_os_error
+from engine.base.os_conditions import report_cause
 from engine.base.pace import paced
 from engine.controller.backend import LocalReplica, PartitionBackend
 from engine.controller.tables.cluster_config import ClusterConfigChanged
@@ -31,6 +31,7 @@ from engine.model.ids import TopicId
 from engine.model.state_topic_policy import with_safe_policy
 from engine.model.topic_config import TopicConfig
 from engine.model.topic_properties import IMPORT_SOURCE
+from engine.storage.errors import StorageSuspended
 
 logger = logging.getLogger(__name__)
 
@@ -105,6 +106,8 @@ class Effects:
         self._properties = properties
         self.unready: set[int] = set()
         """Log ids of partitions with a replica on this broker that are not open (yet)."""
+        self.pending_opens: dict[int, LocalReplica] = {}
+        """The replicas that a disk error kept from opening, by log id."""
 
     def topic_config(self, topic: TopicMetadata) -> TopicConfig:
         """Return the topic's current effective config."""
@@ -154,15 +157,41 @@ class Effects:
         return None
 
     async def _open(self, topic: TopicMetadata, partitions: Sequence[PartitionMetadata]) -> str | None:
+        """Open the local replicas up to the first failure, and leave the rest to `retry_opens`."""
         config = self.topic_config(topic)
+        failure = None
         async for replica in paced(local_replicas(topic, partitions, self._node_id), OPEN_BATCH_SIZE):
-            try:
-                await self._backend.open_partition(replica, config)
-            except (OperatingError, OSError) as error:
-                _report_open_failure(replica, error)
-                return f"partition {replica.index} could not be opened: {error}"
-            self.unready.discard(replica.log_id)
+            if failure is None:
+                failure = await self._open_one(replica, config)
+            else:
+                self.pending_opens[replica.log_id] = replica
+        return failure
+
+    async def _open_one(self, replica: LocalReplica, config: TopicConfig) -> str | None:
+        is_retry = self.pending_opens.pop(replica.log_id, None) is not None
+        try:
+            await self._backend.open_partition(replica, config)
+        except (OperatingError, OSError) as error:
+            self.unready.add(replica.log_id)
+            report_cause(error, "opening a partition")
+            if may_pass := isinstance(error, OSError | StorageSuspended):
+                self.pending_opens[replica.log_id] = replica
+            if not (is_retry and may_pass):
+                logger.error("cannot open %s/%d: %s", replica.topic, replica.index, error)
+            return f"partition {replica.index} could not be opened: {error}"
+        self.unready.discard(replica.log_id)
         return None
+
+    async def retry_opens(self) -> None:
+        """Open the pending replicas that are still assigned here. A failure ends the round, and is last in the next."""
+        async for pending in paced(list(self.pending_opens.values()), OPEN_BATCH_SIZE):
+            if (topic := self._state.topics.by_id.get(TopicId(pending.topic_id))) is not None:
+                partition = topic.partitions[pending.index]
+                is_wanted = partition.log_id == pending.log_id and not partition.disabled
+                if is_wanted and await self._open(topic, [partition]) is not None:
+                    return
+            self.pending_opens.pop(pending.log_id, None)
+            self.unready.discard(pending.log_id)
 
     async def _reassign(self, topic: TopicMetadata | None, record: ReplicasSet) -> str | None:
         """Open replicas that were assigned to this broker, delete those that were moved away."""
@@ -273,12 +302,8 @@ class Effects:
             ):
                 if topic.partitions[replica.index].disabled:
                     await self._backend.suspend_partition(replica)
-                    continue
-                try:
-                    await self._backend.open_partition(replica, config)
-                except (OperatingError, OSError) as error:
-                    self.unready.add(replica.log_id)
-                    _report_open_failure(replica, error)
+                else:
+                    await self._open_one(replica, config)
 
     async def _remove_unused_logs(self) -> None:
         """Delete logs whose partition was deleted or moved away according to the controller's records; set others aside."""
@@ -310,9 +335,3 @@ class Effects:
                     )
             except (OperatingError, OSError) as error:
                 logger.error("cannot remove unused log %d of %s: %s", log_id, name, error)
-
-
-def _report_open_failure(replica: LocalReplica, error: Exception) -> None:
-    logger.error("cannot open %s/%d: %s", replica.topic, replica.index, error)
-    if isinstance(error, OSError):
-        report_os_error(error, "opening a partition")

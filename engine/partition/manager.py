@@ -291,6 +291,8 @@ class PartitionManager:
                 await self._join_group(partition, voters, is_only_replica=is_only_replica)
             except BaseException:
                 self._unregister(partition)
+                partition.close()
+                _pause_cleanup(log)
                 raise
         self._storage.changes.add(log)
         if len(partition.producers) and (log.snapshot.offset if log.snapshot else 0) < log.bases[-1]:
@@ -363,7 +365,11 @@ class PartitionManager:
         before = log.generation, log.end_offset
         group = await groups.open(log, partition, voters=members, term=first, is_only_replica=is_only_replica)
         if (log.generation, log.end_offset) != before:
-            partition.log_changed()
+            try:
+                partition.log_changed()
+            except (OperatingError, OSError):
+                await groups.close_group(log.log_id)  # so that the open can be repeated
+                raise
         partition.join(group)
 
     def _leadership_changed(self, partition: Partition) -> None:
