@@ -12,6 +12,7 @@ from itertools import groupby
 from uuid import UUID
 
 from engine.base.errors import OperatingError
+from engine.base.os_conditions import report_cause
 from engine.base.pace import paced
 from engine.base.tasks import BackgroundTask, end_tasks
 from engine.controller.effects import Effects
@@ -23,7 +24,8 @@ from engine.controller.tables.snapshot import SnapshotPart
 from engine.controller.tables.state import CODEC, ClusterState
 from engine.controller.tables.topics import TopicDeleted, TopicMetadata
 from engine.model.ids import TopicId
-from engine.storage.errors import CorruptFile
+from engine.storage.error_policy import Operation, log_error
+from engine.storage.errors import CorruptFile, StorageSuspended, UnreadableFile
 
 logger = logging.getLogger(__name__)
 
@@ -150,11 +152,14 @@ class Applier:
                 self.on_failure(error)
 
     async def _catch_up_after_repair(self) -> None:
-        """Catch up. If the log is corrupt, wait up to `REPAIR_S_MAX` for its repair from other brokers."""
+        """Catch up once a shortage has passed. If the log is corrupt, wait up to `REPAIR_S_MAX` for its repair."""
         deadline = asyncio.get_running_loop().time() + REPAIR_S_MAX
         while True:
             try:
                 await self.catch_up()
+            except StorageSuspended as error:
+                report_cause(error, "reading the controller log")
+                await asyncio.sleep(REPAIR_POLL_S)
             except CorruptFile as error:
                 if asyncio.get_running_loop().time() > deadline:
                     raise
@@ -168,7 +173,12 @@ class Applier:
             # The log was trimmed beyond what was applied here: it continues with a snapshot.
             self.applied = self._log.start
             self._skipped_to_snapshot = True
-        read = self._read_next_batch()
+        try:
+            read = self._read_next_batch()
+        except UnreadableFile:
+            raise
+        except OSError as error:
+            raise log_error("the controller log", Operation.RESUME, error) from error
         if not read:
             self._advance_to(self._log.committed)  # only control batches
             return

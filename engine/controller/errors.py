@@ -11,6 +11,7 @@
         ├── ControllerLogRefused    the log refused the write (full disk): not executed, retry later
         ├── ControllerBusy          the command queue is full: not executed
         └── ControllerTimeout       the deadline passed: the outcome is unknown
+            └── ControllerLogSuspended  the write was rolled back, but a crash may still restore it
 
 Each carries the Kafka error code (`code`) for the response.
 """
@@ -74,3 +75,7 @@ class ControllerTimeout(ControllerError):
     """The deadline passed before the response; the outcome is unknown."""
 
     code = ErrorCode.REQUEST_TIMED_OUT
+
+
+class ControllerLogSuspended(ControllerTimeout):
+    """A single broker's write failed. Its outcome is unknown until the log has made the rollback durable and resumes."""

@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock
 from engine.controller.backend import LocalReplica
+from engine.controller.errors import ControllerLogSuspended
 from engine.model.ids import NO_NODE, NO_TOPIC_ID, LeaderEpoch, NodeId, TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.partition.leadership import read_index
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.partition.partition import Partition
-from engine.partition.record_log import RecordLog
+from engine.partition.record_log import AppendFailed, AppendRefused, RecordLog
 from engine.wire.records import iter_records
 
 if TYPE_CHECKING:
@@ -85,7 +86,15 @@ class ControllerLog:
         return group.leader
 
     async def append(self, records: Sequence[tuple[bytes | None, bytes | None]]) -> int:
-        return await self._records.append(records)
+        try:
+            return await self._records.append(records)
+        except AppendFailed as error:
+            partition = self.partition
+            if isinstance(error, AppendRefused) or partition.failed or partition.group or not partition.leads:
+                raise
+            raise ControllerLogSuspended(
+                f"cannot write the controller log: {partition.log.suspended or error}; the outcome is unknown, try again"
+            ) from error
 
     async def read_index(self) -> int | None:
         if self.partition.failed and self.leading and self.partition.group is None:

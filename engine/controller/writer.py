@@ -27,6 +27,7 @@ from engine.controller.errors import (
     ControllerBusy,
     ControllerError,
     ControllerLogRefused,
+    ControllerLogSuspended,
     ControllerTimeout,
     ControllerUnavailable,
     LeadershipLost,
@@ -291,6 +292,8 @@ class Writer:
             if not self._log.leading or error.code in TEMPORARY_ERRORS:
                 raise NotController(f"the controller log is not accepting writes: {error}") from error
             raise ControllerLogRefused(f"cannot write the controller log: {error}") from error
+        except ControllerLogSuspended:
+            raise  # the log itself refuses appends while they could contradict the lost one
         except OperatingError as error:
             if not self._log.leading:
                 raise LeadershipLost("controller leadership changed; the outcome is unknown") from error
