@@ -74,6 +74,7 @@ from engine.tiered.upload.trims import Trims
 logger = logging.getLogger(__name__)
 
 RESIGN_SECONDS_MAX = 2.0
+LOG_FAILURE_POLL_S = 0.5
 UNREACHABLE_LOG_DELAY_S = 5.0
 UNREACHABLE_LOG_INTERVAL_S = 60.0
 DIRECTORY_AGE_INTERVAL_S = 3600.0
@@ -284,6 +285,7 @@ class Cluster:
         starting = asyncio.ensure_future(self.controller.start(replace(command, age=self._storage.age)))
         waiting = asyncio.ensure_future(self._log_missing_brokers())
         refused = asyncio.ensure_future(self._abort_if_rejected())
+        failed = asyncio.ensure_future(self._abort_if_log_failed())
         ends: set[asyncio.Future[None] | asyncio.Future[OperatingError]] = {starting, self.expelled}
         try:
             await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
@@ -293,7 +295,7 @@ class Cluster:
         except CorruptFile as error:
             raise corrupt_metadata_error(error, self._local.config.file) from error
         finally:
-            for task in (starting, waiting, refused):
+            for task in (starting, waiting, refused, failed):
                 task.cancel()
                 with suppress(asyncio.CancelledError, OperatingError):
                     await task
@@ -359,6 +361,16 @@ class Cluster:
                 hint or (LOST_HOSTS_HINT if missing else ""),
             )
             await asyncio.sleep(UNREACHABLE_LOG_INTERVAL_S)
+
+    async def _abort_if_log_failed(self) -> None:
+        """Abort startup if the controller log stops: this broker could never apply its own registration."""
+        while not self.expelled.done():
+            partition = self.log.partition
+            if error := partition.log.failed or (partition.group and partition.group.error):
+                self.expelled.set_result(
+                    StartFailed(f"the controller log failed: {error}; repair the disk, and start the broker")
+                )
+            await asyncio.sleep(LOG_FAILURE_POLL_S)
 
     # ---- rejection by other brokers
 
