@@ -20,6 +20,7 @@ cdef class Group:
     cdef public object _next_transfer_tick
     cdef public Outbox _outbox
     cdef public list _payload
+    cdef public object _read_retry
     cdef public long long _reported_durable
     cdef public object _reported_leader
     cdef public long long _reported_term

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 # The module, not its names: its .pxd binds the same calls to C when compiled.
 import engine.raft.batches as batch_lists
 from engine.base.errors import OperatingError
+from engine.base.os_conditions import report_cause
 from engine.model.ids import NodeId
 from engine.raft import salvage
 from engine.raft.batches import Batches, find_mismatch, starting_at
@@ -51,6 +52,7 @@ logger = logging.getLogger("engine.raft")
 
 Buffer = bytes | bytearray | memoryview
 
+READ_RETRY_S = 0.5
 TRANSFER_RETRY_ELECTIONS = 4
 """Election timeouts between two attempts to transfer leadership away from a damaged log."""
 
@@ -66,6 +68,7 @@ class Group:
         "_next_transfer_tick",
         "_outbox",
         "_payload",
+        "_read_retry",
         "_reported_durable",
         "_reported_leader",
         "_reported_term",
@@ -146,6 +149,8 @@ class Group:
         self._lost: tuple[int, int] | None = None
         self._earlier_waiver: tuple[NodeId, int] | None = None
         self._trim_to = 0
+        self._read_retry: asyncio.TimerHandle | None = None
+        """Set after a read failed that moving the core's start, or starting to lead, depends on."""
         self._trimming: asyncio.Task[None] | None = None
         self._closed = False
         log.on_start_moved = self._start_moved
@@ -397,6 +402,8 @@ class Group:
         """Pass batches that were read for a lagging follower to the core. `run` is None if they are not available."""
         if self.error is not None or self._closed:
             return
+        if self._read_retry is not None:
+            run = None  # the core may not know the log's start, and deleted records would look compacted
         if run is not None:
             self.staged[peer] = (run, data)
         self.core.read_done(peer, offset, run)
@@ -674,15 +681,38 @@ class Group:
         self.owner.group_stepped_down()
 
     def _start_leading(self, before: int) -> None:
-        if self._settled >= before and not self.store.busy and self._lost is None:
+        if (
+            self._settled >= before
+            and not self.store.busy
+            and self._lost is None
+            and self._read_retry is None
+        ):
             self.leads = True
             trimmed = self.core.log.trimmed_offset(self.core.commit)
             if trimmed > self.log.start_offset:
                 self.log.delete_before(trimmed)
             self._send_trim()
-            self.owner.group_became_leader(self.core.term)
+            try:
+                self.owner.group_became_leader(self.core.term)
+            except (StorageError, OSError) as error:
+                self.leads = False
+                self._read_failed(error)
+                self._transfer_to_intact(before - 1)
+                return
             if self.log.damage and not self.unrecoverable:
                 self._transfer_to_intact(self.log.damage[0].start)
+
+    def _read_failed(self, error: Exception) -> None:
+        if not report_cause(error, f"reading {self.log.partition}"):
+            logger.warning("%s: cannot read the log, trying again: %s", self.log.partition, error)
+        if self._read_retry is None:
+            self._read_retry = self._manager.loop.call_later(READ_RETRY_S, self._retry_reads)
+
+    def _retry_reads(self) -> None:
+        self._read_retry = None
+        if not self._closed:
+            self._start_moved(self.log)
+            self._manager.schedule(self)
 
     # Storage events.
 
@@ -759,7 +789,10 @@ class Group:
     def _start_moved(self, log: "Log") -> None:
         core = self.core
         if self.error is None and log.start_offset <= core.commit.offset:
-            core.start_moved(first_batch_offset(log))
+            try:
+                core.start_moved(first_batch_offset(log))
+            except (StorageError, OSError) as error:
+                self._read_failed(error)
             self.store.start_moved(core.log)
             if core.leading is not None:
                 core.leading.wake()  # the trim may be lost, and is sent again before the group goes quiet

@@ -61,7 +61,10 @@ class GroupOwner(Protocol):
         ...
 
     def group_became_leader(self, term: int) -> None:
-        """The replica is the leader, and its high watermark covers everything that earlier leaders committed."""
+        """The replica is the leader, and its high watermark covers everything that earlier leaders committed.
+
+        Raises `StorageError` or `OSError` if the owner cannot read the log; the call is then repeated.
+        """
         ...
 
     def group_stepped_down(self) -> None:
