@@ -555,6 +555,9 @@ class Partition:
                     read.check_headers()
                 if log.unread:
                     log.verify(read, offset)
+                if log.syncs.error is not None:  # pages that the failed sync dropped may have been evicted
+                    read.copy_cached()
+                    read.checked()
                 return read if upto <= log.durable_offset else with_unsynced(log, read, max_bytes, upto)
             except OffsetOutOfRange as error:
                 raise PartitionError(ErrorCode.OFFSET_OUT_OF_RANGE, str(error)) from error
@@ -574,7 +577,8 @@ class Partition:
     @property
     def unrecoverable(self) -> bool:
         """Whether this replica has corrupt records of which no other replica has an intact copy."""
-        return self.group is None or self.group.unrecoverable
+        # After a failed sync, the write-ahead log still has them.
+        return self.log.syncs.error is None and (self.group is None or self.group.unrecoverable)
 
     async def list_offset(
         self,

@@ -9,6 +9,7 @@ from engine.partition.errors import PartitionError
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import OffsetOutOfRange
 from engine.storage.log import Log
+from engine.storage.sync_guard import SyncGuard
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -28,6 +29,7 @@ class ReadReplicaLog(Log):
         self.on_durable = self.on_failure = self.take_snapshot = self.transactions = None
         self.snapshot = self.failed = self.before_resume = None
         self.damage = ()
+        self.syncs = SyncGuard()
         self.unread = set()
         self.segments = []
         self.end_offset = self.recovery_offset = self.archive_start = self.archived_offset = 0
