@@ -4,6 +4,7 @@
 """
 
 import asyncio
+import logging
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import replace
 from uuid import UUID, uuid4
@@ -17,6 +18,7 @@ from engine.controller.decisions.decision import Decision
 from engine.controller.decisions.membership import decommissioned
 from engine.controller.effects import Effects
 from engine.controller.errors import (
+    ControllerLogRefused,
     ControllerTimeout,
     ControllerUnavailable,
     RegistrationRefused,
@@ -26,6 +28,9 @@ from engine.controller.record_log import RecordLog
 from engine.controller.tables.versions import join_error
 from engine.model.ids import NodeId
 
+logger = logging.getLogger(__name__)
+
+REGISTER_RETRY_S = 1.0
 APPLIED_POLL_S = 0.02
 
 
@@ -130,6 +135,11 @@ class Controller(ControllerClient):
             except (ControllerUnavailable, ControllerTimeout):
                 if self.writer.broken is not None:
                     raise
+            except ControllerLogRefused as error:
+                if self.leading:
+                    raise
+                logger.warning("the controller leader cannot register this broker, trying again: %s", error)
+                await asyncio.sleep(REGISTER_RETRY_S)
 
     async def close(self) -> None:
         """Reject queued and new commands, after the one in progress has finished."""
