@@ -1,0 +1,149 @@
+"""The callers of the storage survive failed disk calls. Where a schedule asserts nothing, the final checks find the fault."""
+
+import asyncio
+import errno
+from dataclasses import replace
+
+import pytest
+
+from engine.partition.errors import PartitionError
+from engine.storage.errors import StorageFull
+from engine.wire.error_codes import ErrorCode
+from tests.engine.storage.faulty_disk import Fault
+from tests.simulation.cluster.model import Batch
+from tests.simulation.cluster.script import run_script, schedule
+from tests.simulation.cluster.world import SMALL_FILES
+
+NO_DESCRIPTORS = Fault(errno.EMFILE, is_lasting=True)
+
+
+def fail_calls(cluster, node, call, code, is_affected):
+    """Fail a call of the running broker whenever `is_affected` accepts its first argument."""
+    errors = cluster.world.shards[node].errors
+    original = getattr(errors, call)
+
+    def failing(target, *arguments, **options):
+        if is_affected(target):
+            errors.inject(Fault(code))
+        return original(target, *arguments, **options)
+
+    setattr(errors, call, failing)
+
+
+def run_out_of_descriptors(cluster, node):
+    storage = cluster.world.shards[node].storage
+    storage.context.files.forget_under(storage.directory)
+    cluster.inject(node, NO_DESCRIPTORS)
+
+
+@pytest.mark.parametrize("replicas", [(2,), (0, 1, 2)])
+def test_replicas_that_could_not_be_created_open_when_the_shortage_ends(replicas):
+    async def body(cluster):
+        is_full = True
+        fail_calls(cluster, 2, "make_directory", errno.ENOSPC, lambda _path: is_full)
+        await cluster.admin.create_topic({}, assignments=((0, replicas), (1, replicas)))
+        await asyncio.sleep(2)
+        assert cluster.replica(2) is None
+        is_full = False
+
+    run_script(body)
+
+
+@schedule(seeds=[0])
+async def test_a_broker_whose_controller_log_fails_during_its_start_exits(cluster):
+    shard = cluster.world.shards[2]
+    shard.kill()
+    shard.start()
+    await cluster.world.until(lambda: 2 in cluster.world.hub.endpoints, "no recovery", poll_s=0.001)
+    fail_calls(cluster, 2, "write", errno.EIO, lambda fd: shard.disk.handles[fd].path.endswith(".log"))
+    await cluster.until(lambda: cluster.world.counts["exits after disk errors"])
+
+
+@schedule(seeds=[0])
+async def test_metadata_that_could_not_be_read_is_applied_when_the_shortage_ends(cluster):
+    shard = cluster.world.shards[2]
+    controller, log = shard.cluster.controller, shard.cluster.log
+    async with controller._applier.lock:
+        cluster.world.spawn(cluster.admin.create_topic({}, assignments=((0, (0,)),)))
+        await cluster.until(lambda: log.committed > controller.applied)
+        run_out_of_descriptors(cluster, 2)
+    await asyncio.sleep(1)
+    assert not controller.topics
+
+
+@schedule(seeds=[0])
+async def test_a_leader_serves_only_once_it_can_read_its_producer_state(cluster):
+    await cluster.create_topic((0, 1, 2))
+    await cluster.send(Batch(((b"key", b"value"),), producer_id=1, sequence=0))
+    await cluster.settle()
+    cluster.replica(1).group_data_lost(1)  # as after a truncation whose reload failed
+    run_out_of_descriptors(cluster, 1)
+    await cluster.admin.transfer(cluster.history.log_id, 0, 1)
+    await asyncio.sleep(1)
+    assert cluster.replica(1).group.term > 0
+    assert await cluster.leader() != 1
+
+
+@pytest.mark.parametrize(("replicas", "cancels"), [((0,), False), ((0,), True), ((0, 1), False)])
+def test_a_replica_is_added_after_a_trim_within_a_batch_that_could_not_be_read(replicas, cancels):
+    async def body(cluster):
+        await cluster.create_topic(replicas)
+        await cluster.send(Batch(((b"key", b"value"),) * 4))
+        await cluster.produce()
+        await cluster.settle()
+        is_short = True
+        shard = cluster.world.shards[0]
+        fail_calls(
+            cluster,
+            0,
+            "open",
+            errno.EMFILE,
+            lambda path: is_short and path.endswith(".log") and "/t/" in path,
+        )
+        await shard.process.run(asyncio.ensure_future, shard.storage.checkpointer.run())
+        shard.disk.is_cold = True
+        shard.storage.context.files.forget_under(shard.storage.directory)
+        await cluster.admin.trim(cluster.history, 2)
+        shard.storage.context.files.forget_under(shard.storage.directory)
+        await cluster.move(*replicas, 2)
+        await asyncio.sleep(1)
+        assert shard.errors.has_failed
+        if cancels:
+            await cluster.cancel()
+        is_short = shard.disk.is_cold = False
+
+    run_script(body)
+
+
+@schedule(seeds=[0], storage=replace(SMALL_FILES, checkpoint_interval_ms=2_000))
+async def test_evicted_pages_give_a_retriable_error_until_they_are_rewritten(cluster):
+    await cluster.create_topic((0,))
+    await cluster.send(Batch(((b"key", b"value" * 100),)))
+    cluster.inject(0, Fault(errno.ENOSPC, is_lasting=True, evicts=True))
+    await cluster.until(lambda: cluster.replica(0).log.suspended)
+    for _ in range(2):
+        with pytest.raises(PartitionError) as raised:
+            await cluster.consume()
+        assert raised.value.code is ErrorCode.KAFKA_STORAGE_ERROR
+        await asyncio.sleep(2)
+
+
+@schedule(seeds=[0], shards=(1,))
+async def test_a_single_broker_changes_metadata_again_when_the_shortage_ends(cluster):
+    run_out_of_descriptors(cluster, 0)
+    assert not await cluster.admin.create_topic({}, assignments=((0, (0,)),))
+    cluster.heal_disks()
+    await asyncio.sleep(2)
+    await cluster.create_topic((0,))
+    await cluster.produce()
+
+
+@schedule(seeds=[0])
+async def test_a_starting_broker_waits_while_the_controller_leader_refuses_writes(cluster):
+    log = cluster.world.shards[0].cluster.log.partition.log
+    log.suspended = StorageFull("no space")  # as after a failed background sync, which deposes no leader
+    cluster.kill(2)
+    cluster.world.shards[2].start()
+    await asyncio.sleep(2)
+    assert cluster.world.shards[2].cluster is None
+    log.suspended = None
