@@ -24,8 +24,10 @@ def finish_rollback(log: Log) -> None:
 def cut(log: Log, offset: int) -> None:
     """Drop every batch that ends after `offset` from the in-memory state. No append may be in flight.
 
-    Raises `NotCached` before it changes anything.
+    Raises `NotCached`, or `StorageFailed` if the log stopped while it awaited the disk, before it changes anything.
     """
+    if log.failed is not None:
+        raise type(log.failed)(*log.failed.args)
     number = log.segment_number(offset)
     segment = log.segments[number]
     position, _ = log.position_of(segment, offset, segment.size, wait=False)

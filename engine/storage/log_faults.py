@@ -14,7 +14,7 @@ from engine.storage.chunk import Chunk
 from engine.storage.context import StorageContext
 from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
 from engine.storage.error_policy import Cause, Operation, cause_of, log_error
-from engine.storage.errors import StorageError, StorageFull, StorageSuspended
+from engine.storage.errors import StorageError, StorageFailed, StorageFull, StorageSuspended
 from engine.storage.log import Log
 from engine.storage.segment_sync import Unsynced, mark_synced, sync_each, sync_files, unsynced_segments
 from engine.storage.snapshots import drop_above
@@ -71,7 +71,7 @@ class LogFaults:
 
         Raises `StorageFailed`, or `StorageSuspended` if the truncation will be completed later.
         """
-        log.suspended = self.suspended[log] = StorageSuspended(f"{log.partition} is being truncated")
+        self._set_refusal(log, StorageSuspended(f"{log.partition} is being truncated"))
         self._truncated[log] = snapshots_upto
         self._invalidate_frames(log)
         await self._resume([log])
@@ -98,14 +98,20 @@ class LogFaults:
             logs.pop(log, None)
 
     def _suspend(self, log: Log, error: StorageError) -> None:
-        if not (
-            self.suspended or self._context.closed
-        ):  # otherwise an attempt is in progress, or a retry is due
+        # With other suspended logs, an attempt is in progress or a retry is due.
+        if not self.suspended and not self._context.closed:
             self._context.background.spawn(self._resume_all)
-        log.suspended = self.suspended[log] = error
+        self._set_refusal(log, error)
         if isinstance(error, StorageFull):
             self._space.no_space_for(log.partition.topic)
         _report(log, error)
+
+    def _set_refusal(self, log: Log, error: StorageError) -> None:
+        self.suspended[log] = error
+        if not isinstance(
+            log.suspended, StorageFailed
+        ):  # the refusal of a log that is being removed is final
+            log.suspended = error
 
     def _release(self, log: Log) -> None:
         self._truncated.pop(log, None)
@@ -163,9 +169,7 @@ class LogFaults:
             if not isinstance(error, StorageSuspended):
                 self.appends_lost(log, error)
             elif log in self.suspended:
-                if log.suspended is self.suspended[log]:
-                    log.suspended = error
-                self.suspended[log] = error
+                self._set_refusal(log, error)
 
     async def _rewrite(self, logs: list[Log]) -> _Errors:
         context = self._context

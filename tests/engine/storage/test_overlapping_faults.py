@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from engine.storage.errors import StorageSuspended
+from engine.storage.errors import StorageFailed, StorageSuspended
 from engine.storage.segment_rewrite import SegmentRewrite
 from tests.engine.storage.faulty_disk import Fault
 from tests.engine.storage.sweep.operations import write_segments
@@ -210,3 +210,25 @@ async def test_a_shutdown_during_a_suspension_saves_the_queued_snapshots(shard, 
     del disk.sync
     await shard.start()
     assert shard.storage.logs[log.log_id].snapshot is not None
+
+
+@scenario
+async def test_a_log_that_is_being_removed_does_not_resume(shard, log):
+    log.suspended = StorageFailed("it is being replaced")
+    shard.storage.fail(log, StorageSuspended("no descriptors"))
+    await asyncio.sleep(2)
+    assert isinstance(log.refusal(), StorageFailed)
+
+
+@scenario
+async def test_a_log_that_stops_while_its_truncation_reads_keeps_its_files(shard, log):
+    readers = shard.storage.context.files.readers
+
+    async def stop_first(_client, read):
+        del readers.when_cached
+        shard.storage.fail(log, StorageFailed("injected"))
+        return read()
+
+    readers.when_cached = stop_first
+    with pytest.raises(StorageFailed):
+        await log.truncate(1)

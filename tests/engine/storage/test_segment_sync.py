@@ -54,7 +54,7 @@ async def test_a_failed_sync_in_a_checkpoint_fails_only_its_log(simulated_disk):
 
     disk.sync = sync
     await storage.checkpointer.run()
-    assert broken.failed is not None
+    await until(lambda: broken.failed is not None, "the rewrite fails too")
     assert broken.recovery_offset == 0
     assert [(log.failed, log.recovery_offset) for log in others] == [(None, 1)] * (LOGS - 1)
     await storage.close()
