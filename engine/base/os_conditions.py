@@ -55,7 +55,7 @@ NO_SPACE = _kind(
     "no_space_on_device",
     "disk",
     "a broker's file system has no free space or inodes",
-    "check df -h and df -i on its host, then delete other files or topics, or grow the file system; "
+    "check df -h and df -i on its host, and the pool of a thin volume, then delete other files or topics, or grow the file system; "
     "rpk cluster logdirs describe --aggregate-into topic --sort-by-size shows usage by topic",
     *_FULL_DISK_EFFECTS,
 )

@@ -16,7 +16,7 @@ _DISK_FIXES: dict[str | None, str] = {
     "ENFILE": "raise the host's open-file limit (sysctl -w fs.file-max=N) and restart the broker; the disk is not at fault",
     "EMFILE": "raise the broker's open-file limit (LimitNOFILE with systemctl edit redpanda, or "
     "ulimit -n) and restart it; the disk is not at fault",
-    "ENOSPC": "free space or inodes on the broker's disk (df -h, df -i), and restart the broker",
+    "ENOSPC": "free space or inodes on the broker's disk (df -h, df -i, a thin volume's pool); restart the broker if this remains",
     "EDQUOT": "raise the disk quota of the broker's user, and restart the broker",
     "EFBIG": "raise the broker's file size limit (LimitFSIZE, or ulimit -f) and restart it",
     "EACCES": "give the broker's user write access to these files (chown, chmod), and restart the broker",
