@@ -91,3 +91,15 @@ def test_a_deletion_by_an_outdated_config_is_detected(configs, change, check):
 
     with pytest.raises(Violation, match=check):
         run_script(body, storage=FREQUENT_CHECKPOINTS)
+
+
+def test_a_vote_that_never_reached_the_disk_is_detected():
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2))
+        await cluster.settle()
+        cluster.world.shards[2].disk.sync = lambda _handle: None
+        await cluster.transfer(2)
+        cluster.power_cut(2)
+
+    with pytest.raises(Violation, match="vote: node 2"):
+        run_script(body)
