@@ -7,6 +7,7 @@ replicas, a batch is rejected as if the leader's disk were full. Only such parti
 """
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.partition.commit_queue import CommitCallback, CommitQueue
@@ -101,9 +102,16 @@ class MinInsyncWaiters:
         """Call `callback` with NONE once all offsets below `offset` are committed on enough replicas, or with
         an error.
         """
+        if self.required():
+            self._await_copies(offset, callback, ErrorCode.NONE)
+        else:
+            # A majority is enough now, but it shrinks if a voter is removed before the commit.
+            self._partition.when_committed(offset, partial(self._await_copies, offset, callback))
+
+    def _await_copies(self, offset: int, callback: CommitCallback, code: ErrorCode) -> None:
         group = self._partition.group
-        if group is None or not self.required():
-            self._partition.when_committed(offset, callback)
+        if code is not ErrorCode.NONE or group is None or not self.required():
+            callback(code)
             return
         self._waiting.add(offset, callback)
         group.on_follower_progress = self.check_waiting

@@ -171,3 +171,20 @@ async def test_a_replica_added_on_a_broker_that_is_down_is_not_reported_as_stall
     await cluster.move(0, 1, 2)
     await asyncio.sleep(30)
     assert [shard.cluster.groups.stalls.total for shard in cluster.world.ready()] == [0, 0]
+
+
+@schedule(shards=(1, 1, 1, 1), seeds=[0])
+async def test_min_insync_replicas_holds_for_a_write_in_flight_when_the_majority_shrinks(cluster):
+    await cluster.create_topic((0, 1, 2, 3), {"min.insync.replicas": 3})
+    await cluster.produce()
+    await cluster.settle()
+    cluster.stall(2, 3)
+    write = cluster.world.spawn(cluster.produce())
+    await asyncio.sleep(0.1)
+    group = cluster.replica(0).group
+    cluster.world.shards[0].process.run(group.change_members, group.configuration.removing(3))
+    await cluster.until(lambda: group.high_watermark == 2)
+    assert not write.done()
+    cluster.resume(2, 3)
+    await cluster.move(0, 1, 2)
+    await write
