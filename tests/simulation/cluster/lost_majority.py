@@ -4,7 +4,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from engine.base.errors import ChangeRefused
-from tests.simulation.cluster.history import History
+from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.shard import Shard
 
@@ -43,7 +43,9 @@ async def recover(world: "World", shard: Shard) -> None:
         except ChangeRefused as refusal:
             errors.append(str(refusal))
         else:
-            errors.extend(result.error for result in results if result.error)
+            # Recovering the controller commits the end of its log, which may delete the topic.
+            deleted = {TOPIC} - shard.cluster.controller.topics.keys()
+            errors.extend(result.error for result in results if result.error and result.topic not in deleted)
 
     world.faults.forget_refilled()
     intact = [each for each in world.histories.values() if _has_intact_survivors(world, each)]
