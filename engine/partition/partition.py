@@ -880,13 +880,13 @@ class Partition:
         self.waiters.log_reset(start_offset)
 
     def group_state(self, offset: int) -> bytes:
-        """Return the serialized producer state before `offset`. May be called before a new leader serves clients."""
+        """Return the serialized producer state before `offset`. May be called before a new leader serves clients.
+
+        Raises `StorageError` or `OSError` if stale state cannot be rebuilt.
+        """
         producers = self.producers
         if self._is_stale:
-            try:
-                producers = producer_replay.rebuild(self.log, self.producers, self._clock)
-            except (StorageError, OSError):
-                return b""
+            producers = producer_replay.rebuild(self.log, self.producers, self._clock)
         return producers.before(offset)
 
     def group_wants_commits(self) -> bool:

@@ -491,7 +491,11 @@ class Group:
         if isinstance(message, AppendRequest):
             self._send_append(message)
         elif isinstance(message, ResetRequest):
-            state = self.owner.group_state(message.start.offset)
+            try:
+                state = self.owner.group_state(message.start.offset)
+            except (StorageError, OSError) as error:
+                self._read_failed(error)
+                return  # the core repeats the request after the next heartbeat
             self._outbox.add(message.to, self.group_id, message, [state] if state else [])
         else:
             self._outbox.add(message.to, self.group_id, message)

@@ -44,6 +44,19 @@ async def crash_during_reset(world, waiting, offline, where):
     await offline.kill()
 
 
+def test_a_reset_waits_until_the_leader_can_read_its_state(in_memory, waiting):
+    async def scenario(world):
+        leader, _, offline = await left_behind(world, waiting)
+        with patch.object(leader.owners[1], "group_state", side_effect=OSError("no descriptors")) as read:
+            world.hub.heal()
+            await waiting(lambda: read.call_count > 1, "a second attempt")
+            assert offline.group().log.start_offset < 70
+        await waiting(lambda: offline.owners[1].high_watermark == 101, "catching up")
+        assert offline.owners[1].reset_state == b"%d knows 70" % leader.owners[1].leads
+
+    in_memory(scenario)
+
+
 def test_reset_state_is_stored_as_the_log_snapshot(in_memory, waiting):
     async def scenario(world):
         leader, _, offline = await left_behind(world, waiting)
