@@ -1,5 +1,9 @@
 """A replica that lost its checkpoint and its producer snapshots is copied again from its leader."""
 
+from unittest.mock import patch
+
+import pytest
+
 from engine.model.topic_config import TopicConfig
 from engine.partition.producer_state import ProducerStates
 from tests.support.brokers.replicas import batch, outcome, run_with_cluster
@@ -39,5 +43,19 @@ def test_copy_is_still_required_after_a_restart_that_saved_a_snapshot(tmp_path):
         partition = follower.manager.replica("t", 0)
         assert partition.log is not follower.partition.log
         assert len(ProducerStates.from_bytes(partition.group_state(6))) == 1
+
+    run_with_cluster(tmp_path, scenario)
+
+
+def test_unreadable_producer_state_is_not_sent_as_empty(tmp_path):
+    async def scenario(cluster):
+        leader, follower, _ = await cluster.start()
+        leader.partition.append(batch(b"v", producer_id=7, sequence=0))
+        await until(lambda: follower.partition.log.durable_offset == 1)
+        follower.partition.group_data_lost(1)
+        failing = patch.object(follower.disk, "list_directory", side_effect=OSError("injected"))
+        with failing, pytest.raises(OSError, match="injected"):
+            follower.partition.group_state(1)
+        assert len(ProducerStates.from_bytes(follower.partition.group_state(1))) == 1
 
     run_with_cluster(tmp_path, scenario)
