@@ -8,6 +8,7 @@ is idle unless the broker is the controller leader.
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from enum import IntEnum
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import BackgroundTask
@@ -65,6 +66,18 @@ Transfer = Callable[[int, int, int], Awaitable[str | None]]
 """(log id, leader, target) → the reason for a failure, or None."""
 
 
+class _Trigger(IntEnum):
+    """The cause of a pending automatic rebalance. Each includes the work of those before it."""
+
+    NONE = 0
+    POSTPONED = 1
+    """The last rebalance skipped degraded partitions."""
+    BROKER_STARTED = 2
+    """Spread only replicas: a restart must not undo an operator's choice of preferred leaders."""
+    BROKER_JOINED = 3
+    """Spread preferred leaders too."""
+
+
 class LeaderTasks:
     """The background task that runs the controller leader's periodic work. Event loop thread only."""
 
@@ -95,11 +108,8 @@ class LeaderTasks:
         self._committed: dict[frozenset[int], int] = {}
         """The high watermark of the controller log at the last pass, keyed by that pass's target voters."""
         self.rebalance_requested = False
-        """Whether to spread replicas and preferred leaders: an operator requested it, or a new broker joined."""
-        self._broker_started = False
-        """Whether to spread only replicas: a restart must not undo an operator's choice of preferred leaders."""
-        self._postponed = False
-        """Whether to continue spreading replicas, because the last rebalance skipped degraded partitions."""
+        """Whether an operator requested that replicas and preferred leaders be spread, which holds in every mode."""
+        self._trigger = _Trigger.NONE
         self._known_brokers: set[int] = set()
         self.plan = MovePlan()
         """The latest move plan computed on this broker."""
@@ -127,13 +137,14 @@ class LeaderTasks:
                 self._cluster_changed_at = asyncio.get_running_loop().time()
                 node = record.broker.node_id
                 if self._is_automatic:
-                    self._broker_started = True
-                    if (
+                    is_new = (
                         node not in self._known_brokers
                         and self._controller.leading
                         and self._controller.topics
-                    ):
-                        self.rebalance_requested = True
+                    )
+                    self._trigger = max(
+                        self._trigger, _Trigger.BROKER_JOINED if is_new else _Trigger.BROKER_STARTED
+                    )
                 self._known_brokers.add(node)
 
     @property
@@ -230,9 +241,10 @@ class LeaderTasks:
     async def _balance(self, alive: frozenset[int]) -> None:
         state = self._controller.state
         settled = asyncio.get_running_loop().time() - self._cluster_changed_at > SETTLED_S / 2
-        requested = self.rebalance_requested
-        triggered = requested or self._broker_started
-        even = (triggered or (self._postponed and self._is_automatic)) and settled
+        trigger = self._trigger if self._is_automatic else _Trigger.NONE
+        requested = self.rebalance_requested or trigger is _Trigger.BROKER_JOINED
+        triggered = requested or trigger is _Trigger.BROKER_STARTED
+        even = (triggered or trigger is _Trigger.POSTPONED) and settled
         avoid = self._autobalancer.excluded()
         unavailable, refilling = self._autobalancer.unavailable(), self._autobalancer.refilling()
         repair = (requested or self._is_automatic) and settled
@@ -259,14 +271,14 @@ class LeaderTasks:
         elif even and requested and (reorders := plan_preferred_leaders(state, alive, at_most=REORDERS_MAX)):
             logger.info("changing the preferred leader of %d partition(s)", len(reorders))
             await self._move(reorders)
-        elif even and triggered:
-            self.rebalance_requested = self._broker_started = False
-            self._postponed = plan.postponed
-            self._suggest_replication()
         else:
             if even:
-                self._postponed = plan.postponed
-            await self._move_off_violating_brokers()
+                self.rebalance_requested = False
+                self._trigger = _Trigger.POSTPONED if plan.postponed else _Trigger.NONE
+            if even and triggered:
+                self._suggest_replication()
+            else:
+                await self._move_off_violating_brokers()
         for broker in list(self._controller.brokers.values()):
             if broker.draining and not state.topics.has_replicas_on(broker.node_id):
                 await self._remove_broker(broker.node_id)

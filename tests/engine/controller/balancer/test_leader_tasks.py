@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 from uuid import UUID
 
 import pytest
@@ -129,3 +130,25 @@ def test_preferred_leaders_change_only_in_a_rebalance(brokers, monkeypatch, even
 
     asyncio.run(scenario())
     assert {partition.replicas[0] for partition in state.topics.by_name["t"].partitions} == leaders
+
+
+@pytest.mark.parametrize("mode", ["off", "node_add"])
+@pytest.mark.parametrize("event", ["restart", "join", "request"])
+async def test_only_a_requested_rebalance_runs_once_the_mode_is_off(brokers, monkeypatch, event, mode):
+    monkeypatch.setattr(leader_tasks, "SETTLED_S", -1.0)
+    state, properties = brokers(2), {}
+    topic = NewTopic(name="t", topic_id=UUID(int=7), assignments=tuple((index, (0,)) for index in range(6)))
+    execute(state, CreateTopics(topics=(topic,)))
+    controller = Mock(brokers=state.brokers.by_id, state=state, move_replicas=AsyncMock(return_value=[]))
+    autobalancer = Mock(
+        excluded=tuple, unavailable=tuple, refilling=set, next_step=AsyncMock(return_value=[])
+    )
+    tasks = LeaderTasks(controller, None, None, None, autobalancer, lambda: properties)
+    tasks._leadership_changed(True)
+    if event == "request":
+        tasks.rebalance_requested = True
+    else:
+        tasks._on_records([BrokerRegistered(broker=brokers(3).brokers.by_id[2 if event == "join" else 1])])
+    properties["partition_autobalancing_mode"] = mode
+    await tasks._balance(frozenset((0, 1)))
+    assert controller.move_replicas.called == (event == "request" or mode != "off")
