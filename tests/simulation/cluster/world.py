@@ -12,6 +12,7 @@ from engine.controller.tables.brokers import Broker
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
 from engine.storage.config import StorageConfig
+from engine.storage.errors import StorageFailed
 from tests.simulation.cluster.admin import Admin
 from tests.simulation.cluster.checks import Checks
 from tests.simulation.cluster.faults import Faults
@@ -65,7 +66,8 @@ class _BrokerLog(logging.Handler):
         process = CURRENT.get(None)
         if process is not None and process.alive:
             self._world.trace(f"  {process.name}: {record.getMessage()}")
-            if record.exc_info and not isinstance(record.exc_info[1], OSError):
+            # `Shard` decides whether a disk error justifies an exit.
+            if record.exc_info and not isinstance(record.exc_info[1], OSError | StorageFailed):
                 self._world.loop.fail(record.exc_info[1])
 
 
