@@ -107,6 +107,7 @@ class Repair:
             return True
         log = group.log
         try:
+            await self._storage.scrubber.retry_unreadable(log)
             for segment in [candidate for candidate in log.segments if candidate.damage]:
                 rewrite = await SegmentRewrite.begin(self._storage, log, segment)
                 if rewrite is None:
