@@ -186,6 +186,7 @@ class GroupManager:
             group.store.rewrite()
         group.store.start_moved(view)
         group.store.note_write_caching()
+        group.store.report_earlier_failure()
         self.members_changed(group)
         self.watch(group)
         self.schedule(group)

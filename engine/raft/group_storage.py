@@ -161,6 +161,11 @@ class GroupStorage:
                 self.log.log_id, changes, partial(self._start_done, self._records_lost)
             )
 
+    def report_earlier_failure(self) -> None:
+        """Handle a failure that preceded the group. No mark may follow lost appends that a restart could still find."""
+        if (error := self.log.failed or self.log.suspended) is not None:
+            self._log_failed(self.log, error)
+
     async def close(self) -> None:
         """Stop writing; a truncation in progress is completed."""
         self._closed = True

@@ -7,7 +7,8 @@ from dataclasses import replace
 import pytest
 
 from engine.partition.errors import PartitionError
-from engine.storage.errors import StorageFull
+from engine.storage.damage import Unreadable
+from engine.storage.errors import StorageFailed, StorageFull
 from engine.wire.error_codes import ErrorCode
 from tests.engine.storage.faulty_disk import Fault
 from tests.simulation.cluster.model import Batch
@@ -147,3 +148,31 @@ async def test_a_starting_broker_waits_while_the_controller_leader_refuses_write
     await asyncio.sleep(2)
     assert cluster.world.shards[2].cluster is None
     log.suspended = None
+
+
+@schedule(seeds=[0])
+async def test_a_stopped_log_that_gains_a_replica_is_not_elected(cluster):
+    # Its term would start before the failed append, which the next start may find on the disk.
+    await cluster.create_topic((2,))
+    await cluster.produce(1)
+    shard, partition = cluster.world.shards[2], cluster.replica(2)
+    shard.process.run(shard.storage.fail, partition.log, StorageFailed("injected"))
+    await cluster.move(1)
+    await asyncio.sleep(3)
+    assert partition.group.error is not None
+    assert partition.group.leader is None
+    cluster.kill(2)
+    await cluster.start(2)
+
+
+@schedule(seeds=[0])
+async def test_a_read_error_that_has_passed_needs_neither_a_replica_nor_housekeeping(cluster):
+    # A starting broker has no housekeeping yet, and may have the only copy of the controller log's end.
+    await cluster.create_topic((0, 1))
+    await cluster.produce(1)
+    await cluster.settle()
+    await cluster.stop(1)
+    shard, log = cluster.world.shards[0], cluster.replica(0).log
+    async with shard.storage._housekeeping:
+        shard.process.run(shard.storage.scrubber.note, log, Unreadable(0, 1, 0, log.segments[0].size))
+        await cluster.until(lambda: not log.damage)
