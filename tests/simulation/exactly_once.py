@@ -36,6 +36,7 @@ from engine.partition.record_log import RecordLog
 from engine.partition.recovery import restore_producers
 from engine.rpc.errors import CallTimeout, PeerUnreachable
 from engine.storage.readers import Readers
+from engine.storage.sync_guard import SyncGuard
 from engine.wire.error_codes import ErrorCode
 from tests.simulation.exactly_once_producers import TRANSACTIONAL_IDS, Producer
 from tests.support.clients.read_committed import readable
@@ -61,6 +62,8 @@ class Log:
     unread = False
     segments_version = 0
     context = SimpleNamespace(files=SimpleNamespace(readers=Readers()))
+    syncs = SyncGuard()
+    before_resume = None
 
     def __init__(self, topic_partition, log_id):
         self.partition, self.log_id = topic_partition, log_id
