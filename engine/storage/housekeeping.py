@@ -44,7 +44,7 @@ class HousekeepingReport(NamedTuple):
 
 
 class DeletionAuthority:
-    """What a storage may delete. This base class is for a storage outside any cluster, which decides alone."""
+    """Authorizes the deletions of a storage. This base class is for a storage outside any cluster, which decides alone."""
 
     def leads(self, log: Log) -> bool:
         """Return whether this replica decides where the log starts."""

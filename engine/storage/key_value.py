@@ -243,7 +243,7 @@ class KeyValueStore:
         for put in puts:
             self._waiting.popleft()
             put.error = put.error or error
-            # Nobody repeats a deletion, so it stands, and the next checkpoint makes it durable.
+            # A failed deletion is not retried, so it is applied anyway: the next checkpoint makes it durable.
             if put.error is None or not put.changes:
                 self._durable.apply(put.log_id, put.changes, reset=put.reset)
                 self._rows.pop(put.log_id, None)

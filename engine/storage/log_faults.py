@@ -39,7 +39,7 @@ class LogFaults:
         self.suspended: dict[Log, StorageError] = {}
         """The logs that wait to be resumed, each with its latest error."""
         self._truncated: dict[Log, int] = {}
-        """Those of them that were truncated, each with the offset above which its snapshots are obsolete."""
+        """The suspended logs that were truncated, each with the offset above which its snapshots are obsolete."""
 
     def appends_lost(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end, suspend or stop it according to `error`, and notify its owner."""

@@ -110,9 +110,8 @@ class Swapper:
             for part in swap.old[1:]:
                 disk.unlink(part.path)
             context.indexes.write_entries(swap.new, swap.index_entries)
-        disk.sync_directory(
-            log.directory
-        )  # once the swap is renamed, no file name says that they are obsolete
+        # Before the rename, because only the name of the swap marks the old files as obsolete.
+        disk.sync_directory(log.directory)
 
     async def _rename(self, segment: Segment, final: str) -> None:
         """Rename a `.swap` file over the first old segment. Readers keep their open descriptors."""

@@ -14,25 +14,25 @@ from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixt
 from tests.support.virtual_time import run_virtually
 
 
-def test_a_sync_beside_a_failing_one_fails_too():
+def test_a_sync_concurrent_with_a_failing_one_fails_too():
     guard, errors = SyncGuard(), []
 
-    def sync_beside():
+    def sync_concurrently():
         try:
             guard.run(lambda: None)
         except SyncFailed as error:
             errors.append(error.errno)
 
-    beside = threading.Thread(target=sync_beside)
+    thread = threading.Thread(target=sync_concurrently)
 
     def fail():
-        beside.start()
-        beside.join(0.1)  # without the guard's lock, it succeeds meanwhile
+        thread.start()
+        thread.join(0.1)  # without the guard's lock, it succeeds meanwhile
         raise OSError(errno.ENOSPC, "no space")
 
     with pytest.raises(SyncFailed):
         guard.run(fail)
-    beside.join()
+    thread.join()
     assert errors == [errno.ENOSPC]
 
 

@@ -96,7 +96,7 @@ class LogModel:
         aborted = partition.aborted_transactions(partition.log_start_offset, partition.end_offset)
         for each in records.keys() & stored:
             is_skipped = any(
-                who == each.producer and first <= each.offset < last for who, first, last in aborted
+                producer == each.producer and first <= each.offset < last for producer, first, last in aborted
             )
             assert is_skipped == (records[each] == ABORT), "aborted transactions"
         undecided = (each.offset for each, outcome in records.items() if outcome is None)

@@ -36,7 +36,7 @@ TOPICS = {
 }
 LOG_IDS = {topic: number for number, topic in enumerate(TOPICS, 1)}
 reported_errors = suppress(OSError, StorageError, PartitionError)
-"""An operation may fail, as long as it says so."""
+"""An operation may fail, provided that it raises."""
 
 
 class Shard:
