@@ -137,6 +137,17 @@ class Checks:
                 )
             history.trims.remove(trim)
 
+    def recovered(self, shard: Shard, storage: Storage) -> None:
+        """An only replica that lost write-cached records after a failed sync skips their offsets (ADR 65)."""
+        for log_id, end in storage.lost.ends.items():
+            history, log = self._history(log_id), storage.logs.get(log_id)
+            is_alone = history is not None and history.replica_sets == {(shard.node,)}
+            if is_alone and log is not None and history.lost_page_cache and not history.is_lossy:
+                model, skipped = history.model, range(log.end_offset, end)
+                model.drop([each for each in model.acknowledged if each.offset in skipped])
+                for entries in model.logs.values():
+                    entries[:] = [each for each in entries if each.offset not in skipped]
+
     def started(self, shard: Shard) -> None:
         for history in self._world.histories.values():
             partition = history.replica(shard)

@@ -241,6 +241,7 @@ class Shard:
             disk=self.errors,
             flusher=partial(_Flusher, self.device),
         )
+        self.world.checks.recovered(self, storage)
         if CURRENT.get().alive:
             self._votes.check(storage)
         return LocalParts(
