@@ -64,9 +64,14 @@ class Model:
         return [entry for entry, when in self.acknowledged.items() if when <= term and entry not in present]
 
     def lost_keys(self, log: Sequence[Entry]) -> set[bytes]:
-        """Return the keys of the once committed records that `log` lacks."""
+        """Return the keys of the once committed records that `log` lacks, or whose commit marker it lacks."""
         lost = self.committed.difference(log).union(self.dropped)
-        return {key for entry in lost for key, _ in entry.batch.records}
+        keys = {key for entry in lost for key, _ in entry.batch.records}
+        kept = set(committed_records(log))
+        for entries in self.logs.values():
+            earlier = committed_records([entry for entry in entries if entry in self.committed])
+            keys.update(key for _, (key, _) in set(earlier) - kept)
+        return keys
 
     def drop(self, entries: Sequence[Entry]) -> None:
         for entry in entries:
