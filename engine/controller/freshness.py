@@ -58,7 +58,7 @@ class Freshness:
     async def confirm(self) -> bool:
         """Return whether the metadata is current as of this call, after a short wait for it.
 
-        Decide a deletion before the call, and check its config after it. The result says nothing about later times.
+        Decide a deletion before the call, and check its config after it. The result does not cover later changes.
         """
         if self._closed:
             return False

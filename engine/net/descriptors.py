@@ -124,7 +124,7 @@ class DescriptorBudget:
         return self._limit - others - Priority.CLIENT * self._share
 
     def _free_after_resize(self, cache: FileCache, others: int) -> int:
-        """Fit the cache beside `others` descriptors, and return how many are neither open nor reserved for it."""
+        """Limit the cache, given `others` descriptors in use, and return how many are neither open nor reserved for it."""
         minimum = CACHE_SHARES_MIN * self._share
         # A share less, because threads open files before they evict others.
         cache.limit_to(max(self._cache_allowance(others) - self._share, minimum))

@@ -1,4 +1,4 @@
-"""What retention and compaction may have deleted, given the topic's configs over time (ADR 66)."""
+"""The records that retention and compaction may have deleted, given the topic's configs over time (ADR 66)."""
 
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -9,7 +9,7 @@ DELETE_RETENTION_MS = 86_400_000
 
 
 class Horizon:
-    """The newest timestamp that has ever exceeded an age limit while that limit was in force."""
+    """The newest timestamp that has ever exceeded an age limit while that limit applied."""
 
     def __init__(self, now_ms: Callable[[], int]) -> None:
         self._now_ms = now_ms
@@ -30,7 +30,7 @@ class Horizon:
 
 
 class Cleanup:
-    """The horizons of one partition. A config is in force from its commit to that of the next, however a broker lags."""
+    """The horizons of one partition. A config applies from its commit to that of the next, however a broker lags."""
 
     def __init__(self, now_ms: Callable[[], int]) -> None:
         self.by_age = Horizon(now_ms)

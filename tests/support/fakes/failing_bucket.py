@@ -15,7 +15,7 @@ from engine.objectstore import store
 
 
 class Fault(Enum):
-    """What happens to the chosen request."""
+    """The failure of the chosen request."""
 
     ONCE = auto()
     """It fails; a bulk delete removes half of its keys."""
@@ -30,7 +30,7 @@ class Fault(Enum):
     LATE = auto()
     """It fails, and takes effect at `heal`."""
     REPEATED = auto()
-    """Its response is lost, and the library's retry gets the response."""
+    """The first response is lost, and the library repeats the request."""
 
 
 class Request(NamedTuple):

@@ -75,7 +75,7 @@ class Violation(AssertionError):
 
 @dataclass
 class Model:
-    """What clients were told about the topic."""
+    """The acknowledged state of the topic."""
 
     configs: dict[str, str] = field(default_factory=dict)
     partitions: list[dict[int, tuple[bytes, bytes]]] = field(default_factory=list)
