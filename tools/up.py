@@ -5,6 +5,7 @@ This runs before anything is installed, under any Python, so it uses only the st
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -166,7 +167,7 @@ def main():
             run([("restart", start_compiled)])
     say(
         "\nThe broker is running. Take the tour in docs/tour.md, or start with these:\n"
-        f"  export PATH={BIN}:$PATH\n"
+        f"  export PATH={shlex.quote(str(BIN))}:$PATH\n"
         f"  seq 1 100000 | rpk topic produce {TOPIC} -o ''\n"
         f"  rpk topic consume {TOPIC} -o :end -f '%p/%o %v\\n' | head\n"
         "  rpk console                   # the cluster in a browser\n"

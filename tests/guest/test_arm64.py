@@ -1,6 +1,7 @@
 """The broker and the CLI on Debian's arm64 Python under qemu-user, with the locked arm64 wheels."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -30,7 +31,7 @@ def arm_python(directory):
         check=True,
     )  # fmt: skip
     script.write_text(
-        f"#!/bin/sh\nexport PYTHONHOME={system}/usr PYTHONPATH={ROOT}:{directory}/packages\n"
+        f"#!/bin/sh\nexport PYTHONHOME={system}/usr PYTHONPATH={shlex.quote(str(ROOT))}:{directory}/packages\n"
         f'exec qemu-aarch64 -L {system} -0 {script} {system}/usr/bin/python3.11 "$@"\n'
     )
     script.chmod(0o755)

@@ -1,6 +1,7 @@
 """Unwritable stdout, closed standard streams and non-UTF-8 arguments, tested in subprocesses."""
 
 import os
+import shlex
 import subprocess
 import sys
 
@@ -29,7 +30,7 @@ def shell(tmp_path, broker):
 
     def run(line, **environment):
         return subprocess.run(
-            ["/bin/sh", "-c", f'rpk() {{ "{sys.executable}" -m rpk.cli.main "$@"; }}; {line}'],
+            ["/bin/sh", "-c", f'rpk() {{ {shlex.quote(sys.executable)} -m rpk.cli.main "$@"; }}; {line}'],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             env={

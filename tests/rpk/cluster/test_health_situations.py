@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -94,7 +95,7 @@ def _repaired(cluster):
 
 
 def test_a_busy_cluster_on_a_busy_host_is_healthy(cluster, without_history):
-    pipeline = f"yes {'x' * 200} | head -c 1000000000 | {RPK} topic produce orders -o ''"
+    pipeline = f"yes {'x' * 200} | head -c 1000000000 | {shlex.quote(RPK)} topic produce orders -o ''"
     busy = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(2)]
     producer = subprocess.Popen(["sh", "-c", pipeline], env=cluster.environment, start_new_session=True)
     try:

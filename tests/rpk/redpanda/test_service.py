@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from rpk.redpanda.service_status import failure_cause
 from rpk.redpanda.service_unit import unit_text
 
 RPK = Path(sys.executable).with_name("rpk")
+QUOTED_RPK = shlex.quote(str(RPK))
 CONFIG = "redpanda:\n  data_directory: {}\n  kafka_api:\n    - {{address: 127.0.0.1, port: 9092}}\n"
 
 
@@ -45,7 +47,8 @@ def test_generated_unit_passes_systemd_analyze(home, config, tmp_path):
     unit = tmp_path / "redpanda.service"
     unit.write_text(done.stdout)
     assert verify(unit) == ""
-    assert f"\nExecStart={RPK} redpanda start --config {config}\n" in done.stdout
+    command = done.stdout.partition("\nExecStart=")[2].splitlines()[0]
+    assert shlex.split(command) == [str(RPK), "redpanda", "start", "--config", str(config)]
     assert "\nOOMPolicy=continue\n" in done.stdout
     unit.write_text(done.stdout.replace("WatchdogSec", "WatchdogSeconds"))
     assert "WatchdogSeconds" in verify(unit)
@@ -120,7 +123,9 @@ def test_install_prepares_the_host_idempotently(tmp_path):
     (tools / "systemctl").write_text(SYSTEMCTL)
     (tools / "systemctl").chmod(0o755)
     (tmp_path / "redpanda.yaml").write_text(CONFIG.format("/var/lib/redpanda/data"))
-    install = f"{RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
+    install = (
+        f"{QUOTED_RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
+    )
     script = f"""
 set -e
 {expose_python_script()}
@@ -134,7 +139,7 @@ export PATH={tools}:$PATH
 {install}
 {install}
 stat -c '%U %a' /var/lib/redpanda/data; stat -c '%U:%G %a' /etc/redpanda/redpanda.yaml
-{RPK} redpanda service remove --yes --format json
+{QUOTED_RPK} redpanda service remove --yes --format json
 ls /etc/systemd/system/redpanda.service /var/lib/redpanda/data /etc/redpanda 2>&1 || true
 mkdir /var/lib/other; : >/var/lib/other/file
 sed -i s,/var/lib/redpanda/data,/var/lib/other, /etc/redpanda/redpanda.yaml

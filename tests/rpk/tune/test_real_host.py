@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -215,7 +216,7 @@ def unshared(script, *flags):
     return subprocess.run(line, capture_output=True, text=True, cwd=ROOT, check=False, timeout=60)
 
 
-RPK = f"{sys.executable} -m rpk.cli.main"
+RPK = f"{shlex.quote(sys.executable)} -m rpk.cli.main"
 
 
 @needs_kernel
@@ -257,7 +258,7 @@ ip link add veth0 numrxqueues 4 numtxqueues 4 type veth peer name veth1 numrxque
 ip link set veth0 up; ip link set veth1 up
 mount -t sysfs none /sys; mount -t tmpfs none /var/lib
 cat /sys/class/net/veth0/queues/tx-*/xps_cpus > {tmp_path}/before
-{sys.executable} - <<'END'
+{shlex.quote(sys.executable)} - <<'END'
 import dataclasses, json
 from rpk.system.host_writer import HostWriter
 from rpk.tune.executors import revert

@@ -12,6 +12,7 @@ import marshal
 import os
 import runpy
 import select
+import shlex
 import signal
 import socket
 import subprocess
@@ -26,7 +27,6 @@ TIMEOUT_S = 120
 
 # The client uses only built-in modules, so that it starts in a few milliseconds.
 CLIENT = """\
-#!{python} -IS
 import _signal, _socket, marshal, posix, sys
 
 server = _socket.socket(_socket.AF_UNIX)
@@ -54,7 +54,10 @@ def forked_rpk_program():
             program.symlink_to(Path(sys.executable).with_name("rpk"))
             yield program
             return
-        program.write_text(CLIENT.format(python=sys.executable, address=address))
+        client = Path(folder, "client.py")
+        client.write_text(CLIENT.format(address=address))
+        # A shebang cannot name an interpreter whose path has a space.
+        program.write_text(f'#!/bin/sh\nexec {shlex.join([sys.executable, "-IS", str(client)])} "$@"\n')
         program.chmod(0o755)
         listener.bind(address)
         listener.listen()

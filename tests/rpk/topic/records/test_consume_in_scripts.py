@@ -353,7 +353,7 @@ def test_a_closed_pipe_is_not_a_failure_of_the_command(cli, broker):
 
 def test_a_deleted_topic_is_an_error_despite_idle_timeout(cli, broker):
     topic = filled_topic(broker, 1)
-    delete = f"{sys.executable} -m rpk.cli.main topic delete {topic}"
+    delete = f"{shlex.quote(sys.executable)} -m rpk.cli.main topic delete {topic}"
     _, stderr = cli("consume", topic, "--idle-timeout", "100ms", "--exec", delete, status=5)
     assert f"topic {topic} was deleted while it was being read" in stderr
 
