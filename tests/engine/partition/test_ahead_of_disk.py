@@ -137,6 +137,26 @@ def test_a_former_leader_with_a_hung_disk_responds_to_its_producers(with_cluster
     with_cluster(scenario)
 
 
+def test_a_former_leader_does_not_acknowledge_unsynced_uncommitted_records(with_cluster, monkeypatch):
+    monkeypatch.setattr(partition_module, "OUTCOME_UNKNOWN_S", 0.01)
+
+    async def scenario(cluster):
+        leader, *_ = await start(cluster)
+        partition, committed, uncommitted = leader.partition, [], []
+        async with stalled(leader):
+            await commit(partition, batch())
+            partition.when_acknowledged(partition.end_offset, 1, committed.append)
+            cluster.cut_off(leader)
+            partition.when_acknowledged(partition.append(batch()).next_offset, 1, uncommitted.append)
+            leader.groups.configure(
+                DriverConfig(tick_ms=10, raft=RaftConfig(election_ticks=10, heartbeat_ticks=2))
+            )
+            await until(lambda: uncommitted)
+            assert (committed, uncommitted) == ([ErrorCode.NONE], [ErrorCode.REQUEST_TIMED_OUT])
+
+    with_cluster(scenario)
+
+
 def test_a_leader_that_loses_acknowledged_writes_stops_serving_and_copies_them_again(with_cluster):
     async def scenario(cluster):
         leader, successor, _ = await start(cluster)

@@ -2,10 +2,12 @@
 
 import errno
 import os
+from pathlib import Path
 
 import pytest
 
 from engine.storage import disk as module
+from engine.storage import page_cache
 from engine.storage.disk import HostDisk
 
 
@@ -23,6 +25,18 @@ def test_durable_write_reaches_the_right_file_and_position(tmp_path, monkeypatch
         assert disk.read(handle, 8, 0) == f"..{name}x..y.".encode()
         disk.close(handle)
     assert set(os.listdir("/proc/self/fd")) == before
+
+
+def test_closing_a_file_unmaps_it(tmp_path, monkeypatch):
+    """A leftover mapping would keep a deleted file's space, and describe the next file with that descriptor."""
+    monkeypatch.setattr(page_cache, "_reports_missing_pages", lambda _handle: True)  # also map in a sandbox
+    disk, path, mappings = HostDisk(), str(tmp_path / "segment"), Path("/proc/self/maps")
+    handle = disk.open(path, create=True)
+    disk.write(handle, [b"record"], 0)
+    disk.is_cached(handle, 6, 0)
+    assert path in mappings.read_text()
+    disk.close(handle)
+    assert path not in mappings.read_text()
 
 
 def test_paced_write_back_raises_the_error_that_a_later_sync_would_miss(tmp_path):
