@@ -11,6 +11,7 @@ import urllib.request
 
 import pytest
 
+from tests.support.brokers.loop_guard import guarded_environment
 from tests.support.waiting import wait_until
 
 READY = re.compile(
@@ -45,7 +46,7 @@ class Broker:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log if stderr is None else stderr,
-                env={**os.environ, **(env or {})},
+                env=guarded_environment({**os.environ, **(env or {})}),
                 pass_fds=pass_fds,
             )
         return self.process

@@ -6,13 +6,16 @@ import signal
 import sys
 import urllib.request
 from contextlib import closing, suppress
+from pathlib import Path
 
+import psutil
 import pytest
 import yaml
 from confluent_kafka import Consumer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from engine.wire.api_keys import ApiKey
+from tests.engine.node.test_shards import Host
 from tests.support.brokers import loop_guard, share_groups
 from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
@@ -29,7 +32,7 @@ VALUES = [f"{number:04}" * 2000 for number in range(40)]
 SEGMENT_BYTES = 400_000
 PLANTED = """
 import os, signal, sys, threading
-from tests.support.brokers.loop_guard import run_node
+from engine.node.__main__ import main
 
 def planted(*_):
     thread = threading.Thread(target=os.listdir)
@@ -45,7 +48,7 @@ def planted(*_):
     os.mkdir("done")
 
 signal.signal(signal.SIGUSR2, planted)
-sys.exit(run_node(sys.argv[-2:]))
+sys.exit(main(sys.argv[-2:]))
 """
 
 
@@ -102,6 +105,29 @@ def test_planted_calls_are_caught(tmp_path):
         "mkdir",
     ]
     assert all("in planted" in each for each in findings)
+
+
+def test_the_shards_of_a_host_are_guarded(tmp_path, monkeypatch):
+    monkeypatch.setattr(loop_guard, "GUARDS_ALL", True)
+    host = Host(tmp_path)
+    try:
+        host.start()
+        report = Path(loop_guard.shared_report().name).resolve()
+        for index in (0, 1):
+            assert report in [Path(file.path) for file in psutil.Process(host.shards()[index]).open_files()]
+    finally:
+        host.process.terminate()
+        host.process.wait(WAIT_SECONDS_MAX)
+
+
+def test_exceptions_name_interpreted_functions():
+    """A rule for a compiled module would hold only in an interpreted checkout."""
+    rules = [rule for rules in loop_guard.EXCEPTIONS.values() for rule in rules]
+    for rule in rules:
+        if isinstance(rule, loop_guard.Under) and rule.caller.startswith("engine."):
+            module, function = rule.caller.split(":")
+            assert f'"{module}"' not in (ROOT / "setup.py").read_text()
+            assert f"def {function}" in (ROOT / f"{module.replace('.', '/')}.py").read_text()
 
 
 def test_every_exception_is_documented():

@@ -16,6 +16,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.support.brokers.loop_guard import guarded_environment
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
@@ -66,6 +67,7 @@ class Host:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
+                env=guarded_environment(os.environ),
             )
         return self.process
 

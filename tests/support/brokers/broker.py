@@ -75,10 +75,7 @@ class BrokerProcess:
         self.log_path = directory / "broker.log"
         self.config_path = directory / "redpanda.yaml"
         self.environment = {**os.environ, "PYTHONPATH": str(ROOT), **(environment or {})}
-        self._module = "engine.node"
-        if guarded or loop_guard.GUARDS_ALL:
-            self.environment[loop_guard.REPORT_VARIABLE] = loop_guard.shared_report().name
-            self._module = loop_guard.__name__
+        self._guarded = guarded
         self.arguments = arguments
         self.prefix = prefix
         self.forkable = forkable
@@ -152,18 +149,19 @@ class BrokerProcess:
         """Start the process without waiting for it to be ready."""
         arguments = ["--redpanda-cfg", str(self.config_path), *self.arguments]
         server = self.fork_server if self.forkable and not self.prefix else None
+        environment = loop_guard.guarded_environment(self.environment, always=self._guarded)
         with self.log_path.open("ab") as log:
             self._log_offset = log.tell()
             if server is not None and server.supports(self.environment):
-                self.process = server.spawn(arguments, self.directory, self.environment, self.log_path)
+                self.process = server.spawn(arguments, self.directory, environment, self.log_path)
                 return
             self.process = subprocess.Popen(
-                [*self.prefix, sys.executable, "-m", self._module, *arguments],
+                [*self.prefix, sys.executable, "-m", "engine.node", *arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
                 cwd=self.directory,
-                env=self.environment,
+                env=environment,
                 start_new_session=True,
             )
 

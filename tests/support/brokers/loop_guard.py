@@ -1,7 +1,7 @@
 """Records blocking file operations on a broker's event loop between startup and shutdown (ADR 61).
 
-`BrokerProcess(guarded=True)` installs the guard, and RPK_TEST_LOOP_GUARD=1 does so for every broker. A finding fails the
-current test. Run as a program, this module is a guarded `engine.node`. The shards of `--smp` are not guarded.
+`BrokerProcess(guarded=True)` installs the guard. RPK_TEST_LOOP_GUARD=1 does so for every broker and shard that inherits a
+`guarded_environment`. A finding fails the current test.
 
 Compiled modules have no Python frames, so the rules name only functions of interpreted modules.
 """
@@ -15,12 +15,15 @@ import sys
 import tempfile
 import threading
 import traceback
-from collections import defaultdict, deque
+from collections import deque
 from pathlib import Path
 from typing import NamedTuple
 
 GUARDS_ALL = bool(os.environ.get("RPK_TEST_LOOP_GUARD"))
-REPORT_VARIABLE = "RPK_TEST_LOOP_GUARD_REPORT"
+REPORT_VARIABLE = "LOOP_GUARD_REPORT"
+SITE = Path(__file__).with_name("loop_guard_site")
+CONFIRMED_MAX = 8192
+"""More ranges than a broker can confirm as cached before the first confirmation expires."""
 
 AUDITED = {"open"} | {
     f"os.{name}"
@@ -71,11 +74,17 @@ class Call(NamedTuple):
     frames: list[str]
     """`module:function` of each caller."""
 
-    def under(self, *prefixes):
-        return any(frame.startswith(prefixes) for frame in self.frames)
 
-    def reads_under(self, *prefixes):
-        return self.operation in READS and self.under(*prefixes)
+class Under(NamedTuple):
+    """A rule that accepts `operations`, or all, if a caller's `module:function` starts with `caller`."""
+
+    caller: str
+    operations: tuple[str, ...] | None = None
+
+    def __call__(self, call):
+        if self.operations is not None and call.operation not in self.operations:
+            return False
+        return any(frame.startswith(self.caller) for frame in call.frames)
 
 
 def _is_small_cached_write(call):
@@ -89,16 +98,28 @@ def _is_small_cached_write(call):
 
 
 EXCEPTIONS = {
-    "loading code": lambda call: call.under("importlib.", "linecache:"),
-    "applying the controller's log": lambda call: call.reads_under("engine.controller.applier:"),
-    "a small write-cached flush": _is_small_cached_write,
-    "rebuilding producer state after a repair": lambda call: call.reads_under(
-        "engine.partition.recovery:restore_producers"
-    ),
-    "locating one batch": lambda call: call.reads_under(
-        "engine.raft.log_start:first_batch_range", "engine.raft.catch_up:_verify_and_deliver"
-    ),
-    "saving the cluster secret": lambda call: call.under("engine.controller.members.cluster_secret:_save"),
+    "loading code": [Under("importlib."), Under("linecache:")],
+    "applying the controller's log": [Under("engine.controller.applier:", READS)],
+    "a small write-cached flush": [
+        _is_small_cached_write,
+        Under("engine.storage.reserve:_shrink"),
+    ],
+    "rebuilding producer state after a repair": [
+        Under("engine.partition.recovery:restore_producers", READS),
+        Under("engine.storage.snapshots:read_newest"),
+    ],
+    "locating one batch": [
+        Under("engine.raft.log_start:first_batch_range", READS),
+        Under("engine.raft.catch_up:_verify_and_deliver", READS),
+        Under("engine.raft.salvage:_end_before_old_data", READS),
+    ],
+    "saving the cluster secret": [Under("engine.controller.members.cluster_secret:_save")],
+    "saving the boot time": [Under("engine.node.host_clock:keep")],
+    "opening a bucket": [
+        Under("engine.objectstore.store:_open", ("open",)),
+        Under("engine.tiered.read.service:bucket", ("stat",)),
+    ],
+    "explaining a missing package": [Under("engine.config.extras:how_to_install")],
 }
 """The operations that may block the loop. ADR 61 gives the reason for each, under the same name."""
 
@@ -110,8 +131,8 @@ class Guard:
         self._report = os.open(report, os.O_WRONLY | os.O_APPEND)
         self._thread = None
         self._seen = set()
-        self._confirmed = defaultdict(lambda: deque(maxlen=256))
-        """By descriptor, the latest ranges that were confirmed as cached."""
+        self._confirmed = deque(maxlen=CONFIRMED_MAX)
+        """The descriptor, start and end of the ranges that the loop confirmed as cached, latest first."""
 
     def install(self):
         from engine.base import platform
@@ -129,14 +150,15 @@ class Guard:
 
         def recording(confirm):
             def method(file, length, position):
-                if result := confirm(file, length, position):
-                    self._confirmed[file.fd].append((position, position + length))
+                result = confirm(file, length, position)
+                if result and threading.get_ident() == self._thread:
+                    self._confirmed.appendleft((file.fd, position, position + length))
                 return result
 
             return method
 
         def read_resident(file, length, position, read=OpenFile.read_resident):
-            return read(file, length, position)  # the compiled method has no frame for `_is_non_blocking`
+            return read(file, length, position)  # the compiled method has no frame for `_check`
 
         _ShardRunner._serve = guarded_serve
         OpenFile.read_resident = read_resident
@@ -163,7 +185,7 @@ class Guard:
         return wrapper
 
     def _observe(self, operation, arguments):
-        if threading.get_ident() != self._thread:
+        if threading.get_ident() != self._thread or self._is_non_blocking(operation, arguments):
             return
         self._thread = None  # the check uses files too
         try:
@@ -180,22 +202,26 @@ class Guard:
             for frame, _ in traceback.walk_stack(caller)
         ]
         call = Call(operation, path, arguments, frames)
-        if self._is_non_blocking(call) or any(allows(call) for allows in EXCEPTIONS.values()):
+        if Under(f"{__name__}:read_resident", READS)(call):
+            return
+        if any(allows(call) for rules in EXCEPTIONS.values() for allows in rules):
             return
         if (key := (operation, *frames)) not in self._seen:
             self._seen.add(key)
             stack = "".join(traceback.format_stack(caller))
             os.write(self._report, os.fsencode(f"{operation} of {path} on the event loop:\n{stack}\n"))
 
-    def _is_non_blocking(self, call):
-        match call.operation, call.arguments:
+    def _is_non_blocking(self, operation, arguments):
+        match operation, arguments:
             case "stat" | "open", (int(), *_):
                 return True
             case "preadv", (_, _, _, flags):
                 return bool(flags & os.RWF_NOWAIT)
             case "sendfile", (_, handle, position, count):
-                return any(start <= position <= end - count for start, end in self._confirmed[handle])
-        return call.reads_under(f"{__name__}:read_resident")
+                return any(
+                    fd == handle and start <= position <= end - count for fd, start, end in self._confirmed
+                )
+        return False
 
 
 def _disk_path(target):
@@ -224,14 +250,23 @@ def take_findings():
     return shared_report().read().decode(errors="replace")
 
 
-def run_node(arguments):
-    """Run a broker, guarded if its environment names a report, and return its exit code."""
-    from engine.node.__main__ import main
+def guarded_environment(environment, *, always=False):
+    """Return a copy of `environment` whose brokers are guarded, if `always` or RPK_TEST_LOOP_GUARD is set."""
+    if not (always or GUARDS_ALL):
+        return dict(environment)
+    path = os.pathsep.join(filter(None, [environment.get("PYTHONPATH"), str(SITE)]))
+    return {**environment, "PYTHONPATH": path, REPORT_VARIABLE: shared_report().name}
 
+
+def install_if_requested():
+    """Guard this process if its environment names a report."""
     if report := os.environ.get(REPORT_VARIABLE):
         Guard(report).install()
+
+
+def run_node(arguments):
+    """Run a broker in a forked process, which never loaded `SITE`, and return its exit code."""
+    from engine.node.__main__ import main
+
+    install_if_requested()
     return main(arguments)
-
-
-if __name__ == "__main__":
-    sys.exit(run_node(sys.argv[1:]))
