@@ -28,7 +28,7 @@ from pathlib import Path
 from zlib_ng import gzip_ng_threaded
 
 from tools import install
-from tools.conda_forge import create_environment
+from tools.conda_forge import GLIBC, create_environment
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD, DIST = (ROOT / "build" / "dist").resolve(), ROOT / "dist"
@@ -48,7 +48,6 @@ UNUSED_PACKAGES = (
 )  # fmt: skip
 OPENSSL_PREFIX = "/etc/rpk"
 """The bundled OpenSSL looks for its configuration, certificates and providers below this, which only root can create."""
-GLIBC = (2, 28)
 DEBIAN = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
