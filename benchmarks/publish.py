@@ -30,6 +30,7 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
             texts[page.with_name("tails.svg")] = path.with_name("tails.svg").read_text()
     texts[store] = results.serialize(merged)
     compared = [result for result in merged if "workload" in result.facts]
+    bad_day = [result for result in merged if "bad_day" in result.facts]
     grown = [result for result in merged if "growth" in result.facts]
 
     def fill(path: Path, name: str, content: str) -> None:
@@ -44,9 +45,9 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
         texts[page.with_name("latency.svg")] = latency_plot(compared)
         image = "\n\n![Latency by percentile at fixed rates](latency.svg)"
         fill(page, "comparison", tables.comparison(compared) + image)
-        fill(readme, "comparison", tables.summary(compared))
-    if bad_day := [result for result in merged if "bad_day" in result.facts]:
-        fill(readme, "bad day", tables.bad_day(bad_day))
+    if compared or bad_day:
+        fill(readme, "comparison", tables.summary(compared + bad_day))
+    if bad_day:
         fill(page, "bad day", f"{tables.bad_day(bad_day)}\n\n{tables.conditions(bad_day)}")
     if grown:
         fill(root / "docs" / "reference" / "benchmark-results.md", "growth", tables.growth(grown))

@@ -17,6 +17,13 @@ FIXED_RATE_SHARE_MIN = 0.95
 BUSY_CLIENT_PERCENT = 90
 WIN, TIE, LOSS = "win", "tie", "loss"
 NOT_STEADY = " (Kafka not steady: not compared)"
+HEADLINES = (
+    ("write throughput with TLS, three brokers", "keyed_tls", 3, RATE, "batches/s"),
+    ("write throughput with TLS, one broker", "keyed_tls", 1, RATE, "batches/s"),
+    ("median write latency at 1,000 records/s, three brokers", "paced", 3, P50, "ms"),
+)
+"""The README's rows from the comparison: title, workload, number of brokers, figure and unit."""
+BETTER = {WIN: "this broker", TIE: "tie", LOSS: "Kafka", None: "not compared"}
 
 
 def number(value: float) -> str:
@@ -81,27 +88,33 @@ def comparison(results: Sequence[Result]) -> str:
 
 
 def summary(results: Sequence[Result]) -> str:
-    """Return the README's table: every cell of the largest cluster, with default settings."""
-    brokers, group = max(by_size(results).items())
-    run = group[0].run
-    rows = [
-        [
-            _title(result),
-            *(" / ".join(_value(result, side, figure) for side in (FSYNC, KAFKA)) for figure in COLUMNS),
-        ]
-        for result in group
-    ]
-    introduction = (
-        f"Each entry is **this broker / Apache Kafka {run['kafka']}**, with default settings on "
-        f"{run['cores']} cores. This broker syncs every write to disk, and Kafka does not. Bold marks a loss, "
-        "and ≈ a tie: a difference within the spread of the run."
-    )
-    return f"{introduction}\n\n{_table([size_name(brokers), *COLUMNS.values()], rows)}\n\n{_score(group)}"
+    """Return the README's table: the headline figures that were measured, and which system is better in each."""
+    rows = []
+    for title, workload, brokers, figure, unit in HEADLINES:
+        for result in results:
+            if (result.facts.get("workload"), result.facts.get("brokers")) == (workload, brokers):
+                sides = [result.medians.get(side) for side in (FSYNC, KAFKA)]
+                values = [f"{number(each[figure])} {unit}" if each else "no result" for each in sides]
+                rows.append([title, *values, BETTER[verdict(result, FSYNC, figure)]])
+    rows += [_hung_disk_row(result) for result in results if result.facts.get("bad_day") == "hung_disk"]
+    run = results[0].run
+    return _table([f"on {run['cores']} cores", "this broker", f"Apache Kafka {run['kafka']}", "better"], rows)
+
+
+def _hung_disk_row(result: Result) -> list[str]:
+    ours, kafka = (result.medians.get(side) for side in (FSYNC, KAFKA))
+    waits = [_wait(each, "confluent") if each else "no result" for each in (ours, kafka)]
+    outcome = None
+    if ours and kafka:
+        shorter = min(ours, kafka, key=lambda figures: figures["confluent s"])
+        if not _is_lower_bound(shorter, "confluent"):
+            outcome = TIE if waits[0] == waits[1] else WIN if shorter is ours else LOSS
+    return ["longest write while the controller's disk hangs, one trial", *waits, BETTER[outcome]]
 
 
 def bad_day(results: Sequence[Result]) -> str:
     """Return a table of the live latency during a replay, and the longest wait for a write during each fault."""
-    rows = []
+    rows, has_lower_bound = [], False
     for result in results:
         title, sides = BAD_DAY[result.facts["bad_day"]], [result.medians.get(side) for side in (FSYNC, KAFKA)]
         if result.facts["bad_day"] == "replay":
@@ -116,10 +129,13 @@ def bad_day(results: Sequence[Result]) -> str:
                 for each in sides
             )
             rows.append([title, "longest wait", *waits])
+            has_lower_bound |= any(
+                _is_lower_bound(each, client) for each in sides if each for client in ("raw", "confluent")
+            )
     return (
         f"{_table(['on a bad day', 'writes', 'this broker', 'Kafka'], rows)}\n\n"
-        "A wait is **the broker's share / what a default librdkafka producer sees**, in a single trial. "
-        '"Over" marks a write that still waited when the fault ended.'
+        "A wait is **the broker's share / what a default librdkafka producer sees**, in a single trial."
+        + (' "Over" marks a write that still waited when the fault ended.' if has_lower_bound else "")
     )
 
 
@@ -129,11 +145,11 @@ def _replay(figures: Mapping[str, float]) -> str:
 
 def _wait(figures: Mapping[str, float], client: str) -> str:
     seconds = figures[f"{client} s"]
-    return (
-        f"over {int(seconds)} s"
-        if figures[f"{client} cut off"] and seconds >= 1
-        else f"{number(round(seconds, 2))} s"
-    )
+    return f"over {int(seconds)} s" if _is_lower_bound(figures, client) else f"{number(round(seconds, 2))} s"
+
+
+def _is_lower_bound(figures: Mapping[str, float], client: str) -> bool:
+    return bool(figures[f"{client} cut off"]) and figures[f"{client} s"] >= 1
 
 
 def tails(result: Result) -> str:

@@ -261,28 +261,59 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     assert row in page
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
-    assert "| **500** / 1,000 | **70** / 50 | **3** / 2 | **3** / 2 |" in readme
-    assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in readme.split("---")[-1][:80]
-    assert "0 / 0 / 6 in CPU" in readme
+    assert "three brokers | 500 batches/s | 1,000 batches/s | Kafka |" in readme
+    assert "three brokers | 3 ms | 2 ms | Kafka |" in readme
+    assert "one broker" not in readme
+    assert "| fsync | **500** | **70** | **3** | **3** |" in page
+    assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in page.split("---")[-1][:80]
+    assert "0 / 0 / 6 in CPU" in page
     assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 6
 
 
 @pytest.mark.parametrize(
-    ("cpu", "entry"), [(499, "499"), (500.2, "≈500"), (501, "**501**"), (None, "no result")]
+    ("latency", "entry", "better"),
+    [
+        (499, "499 ms", "this broker"),
+        (500.2, "500 ms", "tie"),
+        (501, "501 ms", "Kafka"),
+        (None, "no result", "not compared"),
+    ],
 )
-def test_the_summary_shows_ties_small_losses_and_failed_sides(cpu, entry):
-    cell = Cell("paced", facts={"workload": "paced", "brokers": 1, "steady": True})
-    for side, value in {FSYNC: cpu, CACHED: 250, KAFKA: 500}.items():
+def test_the_summary_shows_ties_small_losses_and_failed_sides(latency, entry, better):
+    cell = Cell("paced", facts={"workload": "paced", "brokers": 3, "steady": True})
+    for side, value in {FSYNC: latency, CACHED: 250, KAFKA: 500}.items():
         if value is not None:
-            cell.add(side, [Window(value=figures(cpu=value), seconds=1, steal_percent=0)])
-    assert f"| {entry} / 500 |" in tables.summary(summarize(RUN, [cell]))
+            cell.add(side, [Window(value=figures(latency=value), seconds=1, steal_percent=0)])
+    results = summarize(RUN, [cell])
+    assert f"| {entry} | 500 ms | {better} |" in tables.summary(results)
+    marked = {499: "499", 500.2: "≈500", 501: "**501**", None: "no result"}[latency]
+    assert f"| {marked} " in tables.comparison(results)
+
+
+@pytest.mark.parametrize(
+    ("ours", "kafka", "row"),
+    [
+        ((2, 0), (74.9, 1), "2 s | over 74 s | this broker"),
+        ((3, 0), (2, 0), "3 s | 2 s | Kafka"),
+        ((2.001, 0), (2, 0), "2 s | 2 s | tie"),
+        ((70, 1), (74, 1), "over 70 s | over 74 s | not compared"),
+    ],
+)
+def test_the_summary_compares_waits_unless_the_shorter_was_cut_off(ours, kafka, row):
+    sides = {
+        side: [{"confluent s": seconds, "confluent cut off": cut_off}]
+        for side, (seconds, cut_off) in {FSYNC: ours, KAFKA: kafka}.items()
+    }
+    assert f"| {row} |" in tables.summary(summarize(RUN, [measured(sides, bad_day="hung_disk", seconds=75)]))
 
 
 def test_an_unsteady_row_is_shown_but_not_counted():
     cells = published_cells({FSYNC: [figures(cpu=7)], KAFKA: [figures()]})
-    cells[-1].facts["steady"] = False
-    text = tables.summary(summarize(RUN, cells))
-    assert "| offset commit (Kafka not steady: not compared) | 1,000 / 1,000 |" in text
+    cells[0].facts["steady"] = False
+    results = summarize(RUN, cells)
+    assert "| 1,000 batches/s | 1,000 batches/s | not compared |" in tables.summary(results)
+    text = tables.comparison(results)
+    assert "SASL (Kafka not steady: not compared) | fsync | 1,000 " in text
     assert "5 / 0 / 0 in CPU" in text
 
 
@@ -308,6 +339,15 @@ def test_a_wait_that_was_cut_off_is_published_as_a_lower_bound():
     waits = {"raw s": 2.5, "raw cut off": 0, "confluent s": 74.9, "confluent cut off": 1}
     cell = measured({FSYNC: [waits]}, bad_day="hung_disk", seconds=75)
     assert "| 2.5 s / over 74 s | no result |" in tables.bad_day(summarize(RUN, [cell]))
+
+
+@pytest.mark.parametrize(
+    ("seconds", "cut_off", "is_explained"), [(9, 1, True), (9, 0, False), (0.1, 1, False)]
+)
+def test_lower_bounds_are_explained_only_if_the_table_has_one(seconds, cut_off, is_explained):
+    waits = {"raw s": seconds, "raw cut off": cut_off, "confluent s": 3, "confluent cut off": 0}
+    cell = measured({KAFKA: [waits]}, bad_day="hung_disk", seconds=75)
+    assert ('"Over"' in tables.bad_day(summarize(RUN, [cell]))) == is_explained
 
 
 def test_a_part_of_the_comparison_is_not_published(root):
