@@ -17,7 +17,7 @@ from tools import reference
 ROOT = Path(__file__).resolve().parents[1]
 DOCUMENTS = [
     path
-    for top in ("engine", "rpk", "docs", "tests", "benchmarks")
+    for top in ("engine", "rpk", "docs", "tests", "tools", "benchmarks")
     for path in sorted((ROOT / top).rglob("*.md"))
 ] + sorted(ROOT.glob("*.md"))
 DOCS = ROOT / "docs"
@@ -47,7 +47,11 @@ def test_linked_headings_exist():
 def anchors(path: Path) -> set[str]:
     """Return the anchors that GitHub generates for the headings of a page."""
     headings = re.findall(r"^#+ (.+)", path.read_text(), re.M)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    return set(map(anchor_of, headings))
+
+
+def anchor_of(heading: str) -> str:
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
 def test_files_that_are_named_exist():
@@ -74,8 +78,12 @@ def test_a_package_readme_names_its_own_modules():
 
 
 def test_the_names_in_the_contributor_guide_exist():
-    """Its imports and dotted names resolve, and so do the methods and keyword arguments of its calls."""
+    """The imports and dotted names of its recipes resolve, as do the methods and keyword arguments of their calls."""
     text = (ROOT / "CONTRIBUTING.md").read_text()
+    for page, anchor in re.findall(r"\]\(([\w/]+/README\.md)#([^)]+)\)", text):
+        sections = (ROOT / page).read_text().split("\n## ")
+        (recipe,) = (each for each in sections if anchor_of(each.splitlines()[0]) == anchor)
+        text += recipe
     dotted = re.findall(r"`((?:rpk|engine)(?:\.\w+){2,})", text)
     for module, names in re.findall(r"from ((?:rpk|engine)[\w.]+) import ([\w, ]+)", text):
         dotted += [f"{module}.{name.strip()}" for name in names.split(",") if name.strip()]
