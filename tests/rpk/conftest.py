@@ -1,28 +1,15 @@
 """Fixtures that run rpk in-process with an isolated home directory."""
 
-import gc
-import io
 import os
 import signal
 import socket
-import sys
 import time
-from dataclasses import dataclass
 
 import pytest
 
-from rpk.cli.main import main
 from tests.support.brokers.forked_rpk import forked_rpk_program
 from tests.support.brokers.local_cluster import LocalCluster
-
-
-@dataclass
-class Result:
-    """The exit status and output of a command."""
-
-    status: int
-    stdout: str
-    stderr: str
+from tests.support.in_process import run_rpk
 
 
 @pytest.fixture
@@ -54,37 +41,14 @@ def home(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def invoke(home, monkeypatch):
+def invoke(home):
     """Return a function that runs rpk in-process, with non-terminal streams, and returns a `Result`."""
-
-    def run(*arguments: str, stdin: str | bytes = "") -> Result:
-        data = stdin.encode() if isinstance(stdin, str) else stdin
-        stdout, stderr = io.BytesIO(), io.BytesIO()
-        thresholds = gc.get_threshold()
-        with monkeypatch.context() as patch:
-            patch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data), encoding="utf-8"))
-            patch.setattr(sys, "stdout", io.TextIOWrapper(stdout, encoding="utf-8", write_through=True))
-            patch.setattr(sys, "stderr", io.TextIOWrapper(stderr, encoding="utf-8", write_through=True))
-            try:
-                status = main([str(argument) for argument in arguments])
-            finally:
-                gc.enable()
-                gc.unfreeze()
-                gc.set_threshold(*thresholds)
-            sys.stdout.flush()
-            sys.stderr.flush()
-            return Result(
-                status,
-                stdout.getvalue().decode("utf-8", "surrogateescape"),
-                stderr.getvalue().decode("utf-8", "surrogateescape"),
-            )
-
-    return run
+    return run_rpk
 
 
 @pytest.fixture(scope="module")
 def forked_commands():
-    """Make `LocalCluster` run a module's commands through the fork server, which saves the imports."""
+    """Make `LocalCluster` start a module's rpk processes through the fork server, which saves the imports."""
     with forked_rpk_program() as program, pytest.MonkeyPatch.context() as patch:
         patch.setattr(LocalCluster, "program", str(program))
         yield

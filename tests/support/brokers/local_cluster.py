@@ -4,10 +4,13 @@ import json
 import os
 import subprocess
 import sys
+import threading
 import time
 import urllib.request
 from pathlib import Path
 
+from tests.support.brokers.forked_broker import EXECUTES
+from tests.support.in_process import run_rpk_in_environment
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 RPK = str(Path(sys.executable).with_name("rpk"))
@@ -16,13 +19,31 @@ LOG_LINES = 20
 POLL_SECONDS = 0.1
 POLL_SECONDS_MAX = 0.3
 """Waits back off to this interval, because most polls run rpk."""
+IN_PROCESS_COMMANDS = {
+    "cluster": ("brokers", "info", "loggers", "maintenance", "partitions", "self-test"),
+    "cluster config": ("export", "get", "import", "list", "set", "status"),
+    "container": ("status",),
+    "redpanda": ("admin",),
+    "topic": ("alter-config", "create", "delete", "describe", "list", "trim-prefix"),
+}
+"""Commands, by group, that start no program, handle no signal and do not use librdkafka.
+
+`cluster health` is left out because it abandons its requests to a paused broker, which only an exit ends.
+"""
+
+
+def _only_sends_requests(argv):
+    return any(
+        word in IN_PROCESS_COMMANDS.get(" ".join(map(str, argv[:depth])), ())
+        for depth, word in enumerate(argv)
+    )
 
 
 class LocalCluster:
     """A local cluster with its own HOME, `directory`."""
 
     program = RPK
-    """The executable that runs the commands. The `forked_commands` fixture replaces it with a cheaper one."""
+    """The executable for commands that need a process. The `forked_commands` fixture replaces it."""
 
     def __init__(self, directory):
         self.environment = {
@@ -44,17 +65,24 @@ class LocalCluster:
 
     def rpk(self, *argv, expected=0, stdin=None, **variables):
         """Run rpk and assert its exit status, unless `expected` is None. `variables` adds environment variables."""
-        run = subprocess.run(
+        run = self._run(argv, stdin, variables, in_process=_only_sends_requests(argv))
+        assert expected is None or run.returncode == expected, (argv, run.stdout, run.stderr)
+        return run
+
+    def _run(self, argv, stdin, variables, *, in_process):
+        environment = {**self.environment, **variables}
+        # Threads share the environment and the standard streams, so only one may run commands in-process.
+        if in_process and not EXECUTES and threading.current_thread() is threading.main_thread():
+            return run_rpk_in_environment(argv, environment, stdin or "")
+        return subprocess.run(
             [self.program, *argv],
-            env={**self.environment, **variables},
+            env=environment,
             capture_output=True,
             text=True,
             input=stdin,
             timeout=WAIT_SECONDS_MAX,
             check=False,
         )
-        assert expected is None or run.returncode == expected, (argv, run.stdout, run.stderr)
-        return run
 
     def json(self, *argv, **variables):
         """Run rpk with --format json and return the parsed output."""
@@ -102,7 +130,7 @@ class LocalCluster:
         log tails.
         """
         deadline = time.monotonic() + WAIT_SECONDS_MAX
-        while (health := self.rpk("cluster", "health", expected=None)).returncode != 0:
+        while (health := self._run(("cluster", "health"), None, {}, in_process=True)).returncode != 0:
             assert time.monotonic() < deadline, "\n".join(
                 [failure_message, health.stdout, *self._log_tails()]
             )
