@@ -12,6 +12,7 @@ import pytest
 import yaml
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 pytestmark = [
@@ -19,6 +20,23 @@ pytestmark = [
     pytest.mark.timeout(240),
     pytest.mark.usefixtures("forked_commands"),
 ]
+
+
+@pytest.fixture
+def own_cluster(tmp_path_factory):
+    """An unstarted cluster for a test whose effects outlast it, such as a requested rebalance or a full disk."""
+    local = LocalCluster(tmp_path_factory.mktemp("user"))
+    yield local
+    local.purge()
+
+
+def create_offsets_topic(cluster):
+    """Look up a group's coordinator, which creates `__consumer_offsets`, and wait for its three replicas."""
+    cluster.rpk("group", "describe", "any", expected=None)
+    cluster.wait(
+        lambda: {len(replicas(row)) for row in partitions(cluster, "__consumer_offsets")} == {3},
+        "the offsets topic does not have three replicas",
+    )
 
 
 @pytest.fixture
@@ -154,7 +172,8 @@ def test_config_list_filters_by_name(cluster):
     assert all("retention_ms" in name for name in rows)
 
 
-def test_lint_and_force_reset_need_no_cluster(cluster, tmp_path):
+def test_lint_and_force_reset_need_no_cluster(own_cluster, tmp_path):
+    cluster = own_cluster.start(1)
     node = Path(cluster.brokers()[0]["data_directory"]).parent / "redpanda.yaml"
     document = yaml.safe_load(node.read_text())
     document["redpanda"] |= {"log_retention_ms": 5, "data_directory": str(tmp_path)}
@@ -337,6 +356,7 @@ def test_disabled_partitions_are_unavailable_and_keep_their_data(cluster, topic)
 
 
 def test_disable_rejects_internal_topics_and_invalid_arguments(cluster):
+    create_offsets_topic(cluster)
     disable = ("cluster", "partitions", "disable")
     assert "is an internal topic" in cluster.rpk(*disable, "__consumer_offsets", "--all", expected=1).stdout
     assert "Could not find topic" in cluster.rpk(*disable, "nope", "--all", expected=5).stdout
@@ -350,7 +370,8 @@ def test_disable_rejects_internal_topics_and_invalid_arguments(cluster):
         assert output in cluster.rpk(*disable, *words, expected=2).stderr
 
 
-def test_triggered_balancer_returns_to_ready(cluster):
+def test_triggered_balancer_returns_to_ready(own_cluster):
+    cluster = own_cluster.start(3)
     assert "Successfully triggered" in cluster.rpk("cluster", "partitions", "balance").stdout
     cluster.wait(
         lambda: cluster.json("cluster", "partitions", "balancer-status")["status"] == "ready",
@@ -371,6 +392,7 @@ def test_unsafe_recover_does_nothing_for_live_brokers(cluster):
 
 
 def test_decommission_is_rejected_when_too_few_brokers_would_remain(cluster):
+    create_offsets_topic(cluster)
     brokers = ("redpanda", "admin", "brokers")
     assert [row["id"] for row in cluster.json(*brokers, "list")] == [0, 1, 2]
     refused = cluster.rpk(*brokers, "decommission", "2", expected=1).stderr
@@ -384,6 +406,7 @@ def test_decommission_is_rejected_when_too_few_brokers_would_remain(cluster):
 
 
 def test_admin_partitions_list_shows_a_brokers_partitions(cluster):
+    create_offsets_topic(cluster)
     rows = cluster.json("redpanda", "admin", "partitions", "list", "1")
     assert any(row["topic"] == "__consumer_offsets" for row in rows)
 
@@ -407,8 +430,10 @@ def test_health_wait_and_watch_honour_the_timeout(cluster):
     assert all(before != after for before, after in pairwise(states)), "an unchanged state is printed once"
 
 
-def test_controller_operations_work_through_a_follower(cluster):
-    cluster.wait_until_healthy("the cluster has not recovered from an earlier test")
+def test_controller_operations_work_through_a_follower(own_cluster):
+    cluster = own_cluster.start(3)
+    create_offsets_topic(cluster)
+    cluster.wait_until_healthy("the cluster does not become healthy")
     follower = (cluster.json("cluster", "health")["controller_id"] + 1) % 3
     only = ("-X", f"admin.hosts={cluster.admin(follower)}")
     cluster.rpk(*only, "cluster", "config", "set", "log_retention_ms", "1000000")
