@@ -133,6 +133,13 @@ def open_controller_log(
     )
 
 
+async def create_controller_log(storage: "Storage") -> None:
+    """Create the log if it is missing, so that opening it does not block. Raises OSError."""
+    if CONTROLLER_LOG_ID not in storage.logs:
+        await storage.make_log_directory(CONTROLLER_LOG_ID, CONTROLLER_PARTITION)
+        storage.create_log(CONTROLLER_LOG_ID, CONTROLLER_PARTITION, CONTROLLER_CONFIG, has_directory=True)
+
+
 def _open_partition(storage: "Storage", clock: Clock, *, replicated: bool, leader_epoch: int) -> Partition:
     log = storage.logs.get(CONTROLLER_LOG_ID)
     if log is None:

@@ -6,7 +6,7 @@ import logging
 from engine.base.errors import OperatingError
 from engine.base.tasks import BackgroundTask
 from engine.controller.errors import ControllerUnavailable
-from engine.controller.local_partitions import ControllerLog, join_group
+from engine.controller.local_partitions import ControllerLog, create_controller_log, join_group
 from engine.controller.members.membership import Membership
 from engine.model.ids import NodeId
 from engine.partition.manager import CONTROLLER_LOG_ID
@@ -55,6 +55,7 @@ class ControllerGroup:
         while True:
             try:
                 await groups.replacements.discard(reasons)
+                await create_controller_log(groups.storage)
                 self._log.reopen(groups.storage)
                 await join_group(self._log, groups, voters=())
             except (OperatingError, OSError) as error:
