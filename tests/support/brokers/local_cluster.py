@@ -10,6 +10,7 @@ import urllib.request
 from pathlib import Path
 
 from tests.support.brokers.forked_broker import EXECUTES
+from tests.support.brokers.loop_guard import guarded_environment
 from tests.support.in_process import run_rpk_in_environment
 from tests.support.waiting import WAIT_SECONDS_MAX
 
@@ -46,12 +47,12 @@ class LocalCluster:
     """The executable for commands that need a process. The `forked_commands` fixture replaces it."""
 
     def __init__(self, directory):
-        self.environment = {
+        inherited = {
             key: value
             for key, value in os.environ.items()
             if not key.startswith(("RPK_", "REDPANDA_", "XDG_"))
         }
-        self.environment["HOME"] = str(directory)
+        self.environment = guarded_environment({**inherited, "HOME": str(directory)})
         self.state = Path(directory) / ".local/state/rpk/container"
 
     def start(self, brokers):
