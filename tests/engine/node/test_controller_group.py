@@ -2,7 +2,6 @@
 
 import asyncio
 import threading
-from pathlib import Path
 
 from engine.base.clock import SystemClock
 from engine.controller.local_partitions import join_group, open_controller_log
@@ -28,7 +27,7 @@ def test_the_new_log_directory_is_created_on_a_thread(tmp_path, monkeypatch):
         node.groups.replacements.request(old.group, Replacement.OUTDATED)
         await until(lambda: log.partition is not old and log.partition.group is not None)
         await owner.close()
-        assert Path(log.partition.log.directory).is_dir()
+        assert node.storage.disk.list_directory(log.partition.log.directory)
         assert threads and threading.current_thread() not in threads
 
     run_with_cluster(tmp_path, scenario)

@@ -370,7 +370,10 @@ def resident_kib(pid):
         return next(int(line.split()[1]) for line in file if line.startswith("VmRSS"))
 
 
-def test_an_idle_broker_stays_small(broker):
+def test_an_idle_broker_stays_small(broker, monkeypatch):
+    monkeypatch.setattr(
+        "tests.support.brokers.loop_guard.GUARDS_ALL", False
+    )  # its memory is not the broker's
     broker.start()
     broker.admin("GET", "/v1/status/ready")  # loads the HTTP library
     sizes = [resident_kib(broker.process.pid)]

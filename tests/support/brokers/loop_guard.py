@@ -115,6 +115,7 @@ EXCEPTIONS = {
     ],
     "saving the cluster secret": [Under("engine.controller.members.cluster_secret:_save")],
     "saving the boot time": [Under("engine.node.host_clock:keep")],
+    "recording a decommission": [Under("engine.node.shards.directories:mark_decommissioned")],
     "opening a bucket": [
         Under("engine.objectstore.store:_open", ("open",)),
         Under("engine.tiered.read.service:bucket", ("stat",)),
