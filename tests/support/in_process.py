@@ -33,11 +33,11 @@ def run_rpk(*arguments: object, stdin: str | bytes = "") -> Result:
         patch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data), encoding="utf-8"))
         patch.setattr(sys, "stdout", io.TextIOWrapper(stdout, encoding="utf-8", write_through=True))
         patch.setattr(sys, "stderr", io.TextIOWrapper(stderr, encoding="utf-8", write_through=True))
+        patch.setattr(gc, "freeze", lambda: None)  # it would keep the garbage of earlier tests forever
         try:
             status = main([str(argument) for argument in arguments])
         finally:
             gc.enable()
-            gc.unfreeze()
             gc.set_threshold(*thresholds)
         sys.stdout.flush()
         sys.stderr.flush()

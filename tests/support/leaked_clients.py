@@ -30,7 +30,10 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None):
     if nextitem is None or nextitem.path != item.path:
         _referenced.clear()
     if running_clients() - _referenced:
-        gc.unfreeze()  # commands that run in this process freeze the heap
         gc.collect()
+    if running_clients() - _referenced:
+        gc.unfreeze()  # servers that run in this process freeze the heap
+        gc.collect()
+        gc.freeze()
         _referenced.update(running_clients())
     return result
