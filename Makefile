@@ -18,13 +18,14 @@ PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help up interpreted install develop peers check test lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
+.PHONY: help up interpreted install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
 	@echo "make lint      check style, types and import layers"
 	@echo "make check     run a one-minute sample of the tests (needs no compiler or system package)"
-	@echo "make test      lint, and run the whole test suite"
+	@echo "make test      lint, and run the unit and smoke tests (needs no root or compiler)"
+	@echo "make integration  compile, install outside programs, and run the tests that need them"
 	@echo "make wheel     build a compiled wheel for PYTHON in dist/"
 	@echo "make dist      build a self-contained executable, a wheel and a .deb in dist/"
 	@echo "make release   add the image, the Helm chart and checksums to dist/"
@@ -32,15 +33,15 @@ help:
 	@echo "make man       regenerate man/ from the command tree"
 	@echo "make reference regenerate docs/reference/ and the type declarations from the code"
 	@echo "make bench     benchmark against Apache Kafka and kcat; ARGS=--help lists the benchmarks"
-	@echo "make soak      run the long tests that make test skips; PARTS=... selects some"
+	@echo "make soak      run the long tests; PARTS=... selects some"
 	@echo "make soak-summary  list the parts, and which passed at which commit"
 	@echo "make clean     delete the environment and everything built"
 
 up:
-	@$(PYTHON) tools/up.py
+	@"$(PYTHON)" tools/up.py
 
 $(STAMP): pyproject.toml setup.py $(LOCK)
-	@test -x $(BIN)/python || $(PYTHON) -m venv --without-pip $(VENV)
+	@test -x $(BIN)/python || "$(PYTHON)" -m venv --without-pip $(VENV)
 	@RPK_NO_COMPILE=1 PYTHONWARNINGS=ignore $(ADD) --no-compile pip --config-settings editable_mode=compat --editable .
 	@touch $@
 
@@ -109,12 +110,19 @@ check: $(STAMP)
 	@$(ADD) pytest pytest-timeout hypothesis aiokafka
 	CI= $(BIN)/python -m pytest --hypothesis-profile check -q $(SAMPLE)
 
+# Three workers keep two cores busy, because tests also wait.
+PYTEST := $(BIN)/python -m pytest -n 3 --maxfail 20
+
 test: $(DEV)
-	@$(MAKE) --no-print-directory --jobs 3 install peers $(LINTS) $(CACHED)
-	$(BIN)/python -m pytest -n 3 --dist loadgroup --maxfail 20
+	@$(MAKE) $(PAIRED) $(CACHED) $(LINTS)
+	$(PYTEST) --tier test --dist loadfile --hypothesis-profile check
+
+integration: $(DEV)
+	@$(MAKE) --no-print-directory --jobs 3 install peers $(CACHED)
+	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration --dist loadgroup
 
 wheel:
-	$(LOCKED) $(PYTHON) -m pip wheel --no-deps --wheel-dir dist .
+	$(LOCKED) "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .
 
 # The wheel reuses the modules that `install` compiled.
 dist: install
@@ -130,7 +138,7 @@ publish:
 
 # One resolution for all platforms and supported Python versions. Versions that are not updated stay as they are.
 lock:
-	@test -x build/uv/bin/uv || { $(PYTHON) -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
+	@test -x build/uv/bin/uv || { "$(PYTHON)" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
 	build/uv/bin/uv pip compile --quiet pyproject.toml --universal --python-version 3.11 --all-extras --group dev --no-annotate \
 		--custom-compile-command "make lock" --output-file $(LOCK) $(if $(PACKAGES),$(PACKAGES:%=--upgrade-package %),--upgrade)
 	@for name in $(PACKAGES); do grep -qi "^$${name%%=*}==" $(LOCK) || { echo "error: $$name is not in $(LOCK); check its spelling there" >&2; exit 2; }; done

@@ -1,6 +1,7 @@
 """Session-wide pytest configuration: golden files, async tests, xdist grouping, replay seeds and the leaked-process check."""
 
 import asyncio
+import gc
 import inspect
 import os
 import signal
@@ -22,7 +23,12 @@ from tests.support.brokers.broker import ROOT, BrokerProcess
 from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
 
-pytest_plugins = ["tests.support.journal", "tests.support.leaked_clients", "tests.support.skips"]
+pytest_plugins = [
+    "tests.support.journal",
+    "tests.support.leaked_clients",
+    "tests.support.skips",
+    "tests.support.tiers",
+]
 
 settings.load_profile("test")
 default_ports.refuse_connections()
@@ -62,6 +68,17 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGTERM, lambda *_: _report_and_exit(config))
         if sys.platform == "linux":
             config.add_cleanup(default_ports.reserve_rpc_port().close)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Pause garbage collection, which would repeatedly traverse the growing set of modules and tests."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -77,6 +77,7 @@ def produce(*errors, partitions=1):
     return [raw_loads.produce_request("t", range(partitions))], canned_server(ApiKey.PRODUCE, body)
 
 
+@pytest.mark.integration
 @needs_compiler
 def test_the_generator_sends_every_request_that_is_due():
     requests, server = fetch(size=300_000)  # more than one read
@@ -100,6 +101,7 @@ def test_keyed_sends_each_leader_its_partitions_and_counts_batches(monkeypatch):
     assert (sample.operations, len(sample.latencies)) == (40, 20)
 
 
+@pytest.mark.integration
 @needs_compiler
 def test_each_request_has_its_own_expectations():
     (accepted,), server = produce(0)
@@ -110,6 +112,7 @@ def test_each_request_has_its_own_expectations():
             load.run(0.125)
 
 
+@pytest.mark.integration
 @needs_compiler
 @pytest.mark.parametrize(
     ("exchange", "message"),
@@ -209,6 +212,7 @@ def test_a_window_with_a_busy_compiler_is_repeated_while_time_remains(
     assert (warm_up.measure().value[JIT], warm_up.is_steady) == (counted_jit, is_steady)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("has_error", "status"), [(False, 0), (True, 1)])
 def test_only_a_failure_sets_the_exit_status(monkeypatch, tmp_path, capsys, has_error, status):
     output = tmp_path / "run.json"
@@ -356,6 +360,7 @@ def test_a_part_of_the_comparison_is_not_published(root):
         publish([root / "run.json"], root)
 
 
+@pytest.mark.integration
 def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
     def steady_load(seconds, warm_up_seconds, plot):
         plot.write_text("<svg/>")

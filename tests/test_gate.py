@@ -6,6 +6,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 SKIPS = {
     "call": "def test():\n    pytest.skip('kcat is not installed')",
     "mark": "@pytest.mark.skipif(True, reason='chromium is not installed')\ndef test(): ...",

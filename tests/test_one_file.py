@@ -66,6 +66,7 @@ def left(home):
     return [path.name for path in home.iterdir() if path.name != ".lock"]
 
 
+@pytest.mark.integration
 def test_arguments_are_passed_to_the_program(program, home):
     for _ in range(2):
         assert run(program, home, "topic", "a b", "") == (
@@ -76,6 +77,7 @@ def test_arguments_are_passed_to_the_program(program, home):
     assert len(left(home)) == 1
 
 
+@pytest.mark.integration
 def test_concurrent_first_starts_unpack_once(program, home):
     both = [start(program, home, "x") for _ in range(2)]
     assert [process.communicate(timeout=60)[1] for process in both] == ["", ""]
@@ -83,6 +85,7 @@ def test_concurrent_first_starts_unpack_once(program, home):
     assert len(left(home)) == 1
 
 
+@pytest.mark.integration
 def test_start_recovers_from_a_kill_during_unpacking(program, home):
     process = start(program, home, start_new_session=True)
     deadline = time.monotonic() + 30
@@ -96,6 +99,7 @@ def test_start_recovers_from_a_kill_during_unpacking(program, home):
     assert [name[:5] for name in left(home)] == ["0.2.7"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("missing", ["flock", "tar", "gzip"])
 def test_each_missing_program_is_named(program, home, tmp_path, missing):
     for name in {"flock", "tar", "gzip", "readlink", "mkdir", "chmod", "rm"} - {missing}:
@@ -106,6 +110,7 @@ def test_each_missing_program_is_named(program, home, tmp_path, missing):
     assert done.stderr.startswith(f"error: rpk cannot be unpacked: {missing} is not installed\n")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("damage", ["cut", "changed"])
 def test_truncated_or_corrupt_file_is_rejected(program, home, tmp_path, damage):
     data = bytearray(program.read_bytes())
@@ -138,6 +143,7 @@ def mounted(program, options, script):
     return done
 
 
+@pytest.mark.integration
 @needs_root
 def test_full_disk_is_reported_and_cleaned_up(program):
     done = mounted(program, "size=5m", "RPK_UNPACK_DIR=/mnt $RPK; echo $?; ls -A /mnt")
@@ -146,6 +152,7 @@ def test_full_disk_is_reported_and_cleaned_up(program):
     assert done.stderr.count("\n") == 2
 
 
+@pytest.mark.integration
 @needs_root
 def test_unusable_unpack_directories_are_skipped(program):
     """The first candidate is mounted noexec, and the last is owned by another user."""
@@ -164,6 +171,7 @@ $RPK; echo $?; ls -A /var/tmp/rpk-0
     )
 
 
+@pytest.mark.integration
 def test_old_versions_are_deleted_unless_in_use(program, home):
     sleep = Path("/bin/sleep").read_bytes()
     for name in ("used", "unused", "new"):

@@ -10,6 +10,8 @@ import pytest
 
 from tests.support.brokers.local_cluster import RPK, LocalCluster
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).resolve().parents[1]
 PAGES = (ROOT / "README.md").read_text() + (ROOT / "docs" / "tour.md").read_text()
 NOT_RUN = (
@@ -19,6 +21,7 @@ NOT_RUN = (
 TUNES_THE_HOST = ("rpk redpanda tune all --config", "rpk redpanda tune revert")
 """Run as dry runs; tests/rpk/tune applies them."""
 PRINTS = {
+    "rpk topic consume jobs": "photo-1: resize",
     "rpk topic consume orders -o -1": '"k1"',
     "rpk group describe billing": "99001",
     "rpk topic consume users-clean": r"\*\*\*",

@@ -48,6 +48,7 @@ def started(project):
     return [line.split() for line in (project / "started").read_text().splitlines()]
 
 
+@pytest.mark.integration
 def test_interrupted_part_continues_with_its_seed_and_is_not_repeated_once_passed(project):
     (project / "interrupt").touch()
     assert soak.main([]) == 1
@@ -60,6 +61,7 @@ def test_interrupted_part_continues_with_its_seed_and_is_not_repeated_once_passe
     assert re.search(rf"sample +passed +unknown +{seeds[0]} .* 2 passed", soak.summary())
 
 
+@pytest.mark.integration
 def test_failure_before_an_interruption_fails_the_continued_part(project):
     for name in ("fail", "interrupt"):
         (project / name).touch()
@@ -70,6 +72,7 @@ def test_failure_before_an_interruption_fails_the_continued_part(project):
     assert re.search("sample +failed .* 1 failed, 1 passed", soak.summary())
 
 
+@pytest.mark.integration
 def test_uncommitted_change_counts_as_another_commit(project):
     git = ["git", "-C", project, "-c", "user.name=a", "-c", "user.email=a@localhost"]
     for arguments in (["init"], ["add", "."], ["commit", "--message", "first"]):
@@ -89,7 +92,7 @@ def test_each_file_with_soak_tests_belongs_to_exactly_one_part():
         ignored = [each.removeprefix("--ignore=") for each in arguments if each.startswith("--ignore=")]
         return any(map(contains, arguments)) and not any(map(contains, ignored))
 
-    selections = [soak.selection(part) for part in soak.PARTS.values() if not part.properties]
+    selections = [soak.selection(part) for part in soak.PARTS.values() if not part.selector]
     files = [
         str(path.relative_to(ROOT))
         for path in (ROOT / "tests").rglob("test_*.py")

@@ -30,12 +30,15 @@ def test_every_soak_part_is_scheduled():
     assert JOBS["soak"]["soak"]["strategy"]["matrix"]["part"] == list(soak.PARTS)
 
 
-def test_the_gate_runs_on_every_python_version_of_the_readme():
+@pytest.mark.parametrize("tier", ["test", "integration"])
+def test_the_gate_runs_on_every_python_version_of_the_readme(tier):
     first, last = map(
         int, re.search(r"Python 3\.(\d+) to 3\.(\d+)", (ROOT / "README.md").read_text()).groups()
     )
     versions = [f"3.{minor}" for minor in range(first, last + 1)]
-    assert JOBS["test"]["test"]["strategy"]["matrix"]["python"] == versions
+    assert JOBS["test"][tier]["strategy"]["matrix"]["python"] == versions
+    assert JOBS["test"][tier]["steps"][-1]["run"].endswith(f"make {tier}")
+    assert f"make {tier}\n" in (ROOT / ".ci" / "run").read_text()
 
 
 @pytest.mark.interop

@@ -20,6 +20,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "build" / "soak"
+FRESH_EXAMPLES = "--hypothesis-profile=soak"
 
 
 @dataclass(frozen=True)
@@ -30,8 +31,8 @@ class Part:
     workers: int = 2
     packages: tuple[str, ...] = ()
     """Additional packages for `install-peers.sh` to install."""
-    properties: bool = False
-    """Run the property tests of `make test` with more examples, instead of the soak tests."""
+    selector: tuple[str, ...] = ()
+    """The pytest options that select other tests below `paths`, instead of the soak tests."""
 
 
 PARTS = {
@@ -81,6 +82,7 @@ PARTS = {
             "xfsprogs",
         ),
     ),
+    "real-host": Part(("tests/rpk",), workers=0, selector=("-m", "real_host", "--real-host")),
     "kubernetes": Part(
         ("tests/rpk/kubernetes",),
         workers=0,
@@ -97,7 +99,9 @@ PARTS = {
     ),
     "installs": Part(("tests/package",)),
     "dependencies": Part(("tests/package/test_dependency_ranges.py",)),
-    "properties": Part(("tests",), properties=True),
+    "properties": Part(
+        ("tests",), selector=("-m", "hypothesis and not soak", FRESH_EXAMPLES, "--timeout=1800")
+    ),
 }
 
 
@@ -113,8 +117,8 @@ class Run:
 
 def selection(part: Part) -> list[str]:
     """Return the pytest arguments that select the tests of `part`."""
-    if part.properties:
-        return [*part.paths, "-m", "hypothesis and not soak", "--hypothesis-profile=soak", "--timeout=1800"]
+    if part.selector:
+        return [*part.paths, *part.selector]
     others = [path for other in PARTS.values() if other is not part for path in other.paths]
     nested = [path for path in others if any(path.startswith(f"{own}/") for own in part.paths)]
     return [*part.paths, *(f"--ignore={path}" for path in nested), "-m", "soak", "-p", "no:randomly"]
@@ -167,7 +171,7 @@ def run_part(name: str, run: Run) -> None:
     sys.stdout.flush()
     command = [sys.executable, "-m", "pytest", *selection(part), f"--journal={RESULTS / name}.jsonl"]
     command += [f"--numprocesses={part.workers}", "--dist=loadgroup"]
-    if part.properties:  # the other parts use fixed examples, for which a seed is an error
+    if FRESH_EXAMPLES in part.selector:  # the other parts use fixed examples, for which a seed is an error
         command.append(f"--hypothesis-seed={run.seed}")
     started = time.monotonic()
     try:

@@ -32,6 +32,7 @@ jobs:
           - ecosystem
           - servers
           - guest
+          - real-host
           - kubernetes
           - installs
           - dependencies

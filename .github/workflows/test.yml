@@ -12,6 +12,22 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: make test
+
+  integration:
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
@@ -25,7 +41,7 @@ jobs:
         with:
           python: ${{ matrix.python }}
       # As root, the tests install their system packages, and may use namespaces and mounts.
-      - run: sudo --preserve-env env "PATH=$PATH" make test
+      - run: sudo --preserve-env env "PATH=$PATH" make integration
 
   macos:
     runs-on: macos-15

@@ -8,7 +8,7 @@ import pytest
 from engine.wire.api_keys import ApiKey
 from tests.attacks.conftest import ADMIN, PASSWORD
 
-pytestmark = [pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 USER = {"username": "intruder", "password": "secret-123", "algorithm": "SCRAM-SHA-256"}
 
 

@@ -21,7 +21,7 @@ from tests.support.clients.raw_kafka import Closed
 from tests.support.clients.scram_client import Scram, plain
 from tests.support.fakes.oidc import Provider, SigningKey, forged
 
-pytestmark = [pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 REFUSED = ErrorCode.SASL_AUTHENTICATION_FAILED
 CPU_SECONDS_MAX = 3.0
 """Limit on the broker's CPU time for one rejected request. Unlike elapsed time, it does not depend on machine load."""

@@ -14,7 +14,7 @@ from tests.attacks.conftest import ADMIN
 from tests.support.clients.raw_kafka import Closed, plain
 from tests.support.data.lying_batches import bomb
 
-pytestmark = [pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 TOPIC_DENIED = ErrorCode.TOPIC_AUTHORIZATION_FAILED
 TRANSACTION_DENIED = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
 GIBIBYTE = 1 << 30

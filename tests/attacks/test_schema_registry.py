@@ -9,7 +9,7 @@ from engine.wire.api_keys import ApiKey
 from tests.attacks.conftest import ADMIN, PASSWORD
 from tests.support.brokers.registry import ask, record
 
-pytestmark = [pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 SUPERUSER = (ADMIN, PASSWORD)
 ALICE = ("alice", PASSWORD)
 

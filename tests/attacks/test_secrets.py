@@ -8,7 +8,7 @@ import pytest
 from tests.attacks.conftest import ADMIN, PASSWORD
 from tests.rpk.end_to_end.conftest import RPK
 
-pytestmark = [pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 OTHER_PASSWORD = "other-passw0rd"
 WRONG_PASSWORD = "guessed-passw0rd"
 

@@ -13,7 +13,10 @@ from tests.chaos.shim import Shim, build, compiler
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import WAIT_SECONDS_MAX
 
-pytestmark = pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(compiler() is None, reason="there is no C compiler"),
+]
 
 DAY_MS = 24 * 3_600_000
 

@@ -10,7 +10,10 @@ import pytest
 
 from tests.chaos.shim import Shim, build, compiler
 
-pytestmark = pytest.mark.skipif(compiler() is None, reason="there is no C compiler")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(compiler() is None, reason="there is no C compiler"),
+]
 
 PROGRAM = """
 import os, sys, time

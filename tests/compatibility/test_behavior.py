@@ -15,6 +15,7 @@ def outcomes(tmp_path_factory):
         return run_scripts(program)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_script_has_its_released_results(outcomes, name):
     released = {statement for script, statement in released_facts("behavior") if script == name}

@@ -10,6 +10,8 @@ from tests.compatibility.program import RELEASES, Program
 from tests.compatibility.stored_contents import assert_contains
 from tests.support.data.archives import extract
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/host.tar.xz")))
 def test_profiles_and_the_tuning_journal(tmp_path, release):

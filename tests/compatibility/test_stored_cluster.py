@@ -33,7 +33,7 @@ from tests.support.brokers.broker import ROOT
 from tests.support.data.archives import extract
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 RECORDED = sorted(path.parent.name for path in RELEASES.glob("*/cluster.tar.xz"))
 NEWEST = FORMATS[max(FORMATS)][0]

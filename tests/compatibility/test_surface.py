@@ -24,18 +24,22 @@ def assert_kept(part, facts, notes=()):
         )
 
 
+@pytest.mark.integration
 def test_commands_and_flags(program):
     assert_kept("commands", commands.observe(program))
 
 
+@pytest.mark.integration
 def test_python_modules_and_pytest_plugin(program):
     assert_kept("python", python_api.observe(program))
 
 
+@pytest.mark.integration
 def test_settings_and_kafka_api_versions(program):
     assert_kept("settings", settings.observe(program))
 
 
+@pytest.mark.integration
 def test_output_exit_codes_routes_and_metrics(program):
     done = session.observe(program, released_facts("session"))
     assert_kept(

@@ -10,6 +10,8 @@ import pytest
 
 import engine
 
+pytestmark = pytest.mark.integration
+
 SUFFIX = EXTENSION_SUFFIXES[0]
 PROGRAM = """
 import engine, importlib.util

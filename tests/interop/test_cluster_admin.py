@@ -16,7 +16,7 @@ from tests.support.clients.raw_kafka import RawKafka
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 from tests.support.waiting import until as async_until
 
-pytestmark = [pytest.mark.xdist_group("chaos"), pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("chaos"), pytest.mark.timeout(180)]
 
 
 @pytest.fixture(scope="module")

@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from contextvars import ContextVar
 
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 
 from engine.coordinator.groups.records import (
@@ -32,6 +33,8 @@ from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
 from tests.support.clients.raw_client import Connection
+
+pytestmark = pytest.mark.integration
 
 SUBSCRIPTION = b"\0\1\0\0\0\1" + struct.pack(">h", 1)
 IGNORED_FIELDS = {"throttle_time_ms", "error_message"}

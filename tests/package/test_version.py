@@ -9,6 +9,8 @@ from packaging.version import Version
 
 from tools.package_version import UNKNOWN, Build, identify, stamp
 
+pytestmark = pytest.mark.integration
+
 NOON = 1_800_014_400  # 2027-01-15 12:00:00 UTC
 
 

@@ -42,6 +42,7 @@ def await_nothing_left(directory: Path) -> None:
         time.sleep(0.05)
 
 
+@pytest.mark.integration
 def test_the_documented_example_passes_and_leaves_nothing(tmp_path):
     section = (ROOT / "docs" / "ci.md").read_text().split("## pytest fixture", 1)[1]
     (example,) = re.findall(r"```python\n(.*?)```", section.split("\n## ", 1)[0], re.S)
@@ -63,6 +64,7 @@ def test_the_next_one_finds_no_topic_of_it(kafka_broker):
     await_nothing_left(tmp_path)
 
 
+@pytest.mark.integration
 def test_broker_stops_when_pytest_is_killed(tmp_path):
     child = run_pytest(
         tmp_path,
@@ -89,6 +91,7 @@ def test_hangs(kafka_broker):
     assert identify(pid) is None
 
 
+@pytest.mark.integration
 def test_kafka_broker_works_as_a_context_manager(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     monkeypatch.setattr("tempfile.tempdir", None)
@@ -123,12 +126,14 @@ def test_invalid_topic_spec_is_rejected_before_starting(text, tmp_path, monkeypa
         KafkaBroker(topics=[text]).start()
 
 
+@pytest.mark.integration
 def test_startup_failure_includes_the_broker_error():
     with pytest.raises(OperationFailed) as raised:
         KafkaBroker(settings=["redpanda.data_directory=/proc/nowhere"]).start()
     assert any("/proc/nowhere" in note for note in raised.value.__notes__)
 
 
+@pytest.mark.integration
 def test_a_wrong_setting_is_a_usage_error():
     with pytest.raises(UsageError, match="unknown cluster property 'enable_idempotense'") as raised:
         KafkaBroker(settings=["enable_idempotense=true"]).start()

@@ -9,6 +9,8 @@ from engine.controller.tables.versions import FEATURES, RELAYED_CALLS
 from engine.rpc.methods import Method
 from tests.simulation.cluster.script import run_script
 
+pytestmark = pytest.mark.integration
+
 
 def controller_leader(cluster):
     return next(shard for shard in cluster.world.shards if shard.cluster.controller.leading)

@@ -11,6 +11,8 @@ import pytest
 from tests.simulation.cluster.seeded import WEIGHTS, SeededRun, simulate
 from tests.support.seeds import chunks
 
+pytestmark = pytest.mark.integration
+
 SEEDS = range(100)
 FURTHER_SEEDS = range(100, 2_000)
 """Run until every event has happened: the rarest needs about 130 seeds, and any change shifts the schedules."""

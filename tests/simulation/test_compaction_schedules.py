@@ -11,6 +11,8 @@ from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.cluster.world import SMALL_FILES
 
+pytestmark = pytest.mark.integration
+
 COMPACTED = {
     "cleanup.policy": "compact",
     "segment.ms": 500,

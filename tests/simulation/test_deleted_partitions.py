@@ -2,8 +2,12 @@
 
 import asyncio
 
+import pytest
+
 from engine.controller.leaders import NO_LEADER, Leader
 from tests.simulation.cluster.script import Script, schedule
+
+pytestmark = pytest.mark.integration
 
 
 async def create_and_delete(cluster: Script) -> None:

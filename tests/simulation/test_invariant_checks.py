@@ -7,6 +7,8 @@ import pytest
 from engine.base.errors import InvariantError
 from tests.simulation.cluster.script import run_script
 
+pytestmark = pytest.mark.integration
+
 FAULTS = {
     "durable ≤ end": lambda partition: setattr(partition.log, "durable_offset", partition.end_offset + 1),
     "base offset of each segment": lambda partition: partition.log.bases.append(100),

@@ -16,6 +16,8 @@ from tests.simulation.test_recovery_schedules import (
     set_aside,
 )
 
+pytestmark = pytest.mark.integration
+
 
 @schedule(shards=FIVE_HOSTS)
 async def test_unsafe_recovery_elects_a_learner_that_has_the_last_copy(cluster):

@@ -7,6 +7,8 @@ import pytest
 from engine.base.errors import ChangeRefused
 from tests.simulation.cluster.script import run_script, schedule
 
+pytestmark = pytest.mark.integration
+
 SHARDS = (2, 2, 2)
 
 

@@ -8,6 +8,8 @@ import pytest
 from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script, schedule
 from tests.simulation.cluster.world import Settings, World
 
+pytestmark = pytest.mark.integration
+
 SHARDS = (3, 3, 3)
 """Hosts 0, 1 and 2 have the nodes (0, 3, 4), (1, 5, 6) and (2, 7, 8)."""
 

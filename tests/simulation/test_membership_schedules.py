@@ -4,9 +4,13 @@ import asyncio
 from dataclasses import replace
 from unittest.mock import patch
 
+import pytest
+
 from engine.controller.tables.topics import PartitionMetadata
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import schedule
+
+pytestmark = pytest.mark.integration
 
 FIVE_HOSTS = (1, 1, 1, 1, 1)
 

@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.cluster.script import run_script
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("leader", [0, 1], ids=["the leader moves", "a follower moves"])
 def test_the_old_replica_loses_its_vote_right_after_the_promotion(leader):

@@ -13,6 +13,8 @@ from tests.simulation.cluster.history import TOPIC
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 
+pytestmark = pytest.mark.integration
+
 SHORT = {"retention.ms": 4_000}
 EXPIRED_S = 6
 

@@ -16,6 +16,8 @@ from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.support.fakes.raft_frames import rewrite
 
+pytestmark = pytest.mark.integration
+
 FIVE_HOSTS = (1, 1, 1, 1, 1)
 CACHED = {"write.caching": True, "flush.ms": 600_000}
 

@@ -10,6 +10,8 @@ from tests.simulation.cluster import lost_majority
 from tests.simulation.cluster.script import NO_BALANCERS, Script, run_script, schedule
 from tests.simulation.cluster.world import Settings, World
 
+pytestmark = pytest.mark.integration
+
 RESTORED, COMPLETE, LAGGING = 0, 1, 2
 SHARDS = pytest.mark.parametrize("shards", [(1, 1, 1), (2, 2, 2)])
 

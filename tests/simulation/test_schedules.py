@@ -7,6 +7,8 @@ import pytest
 from engine.controller.tables.versions import BASELINE, VersionRange
 from tests.simulation.cluster.script import run_script, schedule
 
+pytestmark = pytest.mark.integration
+
 
 @schedule(shards=(1, 1, 1, 1, 1))
 async def test_a_move_cancelled_while_source_and_target_are_down_keeps_the_records(cluster):

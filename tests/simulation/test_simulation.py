@@ -68,6 +68,7 @@ def plant(mutation):
     return json.loads(done.stdout)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "mutation",
     [candidate for candidate in MUTATIONS if candidate.without],

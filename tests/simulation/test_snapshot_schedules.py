@@ -2,7 +2,11 @@
 
 import asyncio
 
+import pytest
+
 from tests.simulation.cluster.script import schedule
+
+pytestmark = pytest.mark.integration
 
 
 async def reconnect_after_snapshot(cluster):

@@ -3,9 +3,13 @@
 import asyncio
 import errno
 
+import pytest
+
 from engine.base.conditions import TABLE
 from engine.controller.decisions.commands import NewTopic
 from tests.simulation.cluster.script import schedule
+
+pytestmark = pytest.mark.integration
 
 BALANCED = {"partition_autobalancing_mode": "off"}
 

@@ -1,6 +1,6 @@
 """Hypothesis profiles, which set the number of examples in property tests.
 
-`make test` always draws the same examples, and `make check` a tenth as many. `make soak`
+`make integration` always draws the same examples, and `make test` a tenth as many. `make soak`
 (`--hypothesis-profile soak`) draws ten times as many, fresh each time.
 """
 
@@ -13,5 +13,5 @@ settings.register_profile("soak", settings.get_profile("test"), max_examples=100
 
 
 def examples(count: int) -> int:
-    """Scale `count`, the number of examples in `make test`, to the active profile."""
+    """Scale `count`, the number of examples in `make integration`, to the active profile."""
     return max(count * settings.default.max_examples // 100, 1)

@@ -1,4 +1,4 @@
-"""Seeds of randomized tests: fixed in `make test`, fresh and printed in `make soak`.
+"""Seeds of randomized tests: fixed by default, fresh and printed in `make soak`.
 
 Everything derives from `RPK_SEED`, which is 0 unless set. Setting it replays a run.
 """

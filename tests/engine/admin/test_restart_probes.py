@@ -32,6 +32,7 @@ def test_risks_of_restarting_broker_0(replicas, fields, min_insync, risks):
     assert restart_risks(item, {0}, lambda: min_insync) == risks
 
 
+@pytest.mark.integration
 def test_probe_routes_on_a_single_broker(tmp_path):
     with BrokerProcess(tmp_path) as broker:
 

@@ -112,6 +112,7 @@ def create(admin, name):
     future.result(30)
 
 
+@pytest.mark.integration
 def test_events_record_the_principal_operation_and_outcome(audited):
     admin = audited.admin
     create(admin, "before")
@@ -166,6 +167,7 @@ def test_events_record_the_principal_operation_and_outcome(audited):
     assert len(config_changed) == 3, "who switched it on, and who off"
 
 
+@pytest.mark.integration
 def test_produce_and_consume_events_are_recorded(audited):
     create(audited.admin, "orders")
     types = ["produce", "consume", "describe"]
@@ -183,6 +185,7 @@ def test_produce_and_consume_events_are_recorded(audited):
     assert audited.wait_for(operation="metadata")
 
 
+@pytest.mark.integration
 def test_clients_can_only_read_the_audit_topic(audited):
     admin = audited.admin
     with pytest.raises(KafkaException, match="internal topic"):
@@ -214,6 +217,7 @@ def test_every_command_that_a_client_can_cause_has_audit_effects():
     }
 
 
+@pytest.mark.integration
 def test_each_effect_is_recorded_with_its_own_outcome_and_without_secrets(audited):
     audited.set(audit_enabled=True, auto_create_topics_enabled=True)
     audited.set(cloud_storage_secret_key="hidden-key", log_retention_ms=86_400_000)

@@ -9,6 +9,8 @@ import pytest
 
 from engine.base.priority import SLICE_NS
 
+pytestmark = pytest.mark.integration
+
 PRINT_PRIORITY_SCRIPT = """
 import os
 from pathlib import Path

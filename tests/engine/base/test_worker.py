@@ -12,6 +12,8 @@ import pytest
 from engine.base.worker import Worker, WorkerFailed
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.integration
+
 MODULE = "tests.support.fakes.echo_worker"
 
 

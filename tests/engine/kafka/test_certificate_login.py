@@ -4,12 +4,16 @@ import asyncio
 import ssl
 from types import SimpleNamespace
 
+import pytest
+
 from engine.config.name_rules import CERTIFICATES
 from engine.kafka import certificate_login
 from engine.security import mapped_names
 from engine.security.mapped_names import MappedNames
 from engine.security.session import Session
 from tests.support.data.authority import Authority
+
+pytestmark = pytest.mark.integration
 
 
 async def test_mapping_timeout_fails_only_that_subject(monkeypatch):

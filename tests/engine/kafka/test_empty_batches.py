@@ -97,6 +97,7 @@ def earliest_local(broker, topic):
         return connection.ask(ApiKey.LIST_OFFSETS, 8, request).topics[0].partitions[0].offset
 
 
+@pytest.mark.integration
 def test_imported_gaps_before_and_after_a_restart(broker):
     create(broker, "local", IMPORTED)
     import_with_gaps(broker, "local")
@@ -106,6 +107,7 @@ def test_imported_gaps_before_and_after_a_restart(broker):
     check_reads(broker, "local")
 
 
+@pytest.mark.integration
 def test_gaps_in_the_bucket_and_in_a_read_replica(broker, bucket, tmp_path):
     tiered = {
         "redpanda.remote.write": "true",
@@ -129,6 +131,7 @@ def test_gaps_in_the_bucket_and_in_a_read_replica(broker, bucket, tmp_path):
         check_reads(other, "tiered")
 
 
+@pytest.mark.integration
 def test_a_partition_without_any_record(broker):
     create(broker, "blank", IMPORTED)
     write(broker, "blank", encode_run(empty_batches(0, 9, 0)))
@@ -137,6 +140,7 @@ def test_a_partition_without_any_record(broker):
     assert (header.is_control, header.base_offset, header.next_offset) == (True, 0, 9)
 
 
+@pytest.mark.integration
 def test_batches_that_compaction_keeps_for_their_producers(broker):
     create(
         broker,

@@ -13,6 +13,8 @@ from tests.support.brokers.http_proxy import BINARY, Proxy
 from tests.support.brokers.registry import ask, record
 from tests.support.clients.raw_kafka import RawKafka
 
+pytestmark = pytest.mark.integration
+
 MODE = {"enable_schema_id_validation": "redpanda"}
 
 

@@ -25,6 +25,8 @@ from pyiceberg.table import StaticTable
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 DOCS = Path(__file__).parents[3] / "docs" / "iceberg-tables.md"
 FAST_COMMIT_CONFIG = {"iceberg_catalog_commit_interval_ms": 100}
 

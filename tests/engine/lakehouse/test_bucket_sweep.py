@@ -17,6 +17,8 @@ from engine.objectstore.store import StoreSettings
 from tests.support.data.tables import append_up_to, offsets_in
 from tests.support.fakes.failing_bucket import FailingBucket, Fault
 
+pytestmark = pytest.mark.integration
+
 SETTINGS = TableSettings(store=StoreSettings(bucket="bucket"), base_location="tables", rest=None)
 KEEP_ONE_SNAPSHOT = {"history.expire.max-snapshot-age-ms": "0", "history.expire.min-snapshots-to-keep": "1"}
 

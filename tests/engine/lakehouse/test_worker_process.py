@@ -31,6 +31,7 @@ async def write(worker, topic):
         return (await session.send_request("commit", offsets={0: 1}))["rows"]
 
 
+@pytest.mark.integration
 def test_sessions_are_independent(tmp_path):
     server = RestCatalogServer()
     server.silent.add("stuck")
@@ -73,6 +74,7 @@ def test_variables_that_settings_override_are_withheld(tmp_path, monkeypatch, st
     assert environment(settings).keys() & names == passed
 
 
+@pytest.mark.integration
 def test_the_worker_uses_the_brokers_proxy(tmp_path, monkeypatch):
     async def run(worker):
         try:

@@ -16,6 +16,8 @@ from tests.engine.tiered.broker_clients import local_bytes, read_all, rpk, run_r
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 LIMIT = 1024
 CONDITION = "open_file_connection_limit"
 API_VERSIONS = struct.pack(">ihhih", 10, 18, 0, 1, -1)

@@ -271,6 +271,7 @@ def test_transport_output_sends_the_same_bytes(run):
     run(scenario)
 
 
+@pytest.mark.integration
 def test_file_and_memory_responses_over_tls(run, tmp_path):
     openssl = shutil.which("openssl")
     if openssl is None:

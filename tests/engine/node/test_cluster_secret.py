@@ -20,6 +20,8 @@ from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 OLD = ("--protocol-version=2",)
 
 

@@ -16,6 +16,8 @@ from tests.support.data.archives import extract
 from tests.support.data.newer_format import contents, raise_version
 from tools.data_directory import COMMITTED, DIRECTORY, FILLED, GROUP, PROPERTIES, TIMEOUT_S
 
+pytestmark = pytest.mark.integration
+
 ARCHIVES = sorted(DIRECTORY.glob("*.tar.xz"))
 
 

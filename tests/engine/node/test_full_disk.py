@@ -20,6 +20,8 @@ from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 DISK_BYTES = 160 << 20
 SECONDS = 60
 

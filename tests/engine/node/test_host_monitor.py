@@ -110,6 +110,7 @@ def test_memory_pressure_names_its_largest_user(monkeypatch):
     assert causes == ["it uses 95 of 100 MiB; the largest measured use is 60 MiB for responses"]
 
 
+@pytest.mark.integration
 def test_open_files_are_reported_near_and_at_the_limit():
     # In this process, a thread or finalizer of another test could close a descriptor at any time.
     script = "import runpy, sys; runpy.run_path(sys.argv[1])['exhaust_file_descriptors']()"

@@ -20,6 +20,8 @@ from tests.support.clients.raw_kafka import Closed, RawKafka, frame
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 FAULTS = "/v1/debug/faults"
 TOPICS = {"app.grown": 2, "app.new": 1}
 

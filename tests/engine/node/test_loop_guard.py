@@ -89,6 +89,7 @@ def add_tls_listener(broker):
     }
 
 
+@pytest.mark.integration
 def test_planted_calls_are_caught(tmp_path):
     with BrokerProcess(tmp_path, guarded=True, prefix=(sys.executable, "-c", PLANTED)) as broker:
         get(broker, "/v1/status/ready")
@@ -135,6 +136,7 @@ def test_every_exception_is_documented():
     assert [name for name in loop_guard.EXCEPTIONS if f"| {name} |" not in adr.read_text()] == []
 
 
+@pytest.mark.integration
 def test_reads_of_evicted_data(tmp_path):
     broker = BrokerProcess(tmp_path, guarded=True, proxy={}, cluster={"data_transforms_enabled": True})
     tls = add_tls_listener(broker)
@@ -174,6 +176,7 @@ def test_reads_of_evicted_data(tmp_path):
         assert client.values("out", len(VALUES)) == VALUES
 
 
+@pytest.mark.integration
 def test_catch_up_and_maintenance(tmp_path, monkeypatch):
     monkeypatch.setattr(loop_guard, "GUARDS_ALL", True)
     with ClusterProcesses(tmp_path, cluster={"log_compaction_interval_ms": 100}) as cluster:

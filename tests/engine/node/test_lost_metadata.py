@@ -13,6 +13,8 @@ from tests.support.brokers.broker import BrokerFailed
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def cluster(tmp_path):

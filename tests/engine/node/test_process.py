@@ -17,6 +17,8 @@ from engine.base.version import VERSION
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 
 def create(broker, topic, partitions=1, **config):
     client = AdminClient({"log_level": 0, "bootstrap.servers": broker.bootstrap})

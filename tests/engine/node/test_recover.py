@@ -13,6 +13,8 @@ from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from tests.support.data.files import flip
 from tests.support.waiting import WAIT_SECONDS_MAX
 
+pytestmark = pytest.mark.integration
+
 
 def recover(broker, mode):
     return subprocess.run(

@@ -22,6 +22,8 @@ from tests.support.data import wasm_modules
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 from tools.reference import config_values
 
+pytestmark = pytest.mark.integration
+
 SMALLEST, LARGEST = "smallest", "largest"
 ZERO = "zero"
 """The smallest actual limit of a config whose negative values mean that there is none."""

@@ -20,6 +20,8 @@ from tests.support.brokers.loop_guard import guarded_environment
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 STRIDE = 10
 READY = re.compile(r"redpanda ready: node (\d+),(\d+) kafka \S+ admin \S+ in \d+ ms pid (\d+)")
 

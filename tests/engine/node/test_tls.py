@@ -21,6 +21,8 @@ from tests.engine.node.tls_client import TlsAdminClient
 from tests.support.data.authority import CLIENT, DAY, SERVER, Authority
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 SECOND = datetime.timedelta(seconds=1)
 OPEN = {"kafka": "open", "admin": "open", "rpc": "open"}
 

@@ -8,6 +8,8 @@ from tests.chaos.history import Load, check_load
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 OLD = ("--cluster-versions=14",)
 
 

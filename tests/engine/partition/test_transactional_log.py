@@ -38,6 +38,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("config", [COMPACTED, UNCOMPACTED], ids=["compacted", "kept"])
 @settings(
     max_examples=examples(20), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]

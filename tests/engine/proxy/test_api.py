@@ -19,6 +19,8 @@ from tests.support.brokers.registry import ask
 from tests.support.clients.kafka_python import group_consumer
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+pytestmark = pytest.mark.smoke
+
 
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):

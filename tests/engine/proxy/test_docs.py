@@ -12,6 +12,8 @@ import pytest
 
 from tests.support.brokers.broker import BrokerProcess
 
+pytestmark = pytest.mark.integration
+
 PAGE = Path(__file__).resolve().parents[3] / "docs" / "http-proxy.md"
 
 

@@ -12,6 +12,8 @@ from tests.support.brokers.http_proxy import CONTROL, JSON, Proxy
 from tests.support.brokers.registry import ask
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 RPK = str(Path(sys.executable).with_name("rpk"))
 
 AS_JSON = {"Content-Type": "application/json"}

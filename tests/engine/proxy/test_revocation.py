@@ -100,6 +100,7 @@ def closed(tmp_path_factory):
         yield SecuredBroker(broker)
 
 
+@pytest.mark.integration
 def test_a_deleted_user_loses_streams_and_consumers_even_if_the_name_returns(closed):
     closed.create_reader("leaver")
     leaver = Proxy(closed.broker.proxy_url, ("leaver", PASSWORD))
@@ -116,6 +117,7 @@ def test_a_deleted_user_loses_streams_and_consumers_even_if_the_name_returns(clo
     wait_until(lambda: not closed.members("leaver"), "the consumer leaves its group")
 
 
+@pytest.mark.integration
 def test_a_revoked_acl_ends_streams_and_waiting_reads(closed):
     closed.create_reader("demoted")
     demoted = Proxy(closed.broker.proxy_url, ("demoted", PASSWORD))
@@ -131,6 +133,7 @@ def test_a_revoked_acl_ends_streams_and_waiting_reads(closed):
         assert waiting.result()[0] == 403
 
 
+@pytest.mark.integration
 def test_a_stream_outlives_a_new_password_until_its_session_ends(closed):
     closed.create_reader("rotated")
     with closed.tail("rotated") as stream:
@@ -146,6 +149,7 @@ def test_a_stream_outlives_a_new_password_until_its_session_ends(closed):
             closed.configure(kafka_sasl_max_reauth_ms=None)
 
 
+@pytest.mark.integration
 def test_a_stream_ends_with_its_token(closed):
     closed.create_reader("bearer")
     with Provider() as provider:

@@ -5,9 +5,13 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.http_proxy import EventStream, Proxy
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.integration
 
 RPK = str(Path(sys.executable).with_name("rpk"))
 

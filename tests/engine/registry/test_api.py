@@ -9,6 +9,8 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask, record
 
+pytestmark = pytest.mark.smoke
+
 
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):

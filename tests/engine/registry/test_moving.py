@@ -9,6 +9,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask, record
 
+pytestmark = pytest.mark.integration
+
 PROTO = 'syntax = "proto3";\n// a comment\nmessage   A { int32 a = 1; }'
 
 

@@ -18,6 +18,8 @@ from tests.engine.node.tls_client import TlsAdminClient
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask, record
 
+pytestmark = pytest.mark.integration
+
 
 def test_registry_ports_require_tls_when_the_kafka_api_does(tmp_path):
     with BrokerProcess(tmp_path / "broker", registry={}) as broker:

@@ -131,11 +131,13 @@ def context(broker):
     return Context(broker)
 
 
+@pytest.mark.integration
 def test_different_nested_order_gets_a_new_schema_id(context):
     assert (context.register("a", FIELDS_FIRST), context.register("a", WRITTEN)) == (1, 2)
     assert context.text("a") == FIELDS_FIRST
 
 
+@pytest.mark.integration
 def test_reregistering_a_reordered_schema_keeps_its_id_and_restores_its_order(context):
     context.store_as_previous_release("a", "b", "deleted")
     context.ask("DELETE", "/subjects/{}deleted/versions/1")
@@ -152,18 +154,21 @@ def test_reregistering_a_reordered_schema_keeps_its_id_and_restores_its_order(co
     assert context.register("a", FIELDS_FIRST) == 2
 
 
+@pytest.mark.integration
 def test_reordered_schema_keeps_its_id_in_a_new_subject(context):
     context.store_as_previous_release("a")
     assert context.register("new", WRITTEN) == 1
     assert (context.text("a"), context.text("new")) == (WRITTEN, WRITTEN)
 
 
+@pytest.mark.integration
 def test_order_confirmed_by_a_registration_is_never_changed(context):
     context.store_as_previous_release("a")
     assert (context.register("a", FIELDS_FIRST), context.register("a", WRITTEN)) == (1, 2)
     assert context.text("a") == FIELDS_FIRST
 
 
+@pytest.mark.integration
 def test_read_only_subject_matches_a_reordered_schema_without_correcting_it(context):
     context.store_as_previous_release("a")
     context.ask("PUT", "/mode/{}a", mode="READONLY")
@@ -171,6 +176,7 @@ def test_read_only_subject_matches_a_reordered_schema_without_correcting_it(cont
     assert context.text("a") == FIELDS_FIRST
 
 
+@pytest.mark.integration
 def test_reordered_schema_can_be_imported_again(context):
     context.store_as_previous_release("a")
     context.ask("PUT", "/mode/{}new", mode="IMPORT")

@@ -125,6 +125,7 @@ def test_broker_sends_its_user_agent_to_the_provider(provider, known):
     assert provider.user_agents == {"rpk-broker"}
 
 
+@pytest.mark.integration
 def test_a_ca_without_key_usage_is_accepted_only_if_the_host_trusts_it(tmp_path, monkeypatch):
     new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
     for arguments in (
@@ -199,6 +200,7 @@ async def test_refetching_for_unknown_keys_is_rate_limited(monkeypatch):
             await checks.close()
 
 
+@pytest.mark.integration
 async def test_changed_settings_apply_to_the_next_token(provider):
     checks = TokenChecks()
     try:

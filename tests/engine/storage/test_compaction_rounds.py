@@ -86,6 +86,7 @@ def test_a_damaged_scratch_file_is_an_error(tmp_path):
         list(key_map.resolve())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("in_process", [False, True])
 async def test_spilled_keys_supersede_clean_and_dirty_records(tmp_path, in_process):
     storage = await open_test_storage(

@@ -8,6 +8,8 @@ import time
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 PARENT = """
 import asyncio
 from engine.base.worker import Worker

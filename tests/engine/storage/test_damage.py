@@ -145,6 +145,7 @@ async def test_plain_read_returns_corrupt_bytes_that_fail_the_crc(tmp_path):
     await storage.close()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("in_process", [False, True])
 @pytest.mark.parametrize("at", [75, 9], ids=["record", "length"])
 async def test_compaction_leaves_a_corrupt_log_unchanged(tmp_path, in_process, at):

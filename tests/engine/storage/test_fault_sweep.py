@@ -10,6 +10,8 @@ from tests.engine.storage.sweep.operations import OPERATIONS
 from tests.engine.storage.sweep.run import sweep
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("operation", OPERATIONS)

@@ -366,6 +366,7 @@ async def test_aborted_records_are_removed_and_supersede_nothing(tmp_path):
     await storage.close()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("in_process", [True])
 async def test_compaction_runs_in_a_worker_process(tmp_path, in_process):
     clock = ManualClock(START_MS)

@@ -25,6 +25,8 @@ from tests.support.brokers.transforms import Transforms
 from tests.support.data.folder_bucket import FolderBucket
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 pytest.importorskip("obstore")
 
 COUNT = 3000

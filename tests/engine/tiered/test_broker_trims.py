@@ -23,6 +23,8 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.data.folder_bucket import FolderBucket
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 pytest.importorskip("obstore")
 
 TIERED = {"redpanda.remote.write": "true", "redpanda.remote.read": "true"}

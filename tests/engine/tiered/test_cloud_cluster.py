@@ -8,6 +8,8 @@ from tests.support.data.folder_bucket import FolderBucket
 from tests.support.file_sizes import total_size
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 pytest.importorskip("obstore")
 
 CONFIG = {"redpanda.storage.mode": "cloud"}

@@ -14,6 +14,8 @@ from engine.tiered.upload.segment import Part, Range
 from engine.wire.records import build_batch
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.integration
+
 pytest.importorskip("obstore")
 
 PARTITION = RemoteTopic(UUID(int=1), "t", UUID(int=2)).partition(0)

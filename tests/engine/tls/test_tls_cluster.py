@@ -14,6 +14,8 @@ from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.data.authority import CLIENT, SERVER, Authority
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 SECOND = datetime.timedelta(seconds=1)
 PARTITIONS = 4
 

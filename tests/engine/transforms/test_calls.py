@@ -10,6 +10,8 @@ from engine.transforms.runner import Limits, Problem
 from tests.support.brokers.transforming import failed, transform, written
 from tests.support.fakes.http_service import Service
 
+pytestmark = pytest.mark.integration
+
 CODE = {
     "t.js": """let loaded = 0
 export default async (record) => {

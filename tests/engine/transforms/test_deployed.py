@@ -14,6 +14,8 @@ from tests.support.data.wasm_modules import IDENTITY as WRITE_BACK
 from tests.support.data.wasm_modules import module
 from tests.support.fakes.http_service import Service
 
+pytestmark = pytest.mark.integration
+
 MASK = """export default (record) => {
   const user = JSON.parse(record.value)
   console.log(`masked ${user.name}`)

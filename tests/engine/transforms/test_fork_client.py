@@ -7,11 +7,15 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from engine.transforms.fork_client import ForkClient
 from engine.transforms.runner import Limits, Runner
 from engine.transforms.worker.fork_server import NICENESS
 from tests.engine.transforms.runner_helpers import IDENTITY, batches, wait_for_exit
 from tests.support.brokers.transforming import FIRST_OFFSET, code, written
+
+pytestmark = pytest.mark.integration
 
 
 def parent_of(process_id: int) -> int:

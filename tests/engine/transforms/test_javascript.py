@@ -7,6 +7,8 @@ import pytest
 from engine.transforms.runner import Limits, Problem, TransformError
 from tests.support.brokers.transforming import failed, transform, written
 
+pytestmark = pytest.mark.integration
+
 MASK = """export default function (record) {
   const user = JSON.parse(record.value)
   delete user.ssn

@@ -16,6 +16,8 @@ from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.brokers.transforms import IDENTITY, Transforms
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 SECRET = "078-05-1120"
 MASK = """export default (record) => {
   console.log(record.value)

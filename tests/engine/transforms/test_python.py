@@ -5,6 +5,8 @@ import pytest
 from engine.transforms.runner import Limits, Problem, TransformError
 from tests.support.brokers.transforming import failed, transform, written
 
+pytestmark = pytest.mark.integration
+
 
 def script_with_body(body: str) -> str:
     return f"def transform(record):\n    {body}\n    return record\n"

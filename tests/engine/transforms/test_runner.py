@@ -19,6 +19,7 @@ from tests.support.data.wasm_modules import IDENTITY as IDENTITY_WAT
 from tests.support.data.wasm_modules import module
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("loop_factory", [asyncio.new_event_loop, uvloop.new_event_loop])
 @pytest.mark.parametrize("name", IDENTITY)
 def test_only_the_requested_offset_range_is_transformed(name, loop_factory):
@@ -39,6 +40,7 @@ def test_only_the_requested_offset_range_is_transformed(name, loop_factory):
         main.run(run())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", IDENTITY)
 def test_output_is_divided_into_batches(name):
     result = transform(IDENTITY[name], [b"x" * 400] * 10, name, Limits(batch_bytes=1000))
@@ -46,6 +48,7 @@ def test_output_is_divided_into_batches(name):
     assert len(written(result)) == 10
 
 
+@pytest.mark.integration
 async def test_long_input_is_processed_over_several_responses():
     source = "export default (r) => { const end = Date.now() + 60; while (Date.now() < end) ; return r }"
     runner = await Runner.start(code(source), Limits())
@@ -61,6 +64,7 @@ async def test_long_input_is_processed_over_several_responses():
     await runner.stop()
 
 
+@pytest.mark.integration
 async def test_a_killed_worker_is_replaced():
     runner = await Runner.start(code(IDENTITY["t.js"]), Limits())
     os.kill(runner.process_id, signal.SIGKILL)
@@ -73,6 +77,7 @@ async def test_a_killed_worker_is_replaced():
         await runner.run(batches(b"a"), FIRST_OFFSET)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "source"),
     [
@@ -107,6 +112,7 @@ async def test_failed_records_are_skipped_when_requested(name, source):
     await runner.stop()
 
 
+@pytest.mark.integration
 async def test_lines_printed_before_the_process_exits_are_returned():
     source = """import os
 def transform(record):
@@ -127,6 +133,7 @@ def transform(record):
     assert raised.value.printed == ["no model"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("cancel", [True, False])
 async def test_stop_does_not_wait_for_the_code(cancel):
     runner = await Runner.start(code("export default () => { while (true) ; }"), Limits(record_ms=3_600_000))
@@ -154,6 +161,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("name", "source"),
     [
@@ -175,6 +183,7 @@ def test_a_worker_dies_with_its_broker(name, source):
     wait_for_exit(process_id)
 
 
+@pytest.mark.integration
 async def test_worker_inherits_no_environment_or_privileges(monkeypatch):
     monkeypatch.setenv("SECRET", "x")
     runner = await Runner.start(code(IDENTITY["t.js"]), Limits())

@@ -5,11 +5,14 @@ import subprocess
 import sys
 import time
 
+import pytest
+
 from engine.transforms.running_time import RunningTime
 
 LOOP = "print(flush=True)\nwhile True: pass"
 
 
+@pytest.mark.integration
 def test_clock_excludes_time_spent_waiting_for_a_cpu():
     single_cpu = {min(os.sched_getaffinity(0))}
     loops = [

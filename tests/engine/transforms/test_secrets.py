@@ -14,6 +14,8 @@ from tests.support.brokers.registry import ask
 from tests.support.brokers.transforms import Transforms
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 MARKER = "m4rk3r"
 VARIABLE, RECORD = f"{MARKER}-variable", f"{MARKER}-record"
 ADMIN, VIEWER = ("admin", "admin-secret"), ("viewer", "viewer-secret")

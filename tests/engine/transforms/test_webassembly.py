@@ -12,6 +12,8 @@ from tests.support.brokers.transforming import code, transform, written
 from tests.support.data.wasm_modules import IDENTITY, TO_OTHER, module
 from tests.support.properties import examples
 
+pytestmark = pytest.mark.integration
+
 DATA = st.none() | st.binary(max_size=300)
 RECORDS = [(b"k", b"one", [("h", None), ("h", b"")]), (None, None), (b"", b"x" * 50_000)]
 

@@ -108,6 +108,7 @@ def kio_message(data, api_key, kind):
     return version, data.draw(strategy(KINDS[kind][0](api_key, version)))
 
 
+@pytest.mark.integration
 def test_schema_table_matches_kio():
     script = Path(__file__).with_name("message_schemas_from_kio.py")
     subprocess.run([sys.executable, str(script)], check=True)

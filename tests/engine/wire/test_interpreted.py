@@ -10,6 +10,8 @@ import pytest
 import engine
 import engine.wire.produce
 
+pytestmark = pytest.mark.integration
+
 HERE = Path(__file__).parent
 HOT_TESTS = (
     "test_varint.py",

@@ -33,6 +33,7 @@ def topics(rpk):
     return {topic["name"] for topic in json.loads(rpk("topic", "list", "--format", "json").stdout)}
 
 
+@pytest.mark.integration
 def test_redpanda_flags_are_accepted_and_metrics_file_is_written(rpk):
     flags = ("--topic", "theirs", "-r", 1, "--reset-topic", "--wait-leadership-balanced=false")
     done = rpk("benchmark", "produce", *SHORT, *flags, "--record-size", 1, "--metrics-json", "m.json")
@@ -45,6 +46,7 @@ def test_redpanda_flags_are_accepted_and_metrics_file_is_written(rpk):
     assert "theirs" not in topics(rpk)
 
 
+@pytest.mark.integration
 def test_the_metrics_file_can_be_a_pipe(rpk):
     read_fd, write_fd = os.pipe()
     with open(read_fd) as reader:
@@ -54,6 +56,7 @@ def test_the_metrics_file_can_be_a_pipe(rpk):
         assert json.load(reader)["errors"] == 0
 
 
+@pytest.mark.integration
 def test_an_existing_topic_is_never_deleted(rpk):
     rpk("topic", "create", "orders")
     rpk("topic", "produce", "orders", stdin="mine\n")
@@ -67,6 +70,7 @@ def test_an_existing_topic_is_never_deleted(rpk):
     assert rpk("topic", "consume", "orders", "-n", 1, "-f", "%v").stdout == "mine"
 
 
+@pytest.mark.integration
 def test_topic_recreated_during_the_run_is_not_deleted(rpk, monkeypatch):
     def recreate(session):
         from rpk.client.kafka.client import connect
@@ -81,6 +85,7 @@ def test_topic_recreated_during_the_run_is_not_deleted(rpk, monkeypatch):
     assert "taken" in topics(rpk)
 
 
+@pytest.mark.integration
 def test_rate_search_fails_when_no_rate_meets_the_latency_limit(rpk):
     done = rpk("benchmark", "produce", *SHORT, "--max-p99", "1us", "--rate", 40)
     report = json.loads(done.stdout)
@@ -89,6 +94,7 @@ def test_rate_search_fails_when_no_rate_meets_the_latency_limit(rpk):
     assert "LATENCY_LIMIT_NOT_MET" in done.stderr
 
 
+@pytest.mark.integration
 def test_the_topic_is_deleted_after_an_error(rpk):
     limit = ("-c", "max.message.bytes=1024", "--record-size", "4KiB")
     done = rpk("benchmark", "produce", *SHORT, "--topic", "small", *limit)
@@ -97,6 +103,7 @@ def test_the_topic_is_deleted_after_an_error(rpk):
     assert "small" not in topics(rpk)
 
 
+@pytest.mark.integration
 def test_unauthorized_topic_error_suggests_a_prefixed_acl(rpk, monkeypatch):
     def denied(_metadata, name):
         return Topic(name, "", False, (), broker_error(29, f"cannot describe topic {name}"))
@@ -107,6 +114,7 @@ def test_unauthorized_topic_error_suggests_a_prefixed_acl(rpk, monkeypatch):
     assert "create,delete,write --topic rpk-benchmark- --resource-pattern-type prefixed" in done.stderr
 
 
+@pytest.mark.integration
 def test_the_limit_on_open_files_is_raised_or_reported(rpk, monkeypatch):
     limits = []
     monkeypatch.setattr(resource, "getrlimit", lambda _kind: (20, 100))
@@ -118,12 +126,14 @@ def test_the_limit_on_open_files_is_raised_or_reported(rpk, monkeypatch):
     assert "files" not in topics(rpk)
 
 
+@pytest.mark.integration
 def test_a_hangup_under_nohup_does_not_stop_the_test(rpk, monkeypatch, on_hangup):
     on_hangup(signal.SIG_IGN)
     monkeypatch.setattr(_Session, "measure", lambda _session: signal.raise_signal(signal.SIGHUP))
     assert rpk("benchmark", "produce", *SHORT).status == 0
 
 
+@pytest.mark.integration
 def test_the_topic_is_deleted_after_repeated_hangups(rpk, monkeypatch, on_hangup):
     def hang_up(_session):
         signal.raise_signal(signal.SIGHUP)
@@ -135,6 +145,7 @@ def test_the_topic_is_deleted_after_repeated_hangups(rpk, monkeypatch, on_hangup
     assert "hangup" not in topics(rpk)
 
 
+@pytest.mark.integration
 def test_the_topic_is_deleted_after_ctrl_c(rpk, monkeypatch):
     send_next = Step._send_next
 

@@ -53,6 +53,7 @@ def test_redpanda_yaml_has_every_key_of_the_broker(tmp_path):
     assert set(config.as_flat()) <= documented
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(shutil.which("groff") is None, reason="groff is not installed")
 def test_pages_have_no_warnings():
     files = [str(path) for path in sorted(MAN.iterdir())]

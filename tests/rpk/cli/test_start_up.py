@@ -13,6 +13,8 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.fakes.kafka import FakeBroker
 
+pytestmark = pytest.mark.integration
+
 LIBRARIES = {
     "typer",
     "click",

@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.fakes.kafka import FakeBroker
 
+pytestmark = pytest.mark.integration
+
 COMMANDS = [
     ("--version",),
     ("--help",),

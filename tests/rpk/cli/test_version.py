@@ -26,6 +26,7 @@ def git(tmp_path):
     return run
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "change", [[], ["pack-refs", "--all"], ["checkout", "--detach"], ["checkout", "-b", "a/branch"]]
 )
@@ -35,6 +36,7 @@ def test_revision_is_read_from_a_clone(git, tmp_path, change):
     assert head_commit(str(tmp_path / "here")) == git("rev-parse", "HEAD")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("packed", [False, True])
 def test_revision_is_read_from_a_worktree(git, tmp_path, packed):
     worktree = tmp_path / "there"

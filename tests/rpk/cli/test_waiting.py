@@ -15,6 +15,8 @@ from tests.support.fakes.kafka import FakeBroker
 from tests.support.terminal import visible
 from tests.support.waiting import WAIT_SECONDS_MAX
 
+pytestmark = pytest.mark.integration
+
 CLEAR = b"\r\x1b[1A\x1b[2K"
 
 

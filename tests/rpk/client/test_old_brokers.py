@@ -8,6 +8,8 @@ from kafka.protocol.broker_version_data import BrokerVersionData
 from rpk.client.kafka import connection
 from tests.support.brokers.broker import BrokerProcess
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):

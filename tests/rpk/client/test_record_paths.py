@@ -11,6 +11,8 @@ import yaml
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.data.authority import SERVER, Authority
 
+pytestmark = pytest.mark.integration
+
 PRINT_LIBRARIES = """
 import sys
 from rpk.cli.main import main

@@ -60,6 +60,7 @@ def rpk(invoke, local):
     return invoke
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("way", ["x", "flag", "variable", "old-variable", "project"])
 def test_user_is_created_in_the_cluster_named_by_brokers(way, rpk, local, other, monkeypatch):
     argv = {"x": only(other, "brokers"), "flag": ("--brokers", other.bootstrap)}.get(way, ())
@@ -72,6 +73,7 @@ def test_user_is_created_in_the_cluster_named_by_brokers(way, rpk, local, other,
     assert (way in users(other), way in users(local)) == (True, False)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("key", "line"),
     [
@@ -100,12 +102,14 @@ def test_an_inherited_address_of_another_cluster_is_refused(key, line, rpk, loca
     ]
 
 
+@pytest.mark.integration
 def test_redpanda_yaml_is_inherited_from_like_a_profile(invoke, local, other):
     argv = ("security", "role", "list", "--config", local.config_path)
     assert invoke(*argv).status == 0
     assert "belongs to a different cluster" in invoke(*argv, *only(other, "brokers")).stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("key", ["brokers", "admin.hosts"])
 def test_an_unreachable_cluster_is_not_replaced_by_the_profiles(key, rpk, local):
     result = rpk("security", "user", "create", "lost", "-X", f"{key}=127.0.0.1:{free_port()}")
@@ -113,6 +117,7 @@ def test_an_unreachable_cluster_is_not_replaced_by_the_profiles(key, rpk, local)
     assert "lost" not in users(local)
 
 
+@pytest.mark.integration
 def test_other_names_of_the_same_cluster_work(rpk, local):
     """The SASL listener reveals no cluster ID until a user exists, so it is matched by the port that the
     Admin API reports.
@@ -122,11 +127,13 @@ def test_other_names_of_the_same_cluster_work(rpk, local):
     assert "first" in users(local)
 
 
+@pytest.mark.integration
 def test_override_with_a_profile_address_skips_the_cluster_id_check(rpk, local):
     result = rpk("security", "role", "list", "-v", *only(local, "brokers"))
     assert (result.status, "/v1/security/roles" in result.stderr, "uuid" in result.stderr) == (0, True, False)
 
 
+@pytest.mark.integration
 def test_default_addresses_are_used_only_for_the_same_cluster(invoke, local, other, monkeypatch):
     """The default ports are moved to those of `local`, which stands for a cluster on localhost."""
     for name, key in (("KAFKA", "brokers"), ("ADMIN", "admin.hosts"), ("REGISTRY", "registry.hosts")):
@@ -141,6 +148,7 @@ def test_default_addresses_are_used_only_for_the_same_cluster(invoke, local, oth
         assert "(default) belongs to a different cluster" in refused.stderr
 
 
+@pytest.mark.integration
 def test_addresses_from_one_source_are_not_compared(local, other):
     values = {
         "brokers": settings.Value(local.bootstrap, "-X"),

@@ -72,6 +72,7 @@ def test_endless_sasl_exchange_is_aborted():
     assert "did not complete" in failure
 
 
+@pytest.mark.integration
 def test_unresponsive_kdc_times_out(monkeypatch):
     pytest.importorskip("gssapi")
     released = threading.Event()

@@ -16,6 +16,7 @@ from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.xdist_group("live-cluster"),
     pytest.mark.timeout(240),
     pytest.mark.usefixtures("forked_commands"),

@@ -8,6 +8,7 @@ import pytest
 from tests.support.file_sizes import total_size
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.xdist_group("lost-files"),
     pytest.mark.timeout(240),
     pytest.mark.usefixtures("forked_commands"),

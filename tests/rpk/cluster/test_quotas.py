@@ -99,6 +99,7 @@ def broker(home, monkeypatch, tmp_path):
         yield SimpleNamespace(home=home, process=process)
 
 
+@pytest.mark.integration
 def test_alter_describe_and_import_round_trip_on_a_broker(invoke, broker):
     def altered(*words):
         result = invoke("cluster", "quotas", "alter", *words)

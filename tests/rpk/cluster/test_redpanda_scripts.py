@@ -56,6 +56,7 @@ def header(result):
     return " ".join(result.stdout.splitlines()[0].split())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("line", "ours", "redpandas"),
     [
@@ -74,6 +75,7 @@ def test_columns_change_only_on_request(rpk, line, ours, redpandas):
     assert header(rpk(line)) == redpandas
 
 
+@pytest.mark.integration
 def test_move_has_replica_objects_and_errors_as_text(rpk, data):
     good, bad = data("cluster partitions move orders -p 0:0 -p 9:0")
     assert good["old_replicas"] == good["new_replicas"] == [{"node_id": 0, "core": 0}]
@@ -87,6 +89,7 @@ def test_move_has_replica_objects_and_errors_as_text(rpk, data):
     assert (ours["old_replicas"], ours["error"]) == ([0], None)
 
 
+@pytest.mark.integration
 def test_json_shapes(data):
     (topic,) = data("cluster info orders")["topics"]
     assert (topic["is_internal"], topic["partition_count"], topic["replicas_count"]) == (False, 2, 1)
@@ -102,6 +105,7 @@ def test_json_shapes(data):
     assert replicas == {"node_id": 0, "count": len(data("cluster partitions list --all"))}
 
 
+@pytest.mark.integration
 def test_deprecated_acl_flags_and_the_shape_of_deletions(rpk, data):
     rpk(
         "acl create --allow-principal ann --deny-principal bob --operation read --group g- --name-pattern prefixed"
@@ -121,6 +125,7 @@ def test_deprecated_acl_flags_and_the_shape_of_deletions(rpk, data):
     assert listed("") == ["User:ann"]
 
 
+@pytest.mark.integration
 def test_health_takes_the_kafka_flags(cluster, data):
     assert data(f"cluster health --brokers {cluster.broker['kafka_address']}")["all_nodes"] == [0]
 
@@ -138,6 +143,7 @@ def test_decommission_status_shape():
     ]  # fmt: skip
 
 
+@pytest.mark.integration
 def test_transactions(cluster, rpk, data):
     producer = Producer({"bootstrap.servers": cluster.broker["kafka_address"], "transactional.id": "pay"})
     producer.init_transactions(WAIT_SECONDS_MAX)
@@ -155,6 +161,7 @@ def test_transactions(cluster, rpk, data):
     assert [_go_duration(ms) for ms in (500, 45_000, 3_601_500)] == ["500ms", "45s", "1h0m1.5s"]
 
 
+@pytest.mark.integration
 def test_detailed_brokers(rpk, data):
     assert "CORES  MEMBERSHIP  IS-ALIVE" in rpk("cluster info -b --detailed").stdout
     (broker,) = data("cluster info --detailed --include-decommissioned")["brokers"]
@@ -163,6 +170,7 @@ def test_detailed_brokers(rpk, data):
     assert 0 < broker["disk_space"][0]["used_percent"] < 100
 
 
+@pytest.mark.integration
 def test_csv_has_plain_ids_and_always_a_header(cluster, rpk):
     host, port = cluster.broker["kafka_address"].split(":")
     shown = rpk("cluster info -b --format csv", compatible=False).stdout
@@ -170,6 +178,7 @@ def test_csv_has_plain_ids_and_always_a_header(cluster, rpk):
     assert rpk("registry subject list --format csv", compatible=False).stdout == "VALUE\n"
 
 
+@pytest.mark.integration
 def test_one_broker_by_index_address_or_id(cluster, rpk, data):
     printed = rpk("redpanda admin config print --host 0").stdout
     assert json.loads(printed)["default_topic_replications"] == 1
@@ -183,6 +192,7 @@ def test_one_broker_by_index_address_or_id(cluster, rpk, data):
     assert {row["level"] for row in data("cluster loggers list")} == {"error"}
 
 
+@pytest.mark.integration
 def test_connection_filters(cluster, rpk, data):
     consumer = Consumer(
         {"bootstrap.servers": cluster.broker["kafka_address"], "group.id": "billing", "client.id": "reader"}
@@ -201,6 +211,7 @@ def test_connection_filters(cluster, rpk, data):
     assert header(rpk("cluster connections list")).startswith("UID STATE USER CLIENT-ID IP:PORT NODE ")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("line", "status", "output"),
     [
@@ -224,11 +235,13 @@ def test_flags_are_accepted_marked_or_refused(rpk, line, status, output):
     assert output in rpk(line, status=status).stderr
 
 
+@pytest.mark.integration
 def test_a_license_is_accepted_and_not_stored(rpk, data):
     assert "was not stored" in rpk("cluster license set a.license==").stdout
     assert data("cluster license info")["license_status"] == "not_present"
 
 
+@pytest.mark.integration
 def test_legacy_dashboard_selects_the_data_source(data):
     dashboard = data("generate grafana-dashboard --dashboard legacy --datasource mimir")
     assert dashboard["panels"]
@@ -255,6 +268,7 @@ def bucket():
         server.shutdown()
 
 
+@pytest.mark.integration
 def test_bundle_with_partitions_is_uploaded(cluster, rpk, bucket):
     url, uploads = bucket
     line = "debug bundle -o b.zip --metrics-samples 1"

@@ -21,6 +21,7 @@ def results(cluster):
     return {each["node_id"]: each["results"] for each in cluster.wait(done, "the self-test ends")}
 
 
+@pytest.mark.integration
 def test_every_broker_measures_its_disk_and_network_links(cluster):
     started = cluster.json("cluster", "self-test", "start", *SHORT_DURATIONS)
     reports = results(cluster)
@@ -39,6 +40,7 @@ def test_every_broker_measures_its_disk_and_network_links(cluster):
     assert "LATENCY P99" in output
 
 
+@pytest.mark.integration
 def test_self_test_runs_on_selected_brokers_exclusively_and_stops(cluster):
     long = ("--disk-duration-ms", "60000", "--only-disk-test", "--no-confirm")
     cluster.rpk("cluster", "self-test", "start", *long, "--participant-node-ids", "1")
@@ -51,6 +53,7 @@ def test_self_test_runs_on_selected_brokers_exclusively_and_stops(cluster):
     assert "unknown brokers: [7]" in refused.stderr
 
 
+@pytest.mark.integration
 def test_start_requires_confirmation(cluster):
     refused = cluster.rpk("cluster", "self-test", "start", expected=2)
     assert "--no-confirm" in refused.stderr

@@ -17,6 +17,8 @@ from tests.support.external import apache_kafka
 from tests.support.external.apache_kafka import ApacheKafka
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 NOW = ("--older-than", "0s")
 
 

@@ -8,6 +8,7 @@ import pytest
 from tests.support.brokers.local_cluster import LocalCluster
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.xdist_group("unsafe-recovery"),
     pytest.mark.timeout(240),
     pytest.mark.usefixtures("forked_commands"),

@@ -14,6 +14,8 @@ from tests.support.brokers.console import Refused
 from tests.support.data.sample_records import create_topic, produce
 from tests.support.waiting import WAIT_SECONDS_MAX
 
+pytestmark = pytest.mark.integration
+
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
 SCHEMAS = {
     "AVRO": json.dumps({"type": "record", "name": "Item", "fields": [{"name": "price", "type": PRICE}]}),

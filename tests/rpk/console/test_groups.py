@@ -19,6 +19,8 @@ from tests.support.data.sample_records import create_topic, produce
 from tests.support.external import apache_kafka
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+pytestmark = pytest.mark.integration
+
 ROUND_TRIPS_MAX = 10
 """At 150 ms each, these leave a quarter of the 2 s in which a page must have its lag."""
 

@@ -9,6 +9,8 @@ from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.data.authority import Authority
 from tests.support.ports import free_port
 
+pytestmark = pytest.mark.integration
+
 PUBLIC_URL = "https://tools.example.com/kafka/"
 
 

@@ -34,6 +34,7 @@ def silent():
         yield f"127.0.0.1:{listener.getsockname()[1]}"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("source", "expected"), [("default", []), ("profile test", ["the cluster's health was not checked"])]
 )
@@ -56,6 +57,7 @@ def test_a_frozen_broker_hides_no_screens(silent):
     assert overview.features(call, Params()) == {"admin": True, "registry": True, "absent": []}
 
 
+@pytest.mark.integration
 def test_a_list_without_the_registrys_acls_says_so(broker):
     registry = broker.registry_url.replace("http://", "https://")
     call = call_with(
@@ -65,6 +67,7 @@ def test_a_list_without_the_registrys_acls_says_so(broker):
     assert "the Schema Registry's ACLs are omitted" in warning
 
 
+@pytest.mark.integration
 def test_traffic_comes_from_the_brokers_that_respond(broker, silent):
     hosts = f"{silent},{broker.admin_url}"
     call = call_with({"brokers": (broker.bootstrap, "profile test"), "admin.hosts": (hosts, "profile test")})
@@ -72,6 +75,7 @@ def test_traffic_comes_from_the_brokers_that_respond(broker, silent):
     assert (len(sample["brokers"]), sample["missing"]) == (1, [])
 
 
+@pytest.mark.integration
 def test_the_topic_count_matches_the_topic_list(broker):
     create_topic(broker.bootstrap, "_redpanda.service")
     call = call_with({"brokers": (broker.bootstrap, "profile test")})
@@ -80,6 +84,7 @@ def test_the_topic_count_matches_the_topic_list(broker):
     assert overview.brokers(call, Params())["topics"] == len(visible) < len(listed)
 
 
+@pytest.mark.integration
 def test_details_cover_all_topics_if_none_are_named(broker):
     filled, empty = (create_topic(broker.bootstrap, name) for name in ("totals-filled", "totals-empty"))
     produce(broker.bootstrap, filled, ["a", "b"])
@@ -90,6 +95,7 @@ def test_details_cover_all_topics_if_none_are_named(broker):
     assert topics.details(call, topics.TopicsParams(topics=()))["topics"] == []
 
 
+@pytest.mark.integration
 def test_broker_configs_are_listed_and_an_unknown_broker_is_named(broker):
     call = call_with({"brokers": (broker.bootstrap, "profile test")})
     (listed,) = overview.brokers(call, Params())["brokers"]
@@ -116,6 +122,7 @@ def test_advice_names_settings_instead_of_flags():
     assert finding_row(finding_of(error, "tls"))["fix"] == error.hint
 
 
+@pytest.mark.integration
 def test_a_host_row_counts_the_shards_that_are_down(broker, monkeypatch):
     call = call_with({"brokers": (broker.bootstrap, "RPK_BROKERS")})
     state = overview.brokers(call, Params())

@@ -41,6 +41,7 @@ def first_of(topic):
     return {"topic": topic, "partition": 0, "offset": "0"}
 
 
+@pytest.mark.integration
 def test_aborted_records_are_resent_only_on_request(console, broker):
     source, target = (create_topic(broker.bootstrap, name) for name in ("transfers", "replayed"))
     produce(broker.bootstrap, source, ["kept"])
@@ -60,6 +61,7 @@ def test_aborted_records_are_resent_only_on_request(console, broker):
     assert (edit["confirmation"], "aborted" in edit["warnings"][0]) == (target, True)
 
 
+@pytest.mark.integration
 def test_dead_letters_return_to_their_partitions(console, broker):
     dead, home = create_topic(broker.bootstrap, "letters"), create_topic(broker.bootstrap, "home", 4)
     origins = [
@@ -83,6 +85,7 @@ def test_dead_letters_return_to_their_partitions(console, broker):
         assert edit["steps"][0]["new"] == partition
 
 
+@pytest.mark.integration
 def test_a_record_that_does_not_fit_the_subject_needs_a_confirmation(console, broker):
     topic, plain = (create_topic(broker.bootstrap, name) for name in ("people", "plain"))
     prefix = register(console, "people-value", '{"type": "object", "required": ["id"]}', "JSON")
@@ -102,6 +105,7 @@ def test_a_record_that_does_not_fit_the_subject_needs_a_confirmation(console, br
     assert stored_value(console, topic, 0) == prefix + b'{"id":1.10,"s":"a  b"}'
 
 
+@pytest.mark.integration
 def test_an_edit_shows_its_diff_and_keeps_unknown_fields(console, broker):
     topic = create_topic(broker.bootstrap, "notes")
     note = register(console, "notes-value", NOTE, "PROTOBUF") + b"\0\x0a\x03old"
@@ -117,6 +121,7 @@ def test_an_edit_shows_its_diff_and_keeps_unknown_fields(console, broker):
         console.plan("record.produce", **edit, original={**first_of(topic), "offset": "1"})
 
 
+@pytest.mark.integration
 def test_a_plan_refuses_the_records_that_the_topic_refuses(console, broker, environment):
     rpk(environment, "cluster", "config", "set", "enable_schema_id_validation", "redpanda")
     source = create_topic(broker.bootstrap, "keyless")
@@ -139,6 +144,7 @@ def test_a_plan_refuses_the_records_that_the_topic_refuses(console, broker, envi
     console.change("record.produce", topic="validated", value=encoded('"typed"'))
 
 
+@pytest.mark.integration
 def test_a_resend_fits_its_batches_to_the_topic(console, broker):
     source = create_topic(broker.bootstrap, "many")
     target = create_topic(
@@ -151,6 +157,7 @@ def test_a_resend_fits_its_batches_to_the_topic(console, broker):
     )
 
 
+@pytest.mark.integration
 def test_emptying_names_the_groups_and_keeps_later_records(console, broker):
     topic = create_topic(broker.bootstrap, "emptied", 2)
     with pytest.raises(Refused, match="already empty"):
@@ -173,6 +180,7 @@ def test_emptying_names_the_groups_and_keeps_later_records(console, broker):
         console.plan("topic.empty", topic=create_topic(broker.bootstrap, "table", cleanup_policy="compact"))
 
 
+@pytest.mark.integration
 def test_protected_topics_and_subjects_are_refused(console, broker, environment):
     register(console, "money", json.dumps({"type": "fixed", "name": "Money", "size": 8}))
     register(console, "price", '["null", "Money"]', references="Money:money:1")
@@ -212,6 +220,7 @@ def test_compatibility_messages_become_sentences():
     ]
 
 
+@pytest.mark.integration
 def test_a_limit_that_is_lowered_after_the_plan_fails_the_change(console, broker):
     topic = create_topic(broker.bootstrap, "shrunk")
     plan = console.plan(

@@ -25,6 +25,8 @@ from tests.support.brokers.console import Refused, user_environment
 from tests.support.brokers.delaying_relay import FETCH, DelayingRelay
 from tests.support.data.sample_records import create_topic, produce
 
+pytestmark = pytest.mark.integration
+
 START_MS = 1_700_000_000_000
 
 

@@ -6,6 +6,8 @@ import requests
 from tests.support.brokers.console import Refused
 from tests.support.waiting import WAIT_SECONDS_MAX
 
+pytestmark = pytest.mark.integration
+
 
 def test_id_and_guid_resolve_to_every_subject_version_of_the_schema(broker, console):
     def register(subject, schema):

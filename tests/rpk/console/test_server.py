@@ -23,12 +23,14 @@ PATHS = [*(f"query/{each}" for each in QUERIES), *(f"stream/{each}" for each in 
 CHANGING = [*(f"plan/{each}" for each in CHANGES), "apply"]
 
 
+@pytest.mark.integration
 def test_every_route_requires_the_token(console):
     for path in ("session", *PATHS, *CHANGING):
         response = console.request(path, {"cluster": "test"}, {"x-rpk-session": console.key[:-1] + "é"})
         assert (path, response.status_code) == (path, 401)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "headers",
     [
@@ -45,12 +47,14 @@ def test_other_hosts_and_origins_are_refused_even_with_the_token(console, header
     assert "access-control-allow-origin" not in response.headers
 
 
+@pytest.mark.integration
 def test_content_security_policy_allows_only_own_files(console):
     policy = requests.get(console.url, timeout=60).headers["content-security-policy"]
     assert "default-src 'none'" in policy
     assert not any(word in policy for word in ("unsafe", "http", "*", "data:"))
 
 
+@pytest.mark.integration
 def test_read_only_is_enforced_by_the_server(environment):
     with ConsoleProcess(environment, "--read-only") as console:
         assert console.query("brokers")["brokers"][0]["up"]
@@ -59,6 +63,7 @@ def test_read_only_is_enforced_by_the_server(environment):
                 console.call(path, topic="never")
 
 
+@pytest.mark.integration
 def test_bad_requests_get_clear_errors(console):
     for path in (*PATHS, *CHANGING):
         with pytest.raises(Refused, match="the request is invalid"):
@@ -70,6 +75,7 @@ def test_bad_requests_get_clear_errors(console):
         console.plan("schema.register", subject="s", schema="{}", type="AVRO", references="references.csv")
 
 
+@pytest.mark.integration
 def test_tails_are_bounded_leave_room_for_searches_and_end_with_their_request(console, broker):
     topic = create_topic(broker.bootstrap, "followed")
 
@@ -115,6 +121,7 @@ def test_one_user_cannot_fill_a_pool():
     asyncio.run(scenario())
 
 
+@pytest.mark.integration
 def test_a_plan_changes_nothing_and_warns_of_lost_data(console, broker):
     topic = create_topic(broker.bootstrap, "kept", retention_ms="9223372036854775807")
     plan = console.plan("topic.configure", topic=topic, set=["retention.ms=1h"])
@@ -126,6 +133,7 @@ def test_a_plan_changes_nothing_and_warns_of_lost_data(console, broker):
     assert "local.retention.ms" not in configs
 
 
+@pytest.mark.integration
 def test_a_recreated_topic_is_not_deleted_by_an_earlier_plan(console, broker):
     topic = create_topic(broker.bootstrap, "recreated")
     earlier = console.plan("topic.delete", topic=topic)
@@ -135,6 +143,7 @@ def test_a_recreated_topic_is_not_deleted_by_an_earlier_plan(console, broker):
         console.call("apply", plan=earlier["id"])
 
 
+@pytest.mark.integration
 def test_a_reset_commits_the_previewed_offsets(console, broker, environment):
     topic = create_topic(broker.bootstrap, "sought")
     produce(broker.bootstrap, topic, [b"a", b"b", b"c"])
@@ -151,6 +160,7 @@ def test_a_reset_commits_the_previewed_offsets(console, broker, environment):
     assert console.query("group", group="../g")["lag"] == "1"
 
 
+@pytest.mark.integration
 def test_the_equivalent_commands_make_the_same_changes(console, environment):
     def run(operation, **params):
         command = console.plan(operation, **params)["command"]
@@ -183,6 +193,7 @@ def test_the_equivalent_commands_make_the_same_changes(console, environment):
     assert shlex.split(console.plan("topic.delete", topic=topic)["command"])[-2:] == ["--", topic]
 
 
+@pytest.mark.integration
 def test_acl_create_strips_whitespace_from_names(console):
     acl = {"resource_type": "topic", "pattern": "literal", "permission": "deny", "operations": ["read"]}
     padded = console.plan("acl.create", principal=" User:app ", resource_name="orders ", host=" *", **acl)
@@ -194,6 +205,7 @@ def test_acl_create_strips_whitespace_from_names(console):
         console.plan("acl.create", principal=" ", resource_name="orders", **acl)
 
 
+@pytest.mark.integration
 def test_a_group_with_an_empty_id_does_not_hide_the_lag_of_the_others(console, broker, environment):
     topic = create_topic(broker.bootstrap, "unnamed")
     produce(broker.bootstrap, topic, [b"a", b"b"])

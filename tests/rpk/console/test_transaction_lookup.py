@@ -11,6 +11,8 @@ from rpk.console.records.reader import Reader
 from rpk.out.errors import OperationFailed
 from tests.support.data.sample_records import create_topic, produce
 
+pytestmark = pytest.mark.integration
+
 
 def test_a_failed_lookup_shows_the_record_but_prevents_a_resend(broker, monkeypatch):
     def fail(*_):

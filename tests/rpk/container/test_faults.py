@@ -12,6 +12,7 @@ from confluent_kafka.admin import AdminClient
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.xdist_group("local-chaos"),
     pytest.mark.timeout(240),
     pytest.mark.usefixtures("forked_commands"),

@@ -14,7 +14,7 @@ from rpk.system.process import identify
 from tests.support.brokers.local_cluster import RPK, LocalCluster
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.timeout(120), pytest.mark.usefixtures("forked_commands")]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(120), pytest.mark.usefixtures("forked_commands")]
 
 
 @pytest.fixture

@@ -59,6 +59,7 @@ def test_a_broker_that_never_ran_has_no_lines(invoke, logs):
     assert invoke("container", "logs", "7").status == 5
 
 
+@pytest.mark.integration
 def test_follow_shows_appended_lines_and_survives_truncation(logs):
     write(logs[0], "before\n")
     with subprocess.Popen([RPK, "container", "logs", "0", "-f"], stdout=subprocess.PIPE, text=True) as shown:

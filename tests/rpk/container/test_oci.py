@@ -52,6 +52,7 @@ def cluster(tmp_path):
     return Cluster(directory=str(tmp_path / "state"), runtime="docker", nodes=(Node(node_id=0, ports=PORTS),))
 
 
+@pytest.mark.integration
 def test_container_is_started_paused_stopped_and_removed(docker, cluster):
     broker_runtime = OciRuntime("docker")
     assert broker_runtime.state(cluster, cluster.nodes[0]).status == STOPPED
@@ -73,6 +74,7 @@ def test_container_is_started_paused_stopped_and_removed(docker, cluster):
     assert not (docker / "created").exists()
 
 
+@pytest.mark.integration
 def test_new_cluster_avoids_the_network_and_containers_of_another(docker, cluster):
     (docker / "network-rpk-container").touch()
     runtime = OciRuntime("docker")
@@ -85,6 +87,7 @@ def test_new_cluster_avoids_the_network_and_containers_of_another(docker, cluste
     assert load(cluster.directory).network == "rpk-container-2"
 
 
+@pytest.mark.integration
 def test_exited_container_is_reported_as_failed(docker, cluster):
     broker_runtime = OciRuntime("docker")
     cluster = broker_runtime.start(cluster, os.environ, lambda _: None)
@@ -95,6 +98,7 @@ def test_exited_container_is_reported_as_failed(docker, cluster):
     assert (state.status, state.reason) == (FAILED, "ERROR the disk is gone")
 
 
+@pytest.mark.integration
 def test_unreachable_daemon_gives_a_one_line_error(docker, cluster):
     (docker / "no-daemon").touch()
     with pytest.raises(OperationFailed) as raised:
@@ -103,6 +107,7 @@ def test_unreachable_daemon_gives_a_one_line_error(docker, cluster):
     assert raised.value.cause == "Cannot connect to the daemon"
 
 
+@pytest.mark.integration
 def test_missing_image_error_suggests_the_build_command(docker, cluster):
     (docker / "no-image").touch()
     with pytest.raises(OperationFailed) as raised:
@@ -110,6 +115,7 @@ def test_missing_image_error_suggests_the_build_command(docker, cluster):
     assert "docker build --tag localhost/rpk:latest --file Containerfile ." in (raised.value.hint or "")
 
 
+@pytest.mark.integration
 def test_failed_start_includes_the_runtime_error(docker, cluster):
     (docker / "port-taken").touch()
     with pytest.raises(OperationFailed) as raised:
@@ -132,6 +138,7 @@ def _missing(binary):
     return f"{binary} has no image {IMAGE}: build the Containerfile" if image.returncode else None
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("binary", ["docker", "podman"])
 def test_three_real_containers(tmp_path, binary):
@@ -160,6 +167,7 @@ def test_three_real_containers(tmp_path, binary):
         rpk("container", "purge")
 
 
+@pytest.mark.integration
 def test_a_warning_of_the_runtime_is_not_taken_for_the_state(docker, cluster):
     warning = 'echo "level=warning msg=no systemd user session" >&2\ncase '
     (docker / "bin/docker").write_text(FAKE_DOCKER.replace("case ", warning))
@@ -169,6 +177,7 @@ def test_a_warning_of_the_runtime_is_not_taken_for_the_state(docker, cluster):
     assert len(runtime.stop(cluster)[1]) == 1
 
 
+@pytest.mark.integration
 def test_rootless_docker_keeps_the_user_that_it_maps_to_this_one(docker, cluster):
     options = 'echo "[name=seccomp,profile=builtin name=rootless]"'
     (docker / "bin/docker").write_text(FAKE_DOCKER.replace("echo id", options))

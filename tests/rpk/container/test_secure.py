@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.brokers.local_cluster import LocalCluster
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("forked_commands")]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300), pytest.mark.usefixtures("forked_commands")]
 
 
 def test_secure_start_requires_tls_and_authentication(tmp_path):

@@ -27,6 +27,7 @@ acls:
 """
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(180)
 def test_no_topic_is_created_automatically_until_the_on_write_transforms_are_deployed(tmp_path):
     cluster, path, code = LocalCluster(tmp_path), tmp_path / "cluster.yaml", tmp_path / "mask.js"
@@ -47,6 +48,7 @@ def test_no_topic_is_created_automatically_until_the_on_write_transforms_are_dep
         cluster.rpk("container", "purge")
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(180)
 def test_start_seeds_resources_idempotently(tmp_path):
     cluster = LocalCluster(tmp_path)

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.brokers.local_cluster import LocalCluster
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.usefixtures("forked_commands")]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300), pytest.mark.usefixtures("forked_commands")]
 
 
 @pytest.fixture

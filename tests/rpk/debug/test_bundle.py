@@ -36,6 +36,7 @@ def cluster(tmp_path_factory):
     cluster.purge()
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(180)
 def test_bundle_has_the_expected_layout_and_no_secrets(cluster, tmp_path):
     cluster.rpk("topic", "create", "orders")
@@ -81,6 +82,7 @@ def test_bundle_has_the_expected_layout_and_no_secrets(cluster, tmp_path):
         assert [name for name, text in texts.items() if secret in text] == [], where
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(120)
 def test_local_and_broker_redpanda_yaml_are_stored_separately(cluster, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -94,6 +96,7 @@ def test_local_and_broker_redpanda_yaml_are_stored_separately(cluster, tmp_path,
     assert len(names) == len(set(names))
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(120)
 def test_remote_broker_logs_are_fetched_through_the_admin_api(invoke, home, monkeypatch, tmp_path):
     monkeypatch.setattr("rpk.debug.bundle.is_on_this_host", lambda _: False)
@@ -106,6 +109,7 @@ def test_remote_broker_logs_are_fetched_through_the_admin_api(invoke, home, monk
     assert log.splitlines()[0] in broker.log()
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(120)
 def test_unreachable_cluster_yields_host_data_and_errors_txt(invoke, home):
     (home / "node.yaml").write_text("redpanda:\n  data_directory: /named/there\n")
@@ -133,6 +137,7 @@ def test_unreachable_cluster_yields_host_data_and_errors_txt(invoke, home):
     assert "cannot write /nowhere/b.zip" in refused.stderr
 
 
+@pytest.mark.integration
 def test_bundle_handles_non_utf8_text_and_a_1970_clock(home, invoke, monkeypatch):
     monkeypatch.setattr("rpk.debug.bundle.host.files", lambda: [("odd", "a name: \udcff")])
     monkeypatch.setattr("rpk.debug.bundle.host.programs", lambda: [])
@@ -153,6 +158,7 @@ def test_bundles_created_in_the_same_second_get_distinct_names(home):
     assert len({path for path, _ in created}) == 3
 
 
+@pytest.mark.integration
 def test_incomplete_bundle_is_deleted(home, invoke, monkeypatch):
     def no_room():
         raise OSError(28, "No space left on device")
@@ -164,6 +170,7 @@ def test_incomplete_bundle_is_deleted(home, invoke, monkeypatch):
     assert list((home / "work").iterdir()) == []
 
 
+@pytest.mark.integration
 def test_journalctl_failure_is_reported(home, monkeypatch):
     (home / "journalctl").write_text("#!/bin/sh\necho 'Failed to parse timestamp: x' >&2\nexit 1\n")
     (home / "journalctl").chmod(0o755)
@@ -186,6 +193,7 @@ def test_short_values_are_not_redacted():
     assert scrubber.clean("a cat is long enough") == "a cat is [REDACTED]"
 
 
+@pytest.mark.integration
 def test_long_journal_is_truncated_to_its_end(home, monkeypatch):
     (home / "journalctl").write_text("#!/bin/sh\nseq 200000\n")
     (home / "journalctl").chmod(0o755)
@@ -199,6 +207,7 @@ def test_transform_error_text_from_earlier_releases_is_redacted(end):
     assert Scrubber().clean(f"{where}Error: card 4111{end}\nnext") == f"{where}[REDACTED]{end}\nnext"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("typed", "passed"),
     [

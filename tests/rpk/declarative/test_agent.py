@@ -48,6 +48,7 @@ def topics(rpk, prefix):
     return sorted(name for name in rpk("topic", "list").stdout.split() if name.startswith(prefix))
 
 
+@pytest.mark.integration
 def test_agent_converges_after_a_kill_and_a_source_outage(rpk, repository):
     expected_topics = [f"git.{at:03}" for at in range(30)]
     Path("repository/id.avsc").write_text('"long"')
@@ -84,6 +85,7 @@ def test_agent_converges_after_a_kill_and_a_source_outage(rpk, repository):
             agent.terminate()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("text", "expected_error"),
     [
@@ -113,6 +115,7 @@ def test_truncated_or_disallowed_file_changes_nothing(rpk, repository, text, exp
     assert topics(rpk, "safe.") == ["safe.old"]
 
 
+@pytest.mark.integration
 def test_a_tag_does_not_replace_the_branch_of_the_same_name(rpk, repository):
     def pulled(ref, status):
         Path("agent.yaml").write_text(
@@ -131,6 +134,7 @@ def test_a_tag_does_not_replace_the_branch_of_the_same_name(rpk, repository):
     assert pulled("refs/heads/live", 11) == newest
 
 
+@pytest.mark.integration
 def test_a_step_that_fails_every_round_saves_one_revert_file(rpk, repository):
     reference = "{name: x, subject: missing, version: 1}"
     commit(f"schemas: [{{name: failing, schema: '\"x\"', references: [{reference}]}}]\n...")
@@ -139,6 +143,7 @@ def test_a_step_that_fails_every_round_saves_one_revert_file(rpk, repository):
     assert list(saved.parent.iterdir()) == [saved]
 
 
+@pytest.mark.integration
 def test_the_log_has_the_warnings_and_withheld_deletions_of_a_dry_run(rpk, repository):
     rpk("topic", "create", "noted.kept", "noted.absent")
     Path("agent.yaml").write_text(Path("agent.yaml").read_text().replace("prune: true", "prune: false"))
@@ -150,6 +155,7 @@ def test_the_log_has_the_warnings_and_withheld_deletions_of_a_dry_run(rpk, repos
     assert "allow.prune would add" in log
 
 
+@pytest.mark.integration
 def test_a_likely_mistake_is_logged_as_a_warning(rpk, repository):
     rpk("topic", "create", "unmasked")
     Path("agent.yaml").write_text(Path("agent.yaml").read_text().replace("schemas]", "transforms]"))
@@ -162,6 +168,7 @@ def test_a_likely_mistake_is_logged_as_a_warning(rpk, repository):
     assert "warning: the on-write transform late does not change" in log
 
 
+@pytest.mark.integration
 def test_https_source_is_applied_and_reports_omit_secrets(rpk, monkeypatch):
     authority, key = Authority(), new_key()
     Path("ca.pem").write_text(authority.certificate)

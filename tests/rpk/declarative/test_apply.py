@@ -13,6 +13,8 @@ from rpk.declarative.editor_schema import schema
 from tests.support.external import apache_kafka
 from tests.support.external.apache_kafka import ApacheKafka
 
+pytestmark = pytest.mark.integration
+
 DOCUMENTED = (
     (Path(__file__).resolve().parents[3] / "docs/cluster-file.md")
     .read_text()

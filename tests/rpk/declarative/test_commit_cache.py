@@ -9,6 +9,8 @@ from rpk.declarative.agent.git import CommitCache, Snapshot
 from rpk.out.errors import NotFound
 from tests.rpk.declarative.test_agent import commit, git
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("ref", ["HEAD", "live", "refs/heads/live", "v1"])
 def test_commit_is_fetched_only_when_the_ref_moves(home, ref):

@@ -12,6 +12,8 @@ from rpk.declarative.merging import read_source
 from rpk.declarative.session import Session
 from tests.rpk.declarative.test_apply import cluster
 
+pytestmark = pytest.mark.integration
+
 
 def apply_other_file_before(monkeypatch, method, text):
     """Apply `text` with --prune when the next apply reaches `method` of its session."""

@@ -12,6 +12,7 @@ from rpk.declarative.steps import Plan
 from tests.rpk.declarative.test_apply import cluster, steps
 
 
+@pytest.mark.integration
 def test_a_declared_config_that_only_equals_the_default_is_set_and_reverted(rpk):
     rpk("topic", "create", "inherits")
     configs = "{retention.ms: 7d, cleanup.policy: delete, redpanda.remote.read: false}"
@@ -46,6 +47,7 @@ def test_replicas_outside_their_racks_are_drift(replicas, misplaced, is_verified
     assert (result.notes == []) == is_verified
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("entry", "expected"),
     [
@@ -60,6 +62,7 @@ def test_plan_refuses_a_name_or_host_that_the_cluster_would_reject(rpk, entry, e
     assert expected in cluster(rpk, "plan", f"topics: [first]\n{entry}", status=2).stderr
 
 
+@pytest.mark.integration
 def test_a_huge_cluster_id_is_shortened_in_the_error(rpk):
     Path("cluster.yaml").write_text(f"cluster_id: {'x' * 100_000}")
     stderr = rpk("cluster", "plan", "-f", "cluster.yaml", status=2).stderr

@@ -11,6 +11,7 @@ from rpk.declarative.omissions import unportable_subjects
 from rpk.declarative.state import Schema, Subject
 
 
+@pytest.mark.integration
 def test_an_export_keeps_application_topics_and_lists_what_it_leaves_out(rpk, broker):
     def send(method, path, body=None):
         data = body and json.dumps(body).encode()

@@ -42,6 +42,7 @@ def test_turning_off_object_storage():
     assert "only in object storage" in warning
 
 
+@pytest.mark.integration
 def test_plan_prints_the_warnings(rpk):
     rpk("topic", "create", "single")
     Path("cluster.yaml").write_text(

@@ -8,6 +8,8 @@ from rpk.declarative.executor import Executor
 from tests.rpk.declarative.test_apply import cluster, steps
 from tests.support.brokers.transforms import Transforms
 
+pytestmark = pytest.mark.integration
+
 MASK = "export default (record) => ({ ...record, value: '***' })"
 
 

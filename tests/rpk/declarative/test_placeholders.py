@@ -9,6 +9,7 @@ from rpk.declarative.inputs import Inputs
 from rpk.declarative.source import Source
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("text", "variable"),
     [

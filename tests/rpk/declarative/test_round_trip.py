@@ -16,6 +16,8 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 
 from tests.support.brokers.broker import BrokerProcess
 
+pytestmark = pytest.mark.integration
+
 TOPICS = ["007", "yes", "1e3", "_drafts", "a.b-c_d", "price-changelog", "null", "device.heartbeats"]
 KINDS = ["AVRO", "JSON", "PROTOBUF"]
 

@@ -24,6 +24,7 @@ def file(**subject):
     return json.dumps({"schemas": [subject]})
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("subject", "problem"),
     [
@@ -41,6 +42,7 @@ def test_plan_refuses_taken_numbers_and_invalid_fields(rpk, subject, problem):
     assert problem in cluster(rpk, "plan", file(schema='"long"', **subject), status=2).stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("mode", [None, "READWRITE"])
 def test_a_failed_import_restores_the_mode(rpk, broker, mode):
     name = f"failing-{mode}"
@@ -53,6 +55,7 @@ def test_a_failed_import_restores_the_mode(rpk, broker, mode):
     assert mode_of(broker, name) == mode
 
 
+@pytest.mark.integration
 def test_apply_ends_the_import_mode_that_a_killed_run_left(rpk, broker):
     text = file(name="killed", id=700, version=1, schema='"float"')
     cluster(rpk, "apply", text)
@@ -61,6 +64,7 @@ def test_apply_ends_the_import_mode_that_a_killed_run_left(rpk, broker):
     assert mode_of(broker, "killed") is None
 
 
+@pytest.mark.integration
 def test_an_import_respects_a_read_only_mode_that_the_file_does_not_declare(rpk, broker):
     subject = {"name": "locked", "id": 800, "version": 1, "schema": '"double"'}
     rpk("registry", "mode", "set", "locked", "--mode", "READONLY")
@@ -69,6 +73,7 @@ def test_an_import_respects_a_read_only_mode_that_the_file_does_not_declare(rpk,
     assert mode_of(broker, "locked") == "READONLY"
 
 
+@pytest.mark.integration
 def test_a_change_shows_its_diff_and_an_older_schema_is_drift(rpk):
     old, new = (file(name="rows", schema=each) for each in (record("first"), record("first", "second")))
     cluster(rpk, "apply", old)
@@ -80,12 +85,14 @@ def test_a_change_shows_its_diff_and_an_older_schema_is_drift(rpk):
     assert steps(rpk, "plan", new) == []
 
 
+@pytest.mark.integration
 def test_a_property_that_only_equals_its_default_is_set(rpk):
     text = "properties: {default_topic_partitions: 1}"
     assert steps(rpk, "apply", text) == ["update default_topic_partitions"]
     assert steps(rpk, "plan", text) == []
 
 
+@pytest.mark.integration
 def test_settings_and_group_configs_are_reverted(rpk):
     cluster(rpk, "apply", file(name="tuned", schema='"bytes"'))
     before = rpk("cluster", "export").stdout
@@ -105,6 +112,7 @@ def referrer(name, used, number, **more):
     return {"name": name, "schema": schema, "references": references, **more}
 
 
+@pytest.mark.integration
 def test_an_edited_export_must_keep_the_referenced_version(rpk):
     outer = referrer("outer", "inner", 1, id=901, version=1)
     edited = {"name": "inner", "schema": record("a", "b")}
@@ -117,6 +125,7 @@ def test_an_edited_export_must_keep_the_referenced_version(rpk):
     assert "into earlier" in cluster(rpk, "plan", in_place, status=2).stderr
 
 
+@pytest.mark.integration
 def test_plan_refuses_to_delete_a_referenced_version(rpk):
     used = {"name": "gone.used", "id": 1000, "version": 1, "schema": record("gone")}
     cluster(rpk, "apply", json.dumps({"schemas": [used, referrer("gone.user", "gone.used", 1)]}))
@@ -126,6 +135,7 @@ def test_plan_refuses_to_delete_a_referenced_version(rpk):
     assert len(steps(rpk, "apply", "prune: {schemas: [gone.]}\n...\n", "--prune")) == 2
 
 
+@pytest.mark.integration
 def test_a_read_only_subject_and_its_references_do_not_block_a_revert(rpk):
     frozen = referrer("frozen", "part", 1, settings={"mode": "READONLY"})
     text = json.dumps({"topics": ["brief"], "schemas": [frozen, {"name": "part", "schema": record("p")}]})
@@ -136,6 +146,7 @@ def test_a_read_only_subject_and_its_references_do_not_block_a_revert(rpk):
     assert "read-only" in cluster(rpk, "plan", "absent: {schemas: [frozen]}", "--prune", status=2).stderr
 
 
+@pytest.mark.integration
 def test_key_order_of_a_json_schema_is_no_change(rpk):
     first = {"type": "object", "title": "t"}
     cluster(rpk, "apply", file(name="keys", type="JSON", schema=json.dumps(first)))
@@ -152,6 +163,7 @@ def test_a_diff_omits_inherited_metadata_and_protobuf_formatting():
     assert changed == ["+  map<int32, M> n = 2;"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("policy", "warns"), [("delete", False), ("compact", True)])
 def test_a_reset_warns_only_if_the_default_deletes_more(rpk, policy, warns):
     cluster(rpk, "apply", f"topics: [{{name: {policy}, configs: {{cleanup.policy: {policy}}}}}]")

@@ -52,6 +52,7 @@ def fake_ssh(tools, script):
     (tools / "ssh").chmod(0o755)
 
 
+@pytest.mark.integration
 def test_host_arguments_are_parsed_and_resolved_through_ssh(tools):
     (tools / "ssh").write_text("#!/bin/sh\nshift $(($# - 1))\necho user joe\necho hostname ${1#*@}.lan\n")
     (tools / "ssh").chmod(0o755)
@@ -70,6 +71,7 @@ def test_invalid_host_is_rejected_before_ssh(hosts):
         remotes([hosts], None)
 
 
+@pytest.mark.integration
 def test_deployment_lock_is_exclusive(tools, monkeypatch):
     """The deployment lock excludes a second holder, is released on exit, and tolerates a login banner."""
     (tools / "ssh").write_text('#!/bin/sh\nshift $(($# - 1))\necho welcome\nexec sh -c "$1"\n')
@@ -86,6 +88,7 @@ def test_deployment_lock_is_exclusive(tools, monkeypatch):
         pass
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", ["HUP", "PIPE", "TERM"])
 def test_a_script_cleans_up_after_a_signal(tools, name, on_hangup):
     """A script gets SIGPIPE if it prints after rpk was killed."""
@@ -98,6 +101,7 @@ def test_a_script_cleans_up_after_a_signal(tools, name, on_hangup):
     assert (tools / "cleaned").exists()
 
 
+@pytest.mark.integration
 def test_shell_startup_output_is_excluded_from_script_output(tools):
     fake_ssh(tools, 'shift $(($# - 1))\necho machine=welcome\nexec sh -c "$1"')
     (tools / "id").write_text("#!/bin/sh\necho 0\n")
@@ -106,6 +110,7 @@ def test_shell_startup_output_is_excluded_from_script_output(tools):
     assert host.run("cat", timeout_s=60, stdin="secret") == "secret"
 
 
+@pytest.mark.integration
 def test_a_warning_of_sudo_is_not_reported_as_the_failure(tools):
     fake_ssh(tools, "echo 'sudo: unable to resolve host a: Name or service not known' >&2; exit 4")
     (host,) = remotes(["a=10.0.0.1"], None)
@@ -138,6 +143,7 @@ def test_a_host_that_could_form_a_cluster_alone_gets_the_other_hosts_as_seeds():
     assert missing(member(1), emptied(2), member(3)) == {}
 
 
+@pytest.mark.integration
 def test_an_unmounted_disk_is_not_taken_for_an_empty_one(tools, home, monkeypatch):
     (tools / "id").write_text("#!/bin/sh\necho 0\n")
     (tools / "id").chmod(0o755)
@@ -297,6 +303,7 @@ def test_a_package_is_identified_by_its_executable(home):
         pass
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("versions", "outcome", "installed"),
     [((21, 21), "was rolled back", "old"), ((21, 22), "the cluster already uses its formats", "new"),
@@ -335,6 +342,7 @@ def test_invalid_release_file_is_rejected(invoke, home):
             assert f"hint: run make dist and pass {words[-1]} dist/rpk" in done.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("message", "hint"),
     [
@@ -354,6 +362,7 @@ def test_an_ssh_failure_gets_a_hint_for_its_cause(invoke, tools, home, message, 
     assert hint in error["hint"]
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not shutil.which("ssh"), reason="ssh is not installed")
 @pytest.mark.parametrize(
     ("proxy", "cause", "hint"),
@@ -380,6 +389,7 @@ def test_terminal_shows_stage_progress(home):
     assert [line.partition(":")[0] for line in terminal.screen.splitlines()] == ["copy rpk", "tune"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("shell", ["sh", "bash", "fish"])
 def test_scripts_reach_sh_unchanged_through_any_login_shell(tools, shell):
     if not shutil.which(shell):

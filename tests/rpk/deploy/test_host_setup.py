@@ -11,6 +11,8 @@ from rpk.out.errors import OperationFailed
 from rpk.system.remote import Local
 from tests.rpk.deploy.hosts import server
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def host(home, monkeypatch):

@@ -14,6 +14,7 @@ HOSTS = ("a", "b", "c")
 NO_PROBES = NotFound("Not found", code=404)
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(300)
 def test_a_healthy_cluster_names_the_topics_that_a_restart_interrupts(invoke, tmp_path, monkeypatch, capsys):
     with ClusterProcesses(tmp_path, shards=2) as cluster:

@@ -19,6 +19,8 @@ from tests.support.external import apache_kafka
 from tests.support.fakes.kafka import FakeBroker
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 HOUR_MS = 3_600_000
 
 

@@ -13,6 +13,8 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+pytestmark = pytest.mark.integration
+
 
 def produce_too_large(bootstrap, topic):
     admin = AdminClient({"bootstrap.servers": bootstrap})

@@ -93,6 +93,7 @@ def test_wrong_password_is_reported(doctor, monkeypatch):
     assert "rpk profile current --explain" in finding["fix"]
 
 
+@pytest.mark.integration
 def test_dropped_packets_are_reported_as_a_firewall(doctor, broker):
     """Linux drops the packets of new connections while a listener's queue is full, as a firewall does."""
     with socket.create_server(("127.0.0.1", 0), backlog=0) as silent:
@@ -110,12 +111,14 @@ def test_dropped_packets_are_reported_as_a_firewall(doctor, broker):
     assert f"ufw allow {address[1]}/tcp" in finding["fix"]
 
 
+@pytest.mark.integration
 def test_internal_rpc_port_used_as_kafka_port_is_reported(doctor, broker):
     finding = doctor(*address_flags(broker, brokers=f"127.0.0.1:{broker.rpc_port}"))["listeners"]
     assert "is the internal RPC listener" in finding["finding"]
     assert f"rpk profile set brokers={broker.bootstrap}" in finding["fix"]
 
 
+@pytest.mark.integration
 def test_clock_skew_is_reported(doctor, broker, monkeypatch):
     real_time = time.time
     monkeypatch.setattr(time, "time", lambda: real_time() - 90)
@@ -128,6 +131,7 @@ def test_clock_skew_is_reported(doctor, broker, monkeypatch):
     assert "reject records" in finding["evidence"]
 
 
+@pytest.mark.integration
 def test_full_disk_is_reported(doctor, tmp_path):
     disk = tmp_path / "disk"
     disk.mkdir()
@@ -154,6 +158,7 @@ def test_full_disk_is_reported(doctor, tmp_path):
     assert any("rpk topic trim-prefix" in fix for fix in finding["other_fixes"])
 
 
+@pytest.mark.integration
 def test_missing_and_unauthorized_topics_get_working_fixes(doctor, invoke, monkeypatch, tmp_path):
     process = BrokerProcess(tmp_path / "broker", cluster={"superusers": ["admin"]})
     document = yaml.safe_load(process.config_path.read_text())

@@ -108,6 +108,7 @@ def test_an_entry_of_the_last_release_has_no_event():
     )
 
 
+@pytest.mark.integration
 def test_changes_and_a_loss_are_explained_after_a_restart(invoke, home, monkeypatch, tmp_path):
     def rpk(line, **options):
         at = ("-X", f"brokers={broker.bootstrap}", "-X", f"admin.hosts={broker.admin_url[7:]}")

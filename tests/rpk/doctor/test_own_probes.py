@@ -25,6 +25,7 @@ def connection_to(address, tls="false"):
     return KafkaClient(settings, Deadline(WAIT_SECONDS_MAX)).new_connection(address)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("has_sasl", [False, True])
 def test_sasl_probe_is_not_a_failed_login(tmp_path, has_sasl):
     with BrokerProcess(tmp_path, cluster={"enable_sasl": has_sasl}) as broker:

@@ -133,6 +133,7 @@ class Shell:
         return process.returncode, text
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("group", GROUPS)
 def test_examples_exit_with_the_expected_status(group, tmp_path, forked_bin):
     shell = Shell(tmp_path, None if group in SOAK_GROUPS else forked_bin)

@@ -11,7 +11,7 @@ import pytest
 from tests.rpk.end_to_end.conftest import RPK
 from tests.support.brokers.broker import BrokerProcess
 
-pytestmark = pytest.mark.timeout(120)
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 
 FORMATS = ("text", "wide", "json", "yaml")
 RECORDS = "".join(f"{int(time.time() * 1000) + number} k{number} value-{number}\n" for number in range(10))

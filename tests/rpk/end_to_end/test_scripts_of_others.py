@@ -91,6 +91,7 @@ def normalize(stdout):
     return "\n".join(lines).rstrip("\n")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("group", GROUPS)
 def test_a_script_for_another_release_runs(group, tmp_path, forked_bin):
     user = Shell(tmp_path, forked_bin, with_cluster=group not in WITHOUT_CLUSTER)

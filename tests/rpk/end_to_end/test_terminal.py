@@ -14,6 +14,8 @@ from tests.rpk.end_to_end.conftest import RPK
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.terminal import run_on_terminal, visible
 
+pytestmark = pytest.mark.integration
+
 TOPIC = "orders.europe.priority-customers.enriched.version-2"
 LINES = (
     f"topic create {TOPIC} bad/name",

@@ -74,6 +74,7 @@ def produce_and_consume(words, directory, environment=None):
         consumer.wait()
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(180)
 def test_python_app_produces_and_consumes_as_a_new_user(secure, tmp_path):
     project = tmp_path / "python"

@@ -15,6 +15,8 @@ import pytest
 
 from tests.support.fakes.kafka import FakeBroker
 
+pytestmark = pytest.mark.integration
+
 BIN = Path(sys.executable).parent
 PROMPT = "READY> "
 # Names with shell metacharacters, by unique prefix. Any client can give a group such a name.

@@ -173,6 +173,7 @@ def test_every_alert_has_a_case_and_a_section():
     assert re.findall(r"^## (\w+)$", (ROOT / "docs/alerts.md").read_text(), re.M) == names
 
 
+@pytest.mark.integration
 def test_prometheus_accepts_the_rules(promtool, invoke, tmp_path):
     (tmp_path / "rules.yaml").write_text(invoke("generate", "alert-rules").stdout)
     job = invoke("generate", "prometheus-config", "--node-addrs", "a,b:1", "--internal-metrics").stdout
@@ -189,6 +190,7 @@ def test_prometheus_accepts_the_rules(promtool, invoke, tmp_path):
     assert f"{len(ALERTS)} rules found" in done.stdout
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("name", "series", "summary", "at", "labels"), CASES)
 def test_alert_fires_for_its_series(promtool, invoke, tmp_path, name, series, summary, at, labels):
     (alert,) = (alert for alert in ALERTS if alert.name == name)
@@ -221,6 +223,7 @@ def test_alert_fires_for_its_series(promtool, invoke, tmp_path, name, series, su
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.timeout(180)
 def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
     cluster = LocalCluster(tmp_path)

@@ -3,12 +3,15 @@
 import json
 from contextlib import closing
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from rpk.group import empty_ranges
 from rpk.group.sampler import Sampler
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.integration
 
 
 def test_commits_without_members_count_as_reading(invoke, tmp_path, monkeypatch):

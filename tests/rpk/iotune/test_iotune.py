@@ -59,6 +59,7 @@ def install_fake_fio(tmp_path, monkeypatch, *, status=0, text=None):
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
 
 
+@pytest.mark.integration
 def test_fio_is_used_when_on_path(invoke, on_disk, monkeypatch):
     install_fake_fio(on_disk, monkeypatch)
     out = on_disk / "io.yaml"
@@ -76,6 +77,7 @@ def test_fio_is_used_when_on_path(invoke, on_disk, monkeypatch):
     assert not [name for name in os.listdir(on_disk) if name.startswith(".rpk")]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("status", "text"), [(1, None), (0, "#!/bin/sh\necho no\n")])
 def test_fio_failure_exits_1_without_writing_a_file(invoke, on_disk, monkeypatch, status, text):
     install_fake_fio(on_disk, monkeypatch, status=status, text=text)
@@ -87,6 +89,7 @@ def test_fio_failure_exits_1_without_writing_a_file(invoke, on_disk, monkeypatch
     assert not (on_disk / "o").exists()
 
 
+@pytest.mark.integration
 def test_implausible_figures_are_not_written(invoke, on_disk, monkeypatch):
     install_fake_fio(
         on_disk, monkeypatch, text=FIO.format(log="/dev/null", status=0).replace("1000.5", "9e9")

@@ -41,6 +41,7 @@ def test_colour_depends_on_flag_environment_and_terminal(choice, environment, re
     assert wants_colour(choice, environment, Stream(terminal=terminal)) is expected
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("stdout_is_terminal", [False, True])
 @pytest.mark.parametrize("stderr_is_terminal", [False, True])
 def test_an_error_on_a_terminal_is_coloured_whatever_stdout_is(

@@ -26,6 +26,7 @@ def test_a_pipe_is_never_paged():
     assert out.stdout.getvalue() == TEXT
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("pager", "requested", "paged"),
     [

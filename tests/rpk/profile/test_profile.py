@@ -149,6 +149,7 @@ def test_delete_and_rename(invoke, path):
     assert [profile["name"] for profile in yaml.safe_load(path.read_text())["profiles"]] == ["c"]
 
 
+@pytest.mark.integration
 def test_edit(invoke, path, home, monkeypatch):
     editor = home / "editor"
     editor.write_text('#!/bin/sh\ncp "$NEW" "$1"\n')

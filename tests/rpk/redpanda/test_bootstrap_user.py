@@ -10,6 +10,8 @@ from tests.rpk.end_to_end.conftest import RPK
 from tests.support.ports import free_ports
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("bootstrap_user", ["admin:se:cret", ""], ids=["variable", "admin_api"])
 def test_new_sasl_cluster_requires_authentication_as_first_user(invoke, tmp_path, bootstrap_user):

@@ -14,6 +14,8 @@ import yaml
 from tests.support.ports import free_ports
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).resolve().parents[3]
 
 

@@ -48,6 +48,7 @@ def start(home, *words, config):
     )  # fmt: skip
 
 
+@pytest.mark.integration
 def test_an_installed_redpanda_gets_its_command_line(home, installed):
     config = installed / "redpanda.yaml"
     config.write_text(
@@ -156,6 +157,7 @@ def test_the_bundled_broker_locks_memory_on_request(invoke, tmp_path, setting, f
     assert ("--lock-memory=true" in done.stdout) is is_locked
 
 
+@pytest.mark.integration
 def test_fatal_check_failure_aborts_start(home, installed):
     config = installed / "redpanda.yaml"
     config.write_text("redpanda:\n  data_directory: /proc/version/x\nrpk:\n  engine: redpanda\n")
@@ -165,6 +167,7 @@ def test_fatal_check_failure_aborts_start(home, installed):
     assert not (installed / "given").exists()
 
 
+@pytest.mark.real_host
 @pytest.mark.root
 @pytest.mark.skipif(
     not os.access("/dev/cpu_dma_latency", os.W_OK), reason="the latency device cannot be opened"
@@ -189,6 +192,7 @@ def test_cpu_latency_limit_survives_exec_until_the_broker_exits():
     assert latency() == before
 
 
+@pytest.mark.real_host
 @pytest.mark.root
 @pytest.mark.skipif(os.geteuid() != 0, reason="tuning a real host needs root")
 @pytest.mark.usefixtures("kernel_lock")

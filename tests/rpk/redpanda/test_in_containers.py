@@ -151,6 +151,7 @@ def test_a_file_that_cannot_be_written_gets_its_changes_as_flags(tmp_path, monke
         start.save(Run(), file, "redpanda")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("given", "run"),
     [
@@ -186,6 +187,7 @@ def test_the_entrypoint_splits_words_as_compose_files_write_them(tmp_path, given
     assert done.stdout.splitlines() == [word.replace("~", " ") for word in run.split()]
 
 
+@pytest.mark.integration
 def test_a_test_library_starts_a_broker_and_waits_for_its_log(tmp_path):
     """Mimic the Python library: one internal listener, and one that advertises the mapped port."""
     inside, outside, admin = free_ports(3)

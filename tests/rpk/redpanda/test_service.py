@@ -36,6 +36,7 @@ def config(home):
     return path
 
 
+@pytest.mark.integration
 def test_generated_unit_passes_systemd_analyze(home, config, tmp_path):
     done = subprocess.run(
         [RPK, "redpanda", "service", "install", "--dry-run", "--config", config],
@@ -54,6 +55,7 @@ def test_generated_unit_passes_systemd_analyze(home, config, tmp_path):
     assert "WatchdogSeconds" in verify(unit)
 
 
+@pytest.mark.integration
 def test_special_characters_in_unit_paths_are_escaped(tmp_path):
     """Unless escaped, systemd expands %i and $HOME and splits at spaces."""
     odd = tmp_path / "a b %i $HOME"

@@ -10,6 +10,8 @@ from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.data.folder_bucket import FolderBucket
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 pytest.importorskip("obstore")
 
 

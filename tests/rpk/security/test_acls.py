@@ -15,6 +15,7 @@ __all__ = ["broker"]
 HEADER = "PRINCIPAL  HOST  RESOURCE-TYPE  RESOURCE-NAME  RESOURCE-PATTERN-TYPE  OPERATION  PERMISSION"
 
 
+@pytest.mark.integration
 def test_acl_from_error_hint_can_be_created_listed_and_deleted(invoke, broker, monkeypatch):
     monkeypatch.setenv("RPK_USER", "admin")
     created = invoke("security", "user", "create", "app", "--password", "secret")
@@ -59,6 +60,7 @@ def test_acl_from_error_hint_can_be_created_listed_and_deleted(invoke, broker, m
     assert len(invoke("security", "acl", "list", "--no-headers").stdout.splitlines()) == 4
 
 
+@pytest.mark.integration
 def test_explain_and_who_can_report_access_and_its_reason(invoke, broker, monkeypatch):
     monkeypatch.setenv("RPK_USER", "admin")
     explain = ("security", "acl", "explain", "app", "write", "topic:orders")
@@ -145,6 +147,7 @@ def test_principal_type_defaults_to_user(given, principal):
     assert principal_text(given) == principal
 
 
+@pytest.mark.integration
 def test_legacy_acl_commands_and_flags_work(invoke, broker, monkeypatch):
     monkeypatch.setenv("RPK_USER", "admin")
     granted = invoke("acl", "user", "create", "app", "-p", "secret")
@@ -166,6 +169,7 @@ def test_legacy_acl_commands_and_flags_work(invoke, broker, monkeypatch):
     assert "FILTERS\n" in invoke("acl", "list", "--print-filters").stdout
 
 
+@pytest.mark.integration
 def test_a_deny_acl_that_is_not_enforced_warns_on_a_terminal(invoke, broker, monkeypatch):
     def create(permission):
         result = invoke("acl", "create", f"--{permission}-principal", "x", "--operation", "all", "--cluster")

@@ -7,6 +7,8 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 SWITCH = ("cluster", "config", "set", "admin_api_require_auth")
 
 

@@ -11,6 +11,8 @@ from rpk.config.settings import Settings, Value
 from rpk.out.errors import AuthError
 from tests.rpk.security.sasl_broker import broker
 
+pytestmark = pytest.mark.integration
+
 __all__ = ["broker"]
 
 DENIED_WITHIN_S = 1.5

@@ -18,7 +18,7 @@ from rpk.out.errors import RpkError
 from tests.rpk.security.sharded_cluster import ShardedCluster
 from tests.support.brokers.local_cluster import RPK
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.usefixtures("forked_commands")]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600), pytest.mark.usefixtures("forked_commands")]
 
 
 @pytest.fixture

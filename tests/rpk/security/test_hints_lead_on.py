@@ -6,6 +6,8 @@ import pytest
 
 from tests.rpk.security.sasl_broker import broker
 
+pytestmark = pytest.mark.integration
+
 __all__ = ["broker"]
 
 ROUNDS_MAX = 8

@@ -21,7 +21,7 @@ from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.timeout(600), pytest.mark.usefixtures("forked_commands")]
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600), pytest.mark.usefixtures("forked_commands")]
 
 
 class SecuredCluster:

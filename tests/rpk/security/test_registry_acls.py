@@ -9,6 +9,8 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask, record
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 ADMIN, APP = ("admin", "secret"), ("app", "secret")
 
 

@@ -19,6 +19,7 @@ VALID_REQUEST = {
 }
 
 
+@pytest.mark.integration
 def test_a_lost_password_is_replaced(invoke, home, monkeypatch, tmp_path):
     environment = {"RP_BOOTSTRAP_USER": "boss:forgotten-long-ago"}
     with BrokerProcess(tmp_path / "broker", cluster=CLOSED, environment=environment) as broker:

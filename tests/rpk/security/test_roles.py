@@ -20,6 +20,7 @@ def produced(producer):
     return True
 
 
+@pytest.mark.integration
 def test_role_assignment_and_removal_apply_to_open_connections(invoke, broker, monkeypatch):
     monkeypatch.setenv("RPK_USER", "admin")
 

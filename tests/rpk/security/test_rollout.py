@@ -128,6 +128,7 @@ def test_disable_killed_at_any_step_can_be_reverted(broker, invoke, home, monkey
     assert state(invoke, home) == before
 
 
+@pytest.mark.integration
 def test_enable_grants_wildcard_acls_only_to_users_without_acls(broker, invoke):
     for user in ("alice", "bob", "carol"):
         assert invoke("security", "user", "create", user, "--password", "sesame").status == 0
@@ -151,6 +152,7 @@ def test_enable_grants_wildcard_acls_only_to_users_without_acls(broker, invoke):
             invoke("security", "user", "delete", user)
 
 
+@pytest.mark.integration
 def test_certificates_and_password_are_renewed(broker, invoke, home, monkeypatch):
     refused = invoke("security", "rotate", "password")
     assert refused.status == 5
@@ -181,6 +183,7 @@ def test_certificates_and_password_are_renewed(broker, invoke, home, monkeypatch
     assert invoke("security", "disable").status == 0
 
 
+@pytest.mark.integration
 def test_rotate_replaces_expired_certificates(broker, invoke, home, monkeypatch):
     """The broker cannot renew its own certificate, because the release that secured it gave it no signing key."""
     monkeypatch.setattr(InstallSigningKey, "do", lambda *_: None)
@@ -214,6 +217,7 @@ def test_advertised_address_prefers_the_host_of_the_admin_api(admin, kafka):
     assert advertised_address(SimpleNamespace(brokers=brokers), admin) == kafka
 
 
+@pytest.mark.integration
 def test_disable_works_after_a_broker_lost_its_certificate(broker, invoke, home, monkeypatch):
     before = state(invoke, home)
     assert killed(invoke, monkeypatch, 9, "security", "enable", written=True)
@@ -232,6 +236,7 @@ def test_disable_works_after_a_broker_lost_its_certificate(broker, invoke, home,
     assert state(invoke, home) == before
 
 
+@pytest.mark.integration
 def test_enable_refuses_broker_certified_by_another_ca(broker, invoke, home, monkeypatch):
     before = state(invoke, home)
     journals = home / ".config" / "rpk" / "security"
@@ -256,6 +261,7 @@ def test_enable_refuses_broker_certified_by_another_ca(broker, invoke, home, mon
     assert state(invoke, home) == before
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "text", ['{"version":', '{"version": "x"}', '{"version": 1, "steps": [], "brokers": 5}']
 )
@@ -276,6 +282,7 @@ def certificate_of(invoke, *flags):
     return as_json(invoke, "security", "status", *flags)["brokers"][0]["certificate"]["sha256"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "journal",
     ["missing", *(pytest.param(each, marks=pytest.mark.soak) for each in ("stale password", "stale CA"))],
@@ -312,6 +319,7 @@ def test_another_superuser_rotates_and_disables(broker, invoke, home, tmp_path, 
     as_json(invoke, "cluster", "config", "set", "superusers", "[]")
 
 
+@pytest.mark.integration
 def test_host_uses_its_own_ca_and_login(broker, invoke, home, tmp_path):
     as_json(invoke, "security", "enable")
     saved = json.loads(next(home.rglob("journal.json")).read_text())

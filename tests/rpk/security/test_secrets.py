@@ -7,6 +7,8 @@ import pytest
 
 from tests.support.brokers.broker import BrokerProcess
 
+pytestmark = pytest.mark.integration
+
 FIRST, CHANGED, GUESSED, KEY = "zq1first9", "zq2changed9", "zq3guessed9", "zq4key9"
 SECRETS = (FIRST, CHANGED, GUESSED, KEY)
 

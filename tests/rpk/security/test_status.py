@@ -23,6 +23,7 @@ def connected(address, sasl):
     return client.open()
 
 
+@pytest.mark.integration
 def test_status_reports_authentication_mode_and_connected_clients(cluster):
     without_clients = cluster.json("security", "status")
     assert (without_clients["kafka_login"], without_clients["users"], without_clients["acls_in_force"]) == (
@@ -61,6 +62,7 @@ def test_status_reports_authentication_mode_and_connected_clients(cluster):
     assert "  app  " in text
 
 
+@pytest.mark.integration
 def test_status_names_brokers_that_did_not_report(cluster):
     only = cluster.rpk("security", "status", "--format", "json", expected=1, RPK_ADMIN_HOSTS=cluster.admin(0))
     errors = [broker["error"] for broker in json.loads(only.stdout)["brokers"]]

@@ -22,6 +22,7 @@ def broker(home, monkeypatch, tmp_path):
         yield process
 
 
+@pytest.mark.integration
 def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, tmp_path):
     wait_until(lambda: "no user exists" in broker.log())
     assert invoke("topic", "list").status == 4
@@ -61,6 +62,7 @@ def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, t
     assert invoke("security", "user", "list", "--no-headers").stdout.split() == ["bob", "carol"]
 
 
+@pytest.mark.integration
 def test_changes_that_would_lock_out_all_users_are_rejected(invoke, broker):
     closing = ("cluster", "config", "set", "enable_sasl", "true")
     refused = invoke("cluster", "config", "set", "admin_api_require_auth", "true")

@@ -7,7 +7,10 @@ import pytest
 from rpk.out.errors import OperationFailed
 from rpk.system.accounts import ensure_owned_directory
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
+pytestmark = [
+    pytest.mark.integration,
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away"),
+]
 
 
 def test_parent_directories_get_mode_755_regardless_of_umask(tmp_path):

@@ -21,6 +21,7 @@ def file_of(tmp_path):
     return (tmp_path / "path").read_text()
 
 
+@pytest.mark.integration
 def test_edited_text_is_returned_and_temp_file_removed(environment, tmp_path):
     with edited("before\n", environment, no_input=False, instead="x") as text:
         assert text == "before\nwritten\n"
@@ -28,6 +29,7 @@ def test_edited_text_is_returned_and_temp_file_removed(environment, tmp_path):
     assert not os.path.exists(file_of(tmp_path))
 
 
+@pytest.mark.integration
 def test_temp_file_is_kept_when_edits_are_rejected(environment, tmp_path):
     with (
         pytest.raises(UsageError) as caught,
@@ -41,6 +43,7 @@ def test_temp_file_is_kept_when_edits_are_rejected(environment, tmp_path):
     os.unlink(path)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("editor", "kind", "expected_error"),
     [

@@ -10,6 +10,8 @@ import pytest
 
 from rpk.system import process
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def child():

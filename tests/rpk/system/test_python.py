@@ -33,6 +33,7 @@ def succeed(*words):
     return done.stdout
 
 
+@pytest.mark.integration
 def test_cluster_and_workers_do_not_import_the_users_engine_package(project):
     Path("s.avsc").write_text('"string"')
     script = "rpk registry schema create s --schema s.avsc && rpk security acl list"
@@ -41,6 +42,7 @@ def test_cluster_and_workers_do_not_import_the_users_engine_package(project):
     assert project.read_text() == ""
 
 
+@pytest.mark.integration
 def test_redpanda_start_reaches_the_bundled_broker(project, tmp_path):
     config = BrokerProcess(tmp_path / "broker").config_path
     config.write_text(f"{config.read_text()}rpk:\n  additional_start_flags: [--help]\n")
@@ -48,6 +50,7 @@ def test_redpanda_start_reaches_the_bundled_broker(project, tmp_path):
     assert project.read_text() == ""
 
 
+@pytest.mark.integration
 def test_rpk_testing_does_not_shadow_the_users_engine_package(project):
     script = """
 import sys

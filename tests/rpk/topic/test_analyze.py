@@ -7,6 +7,8 @@ from confluent_kafka import Producer
 from rpk.testing import KafkaBroker
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def broker():

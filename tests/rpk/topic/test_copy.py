@@ -21,6 +21,8 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask
 from tests.support.data.topic_contents import COMMITTED, contents, fill
 
+pytestmark = pytest.mark.integration
+
 ROOT = Path(__file__).resolve().parents[3]
 _numbers = itertools.count()
 

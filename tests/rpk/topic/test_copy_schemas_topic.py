@@ -5,6 +5,8 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask
 
+pytestmark = pytest.mark.integration
+
 KEY = '{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}'
 VALUE = r'{"subject":"s","version":1,"id":7,"schema":"\"int\"","deleted":false}'
 

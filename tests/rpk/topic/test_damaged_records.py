@@ -16,6 +16,8 @@ from rpk.out.errors import TransientError
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.integration
+
 DAMAGE = {
     "value": (68, b"X"),
     "record-length": (61, b"\x7e"),

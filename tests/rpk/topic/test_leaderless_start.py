@@ -1,11 +1,14 @@
 """A read that starts while one partition has no leader."""
 
+import pytest
 from confluent_kafka.admin import AdminClient
 
 from rpk.client.records.consumer import RecordConsumer
 from rpk.out.errors import RpkError
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.integration
 
 
 def test_consume_continues_once_the_leader_is_back(invoke, tmp_path, monkeypatch):

@@ -103,6 +103,7 @@ def move(brokers, invoke, home):
     return Migration(invoke, *brokers)
 
 
+@pytest.mark.integration
 def test_offsets_survive_transactions_trims_and_new_partitions(move):
     move.rpk("topic create TOPIC -p 3 -c retention.ms=-1")
     fill(move.old, move.topic)
@@ -121,6 +122,7 @@ def test_offsets_survive_transactions_trims_and_new_partitions(move):
     assert "not being imported" in move.copy(status=1)
 
 
+@pytest.mark.integration
 def test_group_offsets_lose_their_epoch_and_are_bounded_and_never_rewound(move):
     move.rpk("topic create TOPIC -p 3")
     for index in range(3):
@@ -137,6 +139,7 @@ def test_group_offsets_lose_their_epoch_and_are_bounded_and_never_rewound(move):
     assert (moved.metadata, moved.leader_epoch) == ("state", None)
 
 
+@pytest.mark.integration
 def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
     move.rpk("topic create TOPIC a-forgotten")
     move.rpk("security acl create --allow-principal app --operation read --topic TOPIC")
@@ -166,6 +169,7 @@ def test_members_and_open_transactions_block_all_but_a_forced_cutover(move):
     assert move.produce(move.new, b"v") == [1]
 
 
+@pytest.mark.integration
 def test_a_recreated_source_stops_only_its_topic(move):
     move.rpk("topic create TOPIC TOPIC-2")
     move.copy()
@@ -187,6 +191,7 @@ def test_a_recreated_source_stops_only_its_topic(move):
     assert "recreated" in result.stderr
 
 
+@pytest.mark.integration
 def test_a_truncated_source_is_detected_even_after_it_has_grown_again(move):
     move.rpk("topic create TOPIC")
     move.copy()
@@ -196,6 +201,7 @@ def test_a_truncated_source_is_detected_even_after_it_has_grown_again(move):
     assert "differs from its source at offset 0" in move.cutover(status=1)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_paused", [False, True])
 def test_compaction_is_tolerated_unless_a_tombstone_was_missed(move, is_paused):
     move.rpk(
@@ -213,6 +219,7 @@ def test_compaction_is_tolerated_unless_a_tombstone_was_missed(move, is_paused):
     assert ("missed their tombstones" in move.cutover(status=int(is_paused))) == is_paused
 
 
+@pytest.mark.integration
 def test_runs_are_idempotent_and_clients_read_across_a_huge_gap(move):
     far = 2**33
     move.rpk("topic create TOPIC -c import.source=test -c retention.ms=-1")
@@ -246,6 +253,7 @@ def config_of(move, name, at):
     return next(line.split()[1] for line in lines if line.startswith(f"{name} "))
 
 
+@pytest.mark.integration
 def test_the_cutover_corrects_or_names_each_config_that_differs(move):
     move.rpk("topic create TOPIC -c retention.ms=60000 -c segment.bytes=2000000 -c delete.retention.ms=5")
     move.copy()
@@ -267,6 +275,7 @@ def test_the_cutover_corrects_or_names_each_config_that_differs(move):
     )
 
 
+@pytest.mark.integration
 def test_a_shorter_retention_that_cannot_be_corrected_stops_the_cutover(move, monkeypatch):
     move.rpk("topic create TOPIC -c retention.ms=60000")
     move.copy()
@@ -284,6 +293,7 @@ def test_a_shorter_retention_that_cannot_be_corrected_stops_the_cutover(move, mo
     assert move.produce(move.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
 
 
+@pytest.mark.integration
 def test_only_topics_of_the_brokers_stay_behind_and_each_is_named(move):
     state = ["_confluent-ksql-default__command_topic", "__debezium-heartbeat.shop", "_schemas_audit"]
     forgotten = [f"forgotten-{number}" for number in range(12)]
@@ -299,6 +309,7 @@ def test_only_topics_of_the_brokers_stay_behind_and_each_is_named(move):
     assert all(name in report for name in (*state, *forgotten, f"{move.topic}-twin", "_confluent-metrics"))
 
 
+@pytest.mark.integration
 def test_a_topic_that_the_source_deleted_does_not_stop_the_cutover_of_others(move):
     move.rpk("topic create TOPIC TOPIC-2")
     move.rpk("topic copy TOPIC,TOPIC-2 --keep-offsets --to-profile new")
@@ -309,6 +320,7 @@ def test_a_topic_that_the_source_deleted_does_not_stop_the_cutover_of_others(mov
     assert move.produce(move.new, b"v") == [0]
 
 
+@pytest.mark.integration
 def test_a_trim_before_every_fetch_does_not_stall_other_topics(move, monkeypatch):
     move.rpk("topic create TOPIC TOPIC-2")
     move.produce(move.old, b"kept")
@@ -328,6 +340,7 @@ def test_a_trim_before_every_fetch_does_not_stall_other_topics(move, monkeypatch
     assert move.records("new") == move.records("old")
 
 
+@pytest.mark.integration
 def test_an_unreadable_batch_stops_only_its_topic(move, monkeypatch):
     move.rpk("topic create TOPIC TOPIC-2")
     move.produce(move.old, b"intact")
@@ -341,6 +354,7 @@ def test_an_unreadable_batch_stops_only_its_topic(move, monkeypatch):
     assert move.records("new") == move.records("old")
 
 
+@pytest.mark.integration
 def test_a_quota_and_an_open_transaction_are_named(move, monkeypatch):
     monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     move.rpk("topic create TOPIC")
@@ -357,6 +371,7 @@ def test_a_quota_and_an_open_transaction_are_named(move, monkeypatch):
     assert f"the copy of {move.topic}/0 waits for an open transaction" in report
 
 
+@pytest.mark.integration
 def test_an_unreachable_broker_is_named_while_other_partitions_are_copied(move, tmp_path, monkeypatch):
     monkeypatch.setattr(copy_stalls, "REPORT_AFTER_S", 0)
     with ClusterProcesses(tmp_path / "three") as cluster:

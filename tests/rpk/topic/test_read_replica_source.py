@@ -10,6 +10,7 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("purges", ["true", "false"])
 def test_a_recreated_source_raises_a_condition(tmp_path, invoke, home, purges):
     (bucket := tmp_path / "bucket").mkdir()

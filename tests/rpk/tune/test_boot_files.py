@@ -144,6 +144,7 @@ def grub_host(machine, files):
     return fake_host
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "files",
     [

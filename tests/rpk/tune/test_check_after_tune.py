@@ -65,6 +65,7 @@ def test_refused_irqs_are_remembered_until_a_reboot_or_revert(invoke, machine, o
     assert snapshot_tree(fake_host.root) == before
 
 
+@pytest.mark.integration
 def test_the_script_skips_an_irq_that_refuses_the_write(invoke, machine, tmp_path):
     fake_host = enable_all(machine("gcp_virtio"))
     script = str(tmp_path / "tune.sh")

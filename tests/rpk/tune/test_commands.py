@@ -157,6 +157,7 @@ def test_read_only_container_gets_the_script(invoke, tree):
     assert "put '/proc/sys/vm/swappiness' '1'" in json.loads(data.stdout)["host_script"]
 
 
+@pytest.mark.integration
 def test_output_script_applies_and_undo_script_reverts(invoke, tree, tmp_path):
     root = tree("nvme_server", "swappiness", "disk_scheduler")
     before = snapshot_tree(root)
@@ -357,6 +358,7 @@ def test_unknown_mode_is_a_usage_error(invoke):
     assert "development, production or recovery" in done.stderr
 
 
+@pytest.mark.integration
 def test_tuning_code_is_loaded_only_where_it_is_used():
     code = (
         "import sys; from rpk.cli.main import main; main(['redpanda', 'tune', '--help'])\n"

@@ -63,16 +63,19 @@ def kill_everywhere(fake_host, before, *, is_revert):
         at += 1
 
 
+@pytest.mark.integration
 def test_killed_at_every_step_of_apply(tmp_path):
     fake_host = gcp_virtio(tmp_path)
     assert kill_everywhere(fake_host, snapshot_tree(fake_host.root), is_revert=False) > 15
 
 
+@pytest.mark.integration
 def test_killed_at_every_step_of_revert(tmp_path):
     fake_host = gcp_virtio(tmp_path)
     assert kill_everywhere(fake_host, snapshot_tree(fake_host.root), is_revert=True) > 15
 
 
+@pytest.mark.integration
 def test_revert_restores_host_after_several_killed_runs(tmp_path):
     fake_host = gcp_virtio(tmp_path)
     before = snapshot_tree(fake_host.root)
@@ -150,6 +153,7 @@ def test_a_journal_of_a_newer_rpk_is_refused_and_not_touched(tuned_host):
     assert path.read_bytes() == newer
 
 
+@pytest.mark.integration
 def test_intent_is_journaled_before_the_first_write(tmp_path):
     fake_host = ec2_ena(tmp_path)
     assert in_child(lambda: apply_or_revert(fake_host.kernel(kill_at=0)))

@@ -5,6 +5,8 @@ import sys
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 
+import pytest
+
 from rpk.tune.executors.results import State
 from rpk.tune.tuners.table import ORDER, TUNERS
 
@@ -28,6 +30,7 @@ def test_tuner_keys_are_unique_and_production_defaults_valid():
     assert all(tuner.prod in ("on", "off", "keep") for tuner in ORDER)
 
 
+@pytest.mark.integration
 def test_tuners_are_pure():
     """The planner must not import modules that can touch the host, even transitively."""
     code = (

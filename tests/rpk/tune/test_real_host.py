@@ -114,6 +114,7 @@ def config(home):
     return path
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_all_tuners_apply_verify_and_revert(host, home, config):
     state = home / "state.yaml"
@@ -141,6 +142,7 @@ def test_all_tuners_apply_verify_and_revert(host, home, config):
     assert not os.path.exists(FILE)
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_clock_source(host, home, config):
     path = Path("/sys/devices/system/clocksource/clocksource0/current_clocksource")
@@ -154,6 +156,7 @@ def test_clock_source(host, home, config):
     assert path.read_text() == f"{others[0]}\n"
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_kernel_managed_irq_is_refused_without_failing(host, home, config):
     """With --cpu-set 0, a kernel-managed IRQ on another CPU is reported as refused, and the command succeeds."""
@@ -169,6 +172,7 @@ def test_kernel_managed_irq_is_refused_without_failing(host, home, config):
     assert "managed by the kernel" in refused[f"/proc/irq/{managed[0]}/smp_affinity"]["reason"]
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_core_dumps_are_kept(host, home, config):
     run("redpanda", "tune", "coredump", config=config)
@@ -233,6 +237,7 @@ def test_read_only_proc_sys_is_a_container(host, home, config):
     assert "cannot write to /proc/sys" in done.stderr
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_backlogs_in_a_private_network(host, home, config):
     """somaxconn is per network namespace, so tuning it in a private one leaves the host's value unchanged."""

@@ -219,6 +219,7 @@ def plain(machine, name):
     return HostWriter(machine(name).root)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", NAMES)
 def test_the_script_writes_what_apply_writes(machine, tmp_path, name):
     applied = plain(machine, name)

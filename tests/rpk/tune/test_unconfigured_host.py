@@ -56,6 +56,7 @@ def test_production_mode_is_not_assumed_for_a_script_or_an_empty_file(invoke, ma
     assert json.loads(invoke(*command, "--dry-run").stdout)["plan"] == []
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("columns", "gap"), [(80, "\n  "), (200, " +")])
 def test_the_plan_has_its_reasons_on_a_terminal(invoke, machine, columns, gap):
     root = machine("nvme_server").root
@@ -70,6 +71,7 @@ def test_a_missing_config_file_is_neither_valid_nor_a_failure(invoke, machine):
     assert (row["passed"], row["current"]) == (None, "file not found")
 
 
+@pytest.mark.integration
 def test_only_failed_checks_have_a_severity_on_a_terminal(home, machine):
     lines = on_terminal(80, "check", "--root", machine("ec2_ena").root)
     rows = {name: cells for name, *cells in (re.split("  +", line) for line in lines)}

@@ -9,6 +9,7 @@ import pytest
 from rpk.wasm.templates import FILES, project_files
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("language", ["javascript", "python"])
 def test_a_new_project_passes_its_own_test(invoke, monkeypatch, language):
     created = invoke("wasm", "init", "mask", "-l", language)
@@ -50,6 +51,7 @@ def run(invoke, source, records, *more, file="t.js"):
     return invoke("wasm", "test", file, "--input", "-", *more, stdin=records)
 
 
+@pytest.mark.integration
 def test_records_logs_and_errors_are_shown(invoke):
     source = "export default (r) => {\n console.log('saw', r.value)\n if (r.value === 'bad') throw new Error('no')\n return [r, r] }"
     result = run(invoke, source, '[{"value": "a"}, {"value": "bad"}]')
@@ -58,12 +60,14 @@ def test_records_logs_and_errors_are_shown(invoke):
     assert "saw bad" in result.stdout
 
 
+@pytest.mark.integration
 def test_expected_json_is_compared_structurally(invoke):
     Path("out.json").write_text('{"value": {"b": 1, "a": [2]}, "topic": "output"}')
     source = 'def transform(record):\n  record.value = b\'{"a":  [2],"b":1}\'\n  return record'
     assert run(invoke, source, '{"value": "x"}', "--expect", "out.json", file="t.py").status == 0
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("words", "status", "expected_error"),
     [
@@ -85,6 +89,7 @@ def test_bad_source_or_input_is_reported(invoke, words, status, expected_error):
     assert (result.status, expected_error in result.stderr) == (status, True), result.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(shutil.which("cargo") is None, reason="cargo is not installed")
 def test_rust_project_builds_with_cargo(invoke, monkeypatch):
     invoke("wasm", "init", "fast", "-l", "rust")

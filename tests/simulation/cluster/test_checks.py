@@ -13,6 +13,8 @@ from tests.simulation.cluster.model import Batch, Violation
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.cluster.world import SMALL_FILES
 
+pytestmark = pytest.mark.integration
+
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 500, "min.cleanable.dirty.ratio": 0.01}
 FREQUENT_CHECKPOINTS = replace(SMALL_FILES, checkpoint_interval_ms=500)
 

@@ -15,6 +15,8 @@ from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
 from tests.simulation.cluster.world import SMALL_FILES
 
+pytestmark = pytest.mark.integration
+
 NO_DESCRIPTORS = Fault(errno.EMFILE, is_lasting=True)
 
 

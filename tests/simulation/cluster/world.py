@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import random
+import sys
 from collections import Counter
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -75,6 +76,7 @@ class World:
     """Everything in one run. The seed decides all delays and all choices of the brokers."""
 
     def __init__(self, seed: int, settings: Settings, *, traced: bool = False) -> None:
+        sys.audit("tests.simulator", "the cluster simulator")  # see tests/support/tiers.py
         self.settings = settings
         self.random = random.Random(seed)
         self.loop = ProcessLoop(seed)

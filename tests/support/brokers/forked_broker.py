@@ -77,6 +77,7 @@ class ForkServer:
 
     def spawn(self, arguments, directory, environment, log_path):
         """Start the equivalent of `python -m engine.node ARGUMENTS` in a new session."""
+        sys.audit("os.fork")  # the server forks for the running test, whose tier must allow that
         return ForkedProcess(
             self, self.request(spawn=[arguments, str(directory), environment, str(log_path)])
         )

@@ -40,12 +40,14 @@ def run_in_worker(directory, test, timeout_s):
     return asyncio.run(scenario()).head["results"]
 
 
+@pytest.mark.integration
 def test_a_killed_test_leaves_no_file(tmp_path):
     with pytest.raises(WorkerFailed, match="did not respond"):
         run_in_worker(tmp_path, SHORT_TEST | {"duration_ms": 300_000}, 0.2)
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.integration
 def test_os_error_is_returned_as_a_result(tmp_path):
     assert run_in_worker(tmp_path / "missing", SHORT_TEST, 60) == [
         {"info": "", "error": "No such file or directory"}

@@ -10,6 +10,8 @@ import pytest
 from tests.engine.node.conftest import Broker
 from tests.engine.node.tls_client import TlsAdminClient
 
+pytestmark = pytest.mark.integration
+
 LOGIN = {"Authorization": f"Basic {b64encode(b'admin:secret').decode()}"}
 
 

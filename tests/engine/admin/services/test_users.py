@@ -26,6 +26,7 @@ def call(broker, method, path, body=None):
         connection.close()
 
 
+@pytest.mark.integration
 def test_users_survive_restart_and_passwords_are_not_stored(tmp_path):
     broker = BrokerProcess(tmp_path).start()
     users = "/v1/security/users"

@@ -304,6 +304,7 @@ def test_new_leader_epoch_redelivers_acquired_records(with_world):
     with_world(scenario)
 
 
+@pytest.mark.integration
 def test_compacted_log_tail_does_not_cause_a_busy_loop(with_world):
     """Compaction removed an aborted transaction and its marker, so the log ends with empty batches."""
 

@@ -37,6 +37,7 @@ def test_the_numa_node_is_the_one_with_all_cpus(tmp_path):
     assert [numa_node(cpus, tmp_path) for cpus in ({0}, {1, 2}, {0, 1})] == [0, 12, None]
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not (NODES / "node0").exists(), reason="the kernel has no NUMA support")
 def test_the_kernel_reports_the_preferred_node():
     completed = run_with_placement("prefer_node(0); print(open('/proc/self/numa_maps').readline())")
@@ -45,6 +46,7 @@ def test_the_kernel_reports_the_preferred_node():
     assert " prefer:0 " in completed.stdout, completed.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two CPUs")
 def test_a_worker_of_a_pinned_shard_runs_on_all_cpus_of_the_broker():
     first, second = sorted(os.sched_getaffinity(0))[:2]
@@ -61,6 +63,7 @@ asyncio.run(main())
     assert completed.stdout == f"{[second]} {[first, second]}\n", completed.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("limit", [0, 2**16])
 def test_error_names_the_limit_that_prevents_memory_locking(limit):
     drop = ("setpriv", "--bounding-set=-ipc_lock", "--inh-caps=-ipc_lock") if os.geteuid() == 0 else ()
@@ -69,6 +72,7 @@ def test_error_names_the_limit_that_prevents_memory_locking(limit):
     assert "LimitMEMLOCK=infinity" in completed.stderr
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not CAN_LOCK, reason="RLIMIT_MEMLOCK forbids locking")
 def test_a_broker_locks_its_memory_on_request(broker):
     broker.start("--lock-memory")
@@ -78,6 +82,7 @@ def test_a_broker_locks_its_memory_on_request(broker):
     assert broker.stop() == 0
 
 
+@pytest.mark.integration
 @pytest.mark.skipif(not CAN_LOCK, reason="RLIMIT_MEMLOCK forbids locking")
 def test_the_decompression_buffer_is_cleared_in_locked_memory():
     code = """

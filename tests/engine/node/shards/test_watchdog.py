@@ -68,6 +68,7 @@ def test_heartbeats_follow_the_ready_line_until_cancelled():
 READY = "os.write(fd, b'[1, [], [], 1]\\n')"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("script", "code"),
     [

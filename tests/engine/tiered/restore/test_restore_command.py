@@ -29,7 +29,7 @@ from tests.support.data.folder_bucket import FolderBucket
 from tests.support.waiting import wait_until
 
 pytest.importorskip("obstore")
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
 ACL = (
     ResourceType.TOPIC,

@@ -1,4 +1,4 @@
-"""Fails each bucket request of each operation in turn, with each kind of fault. `make test` runs a sample."""
+"""Fails each bucket request of each operation in turn, with each kind of fault. CI runs a sample."""
 
 import pytest
 
@@ -14,6 +14,8 @@ from tests.engine.tiered.sweep import scenarios
 from tests.engine.tiered.sweep.world import Violation, World
 from tests.support.fakes.failing_bucket import FailingBucket, Fault, Request
 from tests.support.seeds import FIRST_SEED
+
+pytestmark = pytest.mark.integration
 
 STRIDE = 17
 """A prime above the number of faults, so that the sample rotates through them."""

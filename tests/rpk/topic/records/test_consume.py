@@ -10,6 +10,7 @@ import sys
 import pytest
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     ("offset", "expected"),
     [
@@ -25,6 +26,7 @@ def test_ranges(rpk, numbers, offset, expected):
     assert stderr == ("" if expected else "no records in this range\n")
 
 
+@pytest.mark.smoke
 def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_topic):
     topic, times = new_topic(), "1000000000000:1000000001000"
     data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(20), 0))
@@ -36,11 +38,13 @@ def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_
         assert int(rows) == json.loads(report)["summary"]["batches_per_second"] == count
 
 
+@pytest.mark.smoke
 def test_the_last_record_does_not_wait_for_a_fetch_at_the_end(rpk, numbers):
     arguments = ("-o", "-1", "-n", "1", "-f", "%v", "--fetch-max-wait", "2m", "--timeout", "20s")
     assert rpk("consume", numbers, *arguments) == (b"9", "")
 
 
+@pytest.mark.smoke
 def test_a_time_range_has_exactly_its_records_when_timestamps_are_out_of_order(rpk, new_topic):
     topic, times = new_topic(), "@1000000000003:1000000000006"
     data = "".join(f"{1_000_000_000_000 + number} {number}\n" for number in (0, 8, 3, 1, 9, 5, 6, 4))
@@ -49,6 +53,7 @@ def test_a_time_range_has_exactly_its_records_when_timestamps_are_out_of_order(r
     assert rpk("query", f"select count(*) from {topic}", "-o", times, "--no-headers")[0].strip() == b"3"
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
@@ -67,6 +72,7 @@ def test_limits_and_filters(rpk, numbers, arguments, expected):
         assert f"matched {len(expected)} of 10 records scanned" in stderr
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("deadline", [["--timeout", "1s"], ["--idle-timeout", "500ms"]])
 def test_timeout_before_the_requested_count_exits_3(rpk, numbers, deadline):
     stdout, stderr = rpk("consume", numbers, "-o", "7", "-n", "5", "-f", "%v", *deadline, status=3)
@@ -75,6 +81,7 @@ def test_timeout_before_the_requested_count_exits_3(rpk, numbers, deadline):
     assert rpk("consume", numbers, "-o", "7", "-f", "%v", *deadline) == (b"789", "")
 
 
+@pytest.mark.smoke
 def test_default_is_pretty_json(rpk, numbers):
     stdout, _ = rpk("consume", numbers, "-n", "1")
     assert stdout.decode() == (
@@ -83,6 +90,7 @@ def test_default_is_pretty_json(rpk, numbers):
     )
 
 
+@pytest.mark.smoke
 def test_one_line_json_three_ways(rpk, numbers):
     expected = rpk.consume(numbers, "-f", "ndjson")
     assert rpk.consume(numbers, "--no-pretty-print") == expected
@@ -91,12 +99,14 @@ def test_one_line_json_three_ways(rpk, numbers):
     }  # fmt: skip
 
 
+@pytest.mark.smoke
 def test_meta_only(rpk, numbers):
     item = rpk.items(numbers, "--meta-only")[0]
     assert item["value_size"] == 1
     assert "value" not in item
 
 
+@pytest.mark.smoke
 def test_layout_prints_batch_level_fields(rpk, numbers):
     stdout = rpk.consume(
         numbers, "-f", r"%o %v %[ %| %] %a{compression} %a{timestamp-type} %e\n", "--print-control-records"
@@ -106,6 +116,7 @@ def test_layout_prints_batch_level_fields(rpk, numbers):
     assert lines[9].startswith("9 9 0 10 10 ")
 
 
+@pytest.mark.smoke
 def test_several_topics_and_partitions(rpk, new_topic):
     first, second = new_topic(3), new_topic()
     for partition in range(3):
@@ -119,6 +130,7 @@ def test_several_topics_and_partitions(rpk, new_topic):
     assert set(rpk("consume", "*", "-r", "-o", ":end", "-f", r"%t\n")[0].decode().split()) >= {first, second}
 
 
+@pytest.mark.smoke
 def test_missing_topic_exits_5_with_a_suggestion(rpk, numbers):
     _, stderr = rpk("consume", numbers[:-1], status=5)
     assert f"did you mean {numbers}?" in stderr
@@ -141,6 +153,7 @@ def test_invalid_flags_are_rejected_before_connecting(invoke, arguments):
     assert result.stderr.startswith("error: ")
 
 
+@pytest.mark.smoke
 def test_groups_commit_what_was_printed(rpk, numbers):
     group = f"group-of-{numbers}"
     assert rpk("consume", numbers, "-g", group, "-n", "4", "-f", "%v")[0] == b"0123"
@@ -153,6 +166,7 @@ def test_groups_commit_what_was_printed(rpk, numbers):
     )
 
 
+@pytest.mark.smoke
 def test_closed_stdout_exits_141_silently(rpk, numbers):
     process = rpk.start("consume", numbers, "-f", r"%v\n")
     assert process.stdout.readline() == b"0\n"
@@ -163,6 +177,7 @@ def test_closed_stdout_exits_141_silently(rpk, numbers):
     process.stdin.close()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_signal_exits_silently_with_128_plus_its_number(rpk, numbers, number, status):
     process = rpk.start("consume", numbers, "-g", f"signal-{numbers}-{status}", "-f", r"%v\n")
@@ -173,6 +188,7 @@ def test_signal_exits_silently_with_128_plus_its_number(rpk, numbers, number, st
     assert (process.returncode, stdout, stderr) == (status, b"", b"")
 
 
+@pytest.mark.smoke
 def test_records_are_printed_as_they_come(rpk, new_topic):
     topic = new_topic()
     process = rpk.start("consume", topic, "-f", r"%v\n")
@@ -183,6 +199,7 @@ def test_records_are_printed_as_they_come(rpk, new_topic):
     assert process.returncode == 130
 
 
+@pytest.mark.smoke
 def test_translate(rpk, numbers):
     stdout, stderr = rpk("consume", numbers, "-o", ":3", "--translate", "sed s/^/v/", "-f", r"%o %v\n")
     assert stdout == b"0 v0\n1 v1\n2 v2\n"
@@ -193,6 +210,7 @@ def test_translate(rpk, numbers):
     assert "1 of 3 values" in stderr
 
 
+@pytest.mark.smoke
 def test_terminals_get_no_control_bytes(rpk, new_topic):
     topic = new_topic()
     rpk.produce(topic, b"\x1b[2Jwiped\n", "-o", "")

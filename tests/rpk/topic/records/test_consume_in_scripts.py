@@ -26,6 +26,8 @@ from tests.support.fakes.one_schema_registry import OneSchemaRegistry
 from tests.support.seeds import seeds
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+pytestmark = pytest.mark.integration
+
 SHORT_SESSION = ("--session-timeout", "3s")
 
 

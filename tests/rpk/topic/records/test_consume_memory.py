@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.integration
+
 PEAK_MIB_MAX = 110
 """Allows for the largest read-ahead, which a loaded machine can cause. Queuing either backlog takes more."""
 

@@ -3,8 +3,12 @@
 import json
 import subprocess
 
+import pytest
+
 from rpk.client.kafka.leaders import Leaders
 from rpk.out.errors import TransientError
+
+pytestmark = pytest.mark.integration
 
 
 def group(rpk, *arguments):

@@ -14,6 +14,7 @@ import pytest
 from rpk.topic.record_formats import reader_for
 
 
+@pytest.mark.smoke
 def test_each_input_line_is_produced_and_its_ack_printed(rpk, new_topic):
     topic = new_topic()
     stdout, stderr = rpk.produce(topic, b"a\nb\nlast without newline")
@@ -25,6 +26,7 @@ def test_each_input_line_is_produced_and_its_ack_printed(rpk, new_topic):
     assert rpk.consume(topic, "-f", "value") == b"a\nb\nlast without newline\n"
 
 
+@pytest.mark.smoke
 def test_keys_headers_partition_and_tombstones(rpk, new_topic):
     topic = new_topic(3)
     arguments = [
@@ -60,6 +62,7 @@ def test_keys_headers_partition_and_tombstones(rpk, new_topic):
     assert "value" not in items[1]
 
 
+@pytest.mark.smoke
 def test_parsed_key_overrides_the_key_flag(rpk, new_topic):
     topic = new_topic()
     rpk.produce(topic, b"v\n", "-k", "fixed")
@@ -68,6 +71,7 @@ def test_parsed_key_overrides_the_key_flag(rpk, new_topic):
     assert rpk.consume(topic, "-f", r"%k\n") == b"fixed\nown\nfixed\nown\n"
 
 
+@pytest.mark.smoke
 def test_topics_timestamps_and_partitions_from_the_input(rpk, new_topic):
     first, second = new_topic(2), new_topic(2)
     data = f"{first} 1 1000000000000 a\n{second} 0 1000000000001 b\n".encode()
@@ -76,6 +80,7 @@ def test_topics_timestamps_and_partitions_from_the_input(rpk, new_topic):
     assert rpk.consume(second, "-f", r"%p %d %v\n") == b"0 1000000000001 b\n"
 
 
+@pytest.mark.smoke
 def test_timestamp_zero_is_preserved_in_order(rpk, new_topic):
     topic = new_topic()
     data = b"0 a\n1 b\n0 c\n0 d\n2 e\n0 f\n"
@@ -89,6 +94,7 @@ def test_timestamp_zero_is_preserved_in_order(rpk, new_topic):
     assert rpk.consume(copied, "-f", r"%d %v\n") == data
 
 
+@pytest.mark.smoke
 def test_keys_choose_the_same_partitions_at_any_timestamp(rpk, new_topic):
     first, second = new_topic(5), new_topic(5)
     for topic, timestamp in ((first, 0), (second, 1)):
@@ -98,6 +104,7 @@ def test_keys_choose_the_same_partitions_at_any_timestamp(rpk, new_topic):
     assert placements[0] == placements[1]
 
 
+@pytest.mark.smoke
 def test_broker_rejection_of_timestamp_zero_record_is_reported(rpk, new_topic):
     topic = new_topic()
     data = b"0 " + bytes(2 << 20).replace(b"\0", b"x") + b"\n"
@@ -105,6 +112,7 @@ def test_broker_rejection_of_timestamp_zero_record_is_reported(rpk, new_topic):
     assert "records read 1, acked 0, failed 1" in stderr
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(("acks", "compression"), [("0", "none"), ("1", "gzip"), ("-1", "lz4")])
 def test_acks_and_codecs(rpk, new_topic, acks, compression):
     topic = new_topic()
@@ -115,6 +123,7 @@ def test_acks_and_codecs(rpk, new_topic, acks, compression):
         assert time.monotonic() < deadline
 
 
+@pytest.mark.smoke
 def test_bad_input_says_how_many_were_read_acked_and_failed(rpk, new_topic):
     topic = new_topic()
     stdout, stderr = rpk.produce(
@@ -129,6 +138,7 @@ def test_bad_input_says_how_many_were_read_acked_and_failed(rpk, new_topic):
     assert rpk.consume(topic, "-f", "value") == b"a\nb\n"
 
 
+@pytest.mark.smoke
 def test_strict_rejects_a_truncated_last_record(rpk, new_topic):
     topic = new_topic()
     _, stderr = rpk.produce(topic, b"a\nb", "--strict", status=1)
@@ -136,6 +146,7 @@ def test_strict_rejects_a_truncated_last_record(rpk, new_topic):
     assert rpk.consume(topic, "-f", "value") == b"a\n"
 
 
+@pytest.mark.smoke
 def test_one_record_too_large_fails_alone(rpk, new_topic):
     topic = new_topic()
     _, stderr = rpk.produce(topic, b"a\n" + b"x" * 2_000_000 + b"\nc\n", status=1)
@@ -147,6 +158,7 @@ def test_one_record_too_large_fails_alone(rpk, new_topic):
     assert rpk.consume(topic, "-f", "value") == b"a\nc\n"
 
 
+@pytest.mark.smoke
 def test_missing_topic_error_suggests_a_similar_name(rpk, new_topic):
     topic = new_topic()
     _, stderr = rpk.produce(topic + "x", b"a\n", status=5)
@@ -154,11 +166,13 @@ def test_missing_topic_error_suggests_a_similar_name(rpk, new_topic):
     assert topic in stderr
 
 
+@pytest.mark.smoke
 def test_a_missing_partition_is_refused(rpk, new_topic):
     _, stderr = rpk.produce(new_topic(2), b"a\n", "-p", "2", status=5)
     assert "no partition 2" in stderr
 
 
+@pytest.mark.smoke
 def test_json_records_keep_their_partitions_on_request(rpk, new_topic):
     topic = new_topic(partitions=3)
     data = b"".join(b'{"key": "k", "value": "%d", "partition": %d}\n' % (each, each) for each in range(3))
@@ -172,6 +186,7 @@ def test_json_records_keep_their_partitions_on_request(rpk, new_topic):
     assert sorted(rpk.consume(topic, "-f", "%p=%v ").split()) == [b"0=0", b"1=1", b"2=2"]
 
 
+@pytest.mark.smoke
 def test_dry_run_produces_nothing(rpk, new_topic):
     topic = new_topic()
     stdout, stderr = rpk.produce(topic, b"a\nb\n", "--dry-run")
@@ -208,6 +223,7 @@ def test_unreachable_broker_exits_3(invoke):
     assert "127.0.0.1:1" in result.stderr
 
 
+@pytest.mark.smoke
 def test_lines_are_produced_as_they_arrive(rpk, new_topic):
     topic = new_topic()
     process = rpk.start("produce", topic)
@@ -223,6 +239,7 @@ def test_lines_are_produced_as_they_arrive(rpk, new_topic):
     process.stderr.close()
 
 
+@pytest.mark.smoke
 def test_interrupt_flushes_what_was_read(rpk, new_topic):
     topic = new_topic()
     process = rpk.start("produce", topic)
@@ -236,11 +253,13 @@ def test_interrupt_flushes_what_was_read(rpk, new_topic):
         stream.close()
 
 
+@pytest.mark.smoke
 def test_disabled_auto_creation_error_names_the_property(rpk):
     _, stderr = rpk.produce("made-by-nobody", b"a\n", "--allow-auto-topic-creation", status=5)
     assert "auto_create_topics_enabled" in stderr
 
 
+@pytest.mark.smoke
 def test_terminal_input_shows_the_ctrl_d_hint(rpk, new_topic):
     controller, terminal = pty.openpty()
     process = rpk.start("produce", new_topic(), "-o", r"%v\n", stdin=terminal)
@@ -255,6 +274,7 @@ def test_terminal_input_shows_the_ctrl_d_hint(rpk, new_topic):
     process.stderr.close()
 
 
+@pytest.mark.smoke
 @pytest.mark.skipif(sys.platform != "linux", reason="the limit holds on Linux only")
 def test_a_line_that_the_terminal_truncated_is_not_produced(rpk, new_topic):
     topic, (controller, terminal) = new_topic(), pty.openpty()
@@ -289,6 +309,7 @@ def test_json_that_spans_lines_gets_a_warning(data, warns):
     assert any("jq -c" in each for each in warnings) == warns
 
 
+@pytest.mark.smoke
 def test_consume_feeds_produce_without_loss(rpk, new_topic):
     source, target = new_topic(), new_topic()
     records = [
@@ -312,6 +333,7 @@ def test_consume_feeds_produce_without_loss(rpk, new_topic):
     assert expected[2] == {**records[2], "partition": 0}
 
 
+@pytest.mark.smoke
 def test_a_hundred_thousand_lines_come_back_equal(rpk, new_topic):
     topic = new_topic()
     lines = b"".join(b"%d\n" % number for number in range(100_000))

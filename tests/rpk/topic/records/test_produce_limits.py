@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.brokers.broker import BrokerProcess
 
+pytestmark = pytest.mark.integration
+
 NOISE = random.Random(1).randbytes(20_000).hex().encode()
 SMALL = ["max.message.bytes=5000"]
 LINES = b"\n".join(NOISE[at : at + 400] for at in range(0, len(NOISE), 400))

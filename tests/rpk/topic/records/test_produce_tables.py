@@ -185,6 +185,7 @@ def test_decimal_mark_holds_for_the_whole_file():
         typed_row({"x": "1.234"}, columns, marks)
 
 
+@pytest.mark.integration
 def test_schema_error_names_the_line(rpk, new_topic):
     with OneSchemaRegistry({"properties": {"n": {"type": "integer"}}}) as registry:
         flags = (
@@ -236,6 +237,7 @@ def test_protobuf_types_the_cells():
     assert json.loads(codec.decode(data)) == {"n": 7, "paid": True, "tags": ["a"]}
 
 
+@pytest.mark.integration
 def test_rows_are_produced_with_their_key_and_schema(rpk, new_topic):
     topic, table = new_topic(), b"id\tn\r\n007\t05\r\n"
     schema = {"properties": {"n": {"$ref": "#/definitions/n"}}, "definitions": {"n": {"type": "integer"}}}

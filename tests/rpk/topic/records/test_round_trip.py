@@ -134,6 +134,7 @@ def test_tables_keep_their_text(format, seed):
         assert after == [row] or said or reader.error
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("seed", seeds(1))
 def test_through_a_broker(rpk, new_topic, seed):
     def encoded(**fields):

@@ -30,6 +30,7 @@ def test_pacing_fills_the_link_without_a_long_queue(bytes_per_s):
     assert pacer.slowest_s < 1.5 * TARGET_S
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("acks", "stored"), [("1", 2), ("-1", 1)])
 def test_a_retry_that_may_duplicate_is_reported(rpk, new_topic, acks, stored):
     topic = new_topic()

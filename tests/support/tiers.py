@@ -1,0 +1,173 @@
+"""Test tiers: `--tier` selects one, and a test fails if it starts a process that its tier does not allow (ADR 67)."""
+
+import enum
+import os
+import sys
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).resolve().parents[1]
+_FORK_EVENTS = {"os.fork", "os.forkpty"}
+_PROGRAM_EVENTS = {"subprocess.Popen", "os.posix_spawn", "os.exec", "os.system", "tests.simulator"}
+_PROCESS_EVENTS = _FORK_EVENTS | _PROGRAM_EVENTS
+_PROBING_MODULES = ("ctypes.util", "platform")
+"""Standard modules that run `ldconfig` or `uname`, for whichever test first needs the result."""
+INTEGRATION_MARKERS = ("integration", "interop", "chaos", "root", "real_host", "soak")
+
+
+class Tier(enum.IntEnum):
+    """The processes that a test may start. Each tier allows those of the tiers below it."""
+
+    UNIT = 0
+    """No process."""
+    SMOKE = 1
+    """Python, rpk and the shell."""
+    INTEGRATION = 2
+    """Any program, and the cluster simulator, which costs as much as real brokers."""
+
+
+@dataclass
+class RunningTest:
+    tier: Tier
+    processes: list[tuple[Tier, str]] = field(default_factory=list)
+    """The required tier and a description of each process that the test started or tried to start."""
+
+
+_running: RunningTest | None = None
+_fixture_processes: dict[pytest.FixtureDef, list[tuple[Tier, str]]] = {}
+"""The processes of each shared fixture. They count for all its tests, not only for the one that set it up."""
+
+
+def tier_of(item):
+    if any(marker.name in INTEGRATION_MARKERS for marker in item.iter_markers()):
+        return Tier.INTEGRATION
+    return Tier.SMOKE if item.get_closest_marker("smoke") else Tier.UNIT
+
+
+def _required_tier(event, arguments):
+    """Return the lowest tier that may start the process of an audit event, and the program's name."""
+    if event in _FORK_EVENTS:
+        return Tier.SMOKE, "a forked process"
+    program = Path(os.fsdecode(arguments[0])).name
+    is_own = program in (Path(sys.executable).name, "rpk", "sh", "bash")
+    return Tier.SMOKE if is_own else Tier.INTEGRATION, program
+
+
+def _is_probe():
+    frame = sys._getframe(2)
+    while frame.f_globals.get("__name__") == "subprocess" and frame.f_back:
+        frame = frame.f_back
+    return frame.f_globals.get("__name__") in _PROBING_MODULES
+
+
+def _audit(event, arguments):
+    if event in _PROCESS_EVENTS and (test := _running) and not _is_probe():
+        test.processes.append(_required_tier(event, arguments))
+        _check(test.tier, test.processes[-1:])
+
+
+def _record_fork():
+    """Record a fork that raises no audit event, as those of uvloop."""
+    if _running:
+        _running.processes.append(_required_tier("os.fork", ()))
+
+
+def _check(tier, processes):
+    for required, program in processes:
+        if required > tier:
+            pytest.fail(
+                f"a {tier.name.lower()} test may not start {program}; "
+                "mark it with @pytest.mark.integration (docs/testing.md#tiers)"
+            )
+
+
+def _is_repeated_in_integration(item):
+    """Whether `item` checks more there: a property has all its examples, and the engine's hot modules are compiled."""
+    return bool(item.get_closest_marker("hypothesis")) or _mirrors_compiled_package(item.path.parent)
+
+
+@cache
+def _mirrors_compiled_package(directory):
+    return directory.is_relative_to(TESTS) and any(
+        (TESTS.parent / directory.relative_to(TESTS)).glob("*.pxd")
+    )
+
+
+SELECTIONS = {
+    "test": lambda item: tier_of(item) < Tier.INTEGRATION,
+    "integration": lambda item: tier_of(item) > Tier.UNIT or _is_repeated_in_integration(item),
+}
+
+
+def pytest_addoption(parser):
+    parser.addoption("--tier", choices=SELECTIONS, help="run only the tests of this make target")
+    parser.addoption(
+        "--real-host", action="store_true", help="also run the tests that tune this host's kernel"
+    )
+
+
+def pytest_configure():
+    sys.addaudithook(_audit)
+    os.register_at_fork(before=_record_fork)
+
+
+@pytest.hookimpl(trylast=True)  # after Hypothesis has marked its tests
+def pytest_collection_modifyitems(config, items):
+    is_in_tier = SELECTIONS.get(config.getoption("tier"), lambda _: True)
+    selected, deselected = [], []
+    for item in items:
+        is_permitted = config.getoption("real_host") or not item.get_closest_marker("real_host")
+        (selected if is_permitted and is_in_tier(item) else deselected).append(item)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+
+
+@pytest.fixture(autouse=True)
+def _no_outside_programs(request):
+    """Hide the host's programs from a unit test, so that it cannot depend on which are installed."""
+    with pytest.MonkeyPatch.context() as patch:
+        if tier_of(request.node) is Tier.UNIT:
+            patch.setenv("PATH", str(Path(sys.executable).parent))
+        yield
+
+
+@contextmanager
+def _enforced(item):
+    """Enforce the tier of `item`. Teardown is exempt, because it also stops the fixtures of earlier tests."""
+    global _running
+    _running = test = RunningTest(tier_of(item))
+    try:
+        yield test
+    finally:
+        _running = None
+    # The hook's exception is lost if another thread started the process.
+    _check(test.tier, test.processes)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef):
+    if _running is None or fixturedef.scope == "function":
+        return (yield)
+    start = len(_running.processes)
+    result = yield
+    _fixture_processes[fixturedef] = _running.processes[start:]
+    return result
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_setup(item):
+    with _enforced(item) as test:
+        result = yield
+        for definitions in item._fixtureinfo.name2fixturedefs.values():
+            test.processes += _fixture_processes.get(definitions[-1], ())
+    return result
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item):
+    with _enforced(item):
+        return (yield)
