@@ -55,7 +55,16 @@ def test_rpk_and_a_kafka_client_share_partitions_and_group_offsets(tmp_path):
     try:
         address = user.start(3).addresses(0)
         user.rpk("topic", "create", "jobs", "-p", "3", "-r", "3")
-        user.rpk("topic", "produce", "jobs", "-f", "%k %v\n", stdin="".join(f"{key} rpk\n" for key in keys))
+        user.rpk(
+            "topic",
+            "produce",
+            "jobs",
+            "-z",
+            "gzip",
+            "-f",
+            "%k %v\n",
+            stdin="".join(f"{key} rpk\n" for key in keys),
+        )
         settings = {"auto_offset_reset": "earliest", "consumer_timeout_ms": WAIT_SECONDS_MAX * 1000}
         with closing(KafkaConsumer("jobs", bootstrap_servers=address, group_id="g", **settings)) as consumer:
             partitions = {record.key.decode(): record.partition for record in islice(consumer, len(keys))}
