@@ -108,6 +108,7 @@ def test_planted_calls_are_caught(tmp_path):
     assert all("in planted" in each for each in findings)
 
 
+@pytest.mark.integration
 def test_the_shards_of_a_host_are_guarded(tmp_path, monkeypatch):
     monkeypatch.setattr(loop_guard, "GUARDS_ALL", True)
     host = Host(tmp_path)
