@@ -14,6 +14,7 @@ import pytest
 from hypothesis import settings
 
 from engine import stale_build_notice
+from rpk.system import paths
 from tests.support import (
     default_ports,
     properties,  # noqa: F401  # registers the profiles
@@ -68,6 +69,14 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGTERM, lambda *_: _report_and_exit(config))
         if sys.platform == "linux":
             config.add_cleanup(default_ports.reserve_rpc_port().close)
+
+
+def pytest_sessionstart() -> None:
+    """Refuse to run on a broker's host, where commands without a profile would use its cluster and credentials."""
+    if Path(config := paths.redpanda_yaml()).exists():
+        raise pytest.UsageError(
+            f"{config} configures a broker, which the tests could change; move it, or run the tests in a container"
+        )
 
 
 @pytest.hookimpl(wrapper=True)

@@ -44,3 +44,10 @@ def test_other_skips_are_accepted(request, tmp_path, source, ci):
     done = run_pytest(request, tmp_path, source, ci=ci)
     assert done.returncode == 0
     assert "1 passed, 1 skipped" in done.stdout
+
+
+def test_no_test_runs_where_a_broker_is_configured(request, tmp_path):
+    (tmp_path / "redpanda.yaml").touch()
+    done = run_pytest(request, tmp_path, "", "-p", "tests.conftest", ci="")
+    assert done.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "redpanda.yaml configures a broker" in done.stderr
