@@ -10,7 +10,7 @@ import pytest
 pytestmark = pytest.mark.integration
 
 STARTS = """
-import asyncio, ctypes.util, os, shutil, subprocess, sys, threading
+import asyncio, ctypes.util, multiprocessing, os, shutil, subprocess, sys, threading
 import pytest, uvloop
 
 @pytest.fixture(scope="module")
@@ -23,6 +23,12 @@ def server():
 def test_allowed_fixture(server): ...
 
 def test_refused_fixture_of_an_earlier_test(server): ...
+
+def test_refused_fixture_by_name(request):
+    request.getfixturevalue("server")
+
+def test_refused_multiprocessing():
+    multiprocessing.get_context("spawn").Process(target=os.mkdir, args=["started"]).start()
 
 def test_refused_subprocess():
     subprocess.run(["/usr/bin/touch", "started"])

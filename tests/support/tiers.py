@@ -6,6 +6,7 @@ import sys
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cache
+from multiprocessing.process import BaseProcess
 from pathlib import Path
 
 import pytest
@@ -32,6 +33,7 @@ class Tier(enum.IntEnum):
 
 @dataclass
 class RunningTest:
+    name: str
     tier: Tier
     processes: list[tuple[Tier, str]] = field(default_factory=list)
     """The required tier and a description of each process that the test started or tried to start."""
@@ -52,8 +54,8 @@ def _required_tier(event, arguments):
     """Return the lowest tier that may start the process of an audit event, and the program's name."""
     if event in _FORK_EVENTS:
         return Tier.SMOKE, "a forked process"
-    program = Path(os.fsdecode(arguments[0])).name
-    is_own = program in (Path(sys.executable).name, "rpk", "sh", "bash")
+    program = "sh" if event == "os.system" else Path(os.fsdecode(arguments[0])).name
+    is_own = program.startswith("python") or program in ("rpk", "sh", "bash")
     return Tier.SMOKE if is_own else Tier.INTEGRATION, program
 
 
@@ -67,7 +69,7 @@ def _is_probe():
 def _audit(event, arguments):
     if event in _PROCESS_EVENTS and (test := _running) and not _is_probe():
         test.processes.append(_required_tier(event, arguments))
-        _check(test.tier, test.processes[-1:])
+        _check(test, test.processes[-1:])
 
 
 def _record_fork():
@@ -76,11 +78,17 @@ def _record_fork():
         _running.processes.append(_required_tier("os.fork", ()))
 
 
-def _check(tier, processes):
+def _start_audited(process, start=BaseProcess.start):
+    """Start a process of `multiprocessing`, whose methods "spawn" and "forkserver" raise no audit event."""
+    sys.audit("os.fork")
+    start(process)
+
+
+def _check(test, processes):
     for required, program in processes:
-        if required > tier:
+        if required > test.tier:
             pytest.fail(
-                f"a {tier.name.lower()} test may not start {program}; "
+                f"the {test.tier.name.lower()} test {test.name} may not start {program}; "
                 "mark it with @pytest.mark.integration (docs/testing.md#tiers)"
             )
 
@@ -113,6 +121,7 @@ def pytest_addoption(parser):
 def pytest_configure():
     sys.addaudithook(_audit)
     os.register_at_fork(before=_record_fork)
+    BaseProcess.start = _start_audited
 
 
 @pytest.hookimpl(trylast=True)  # after Hypothesis has marked its tests
@@ -139,13 +148,15 @@ def _no_outside_programs(request):
 def _enforced(item):
     """Enforce the tier of `item`. Teardown is exempt, because it also stops the fixtures of earlier tests."""
     global _running
-    _running = test = RunningTest(tier_of(item))
+    _running = test = RunningTest(item.name, tier_of(item))
     try:
-        yield test
+        yield
     finally:
         _running = None
+    for definition in item._request._fixture_defs.values():
+        test.processes += _fixture_processes.get(definition, ())
     # The hook's exception is lost if another thread started the process.
-    _check(test.tier, test.processes)
+    _check(test, test.processes)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -160,11 +171,8 @@ def pytest_fixture_setup(fixturedef):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item):
-    with _enforced(item) as test:
-        result = yield
-        for definitions in item._fixtureinfo.name2fixturedefs.values():
-            test.processes += _fixture_processes.get(definitions[-1], ())
-    return result
+    with _enforced(item):
+        return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
