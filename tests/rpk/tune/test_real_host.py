@@ -45,10 +45,17 @@ def alone():
 
 
 @pytest.fixture
-def host(home, alone):
-    """The facts of this host. Teardown restores every setting that the tests may change."""
+def untuned(home, alone):
     if HostReader().exists(FILE):
         pytest.skip("this host is tuned: its journal is not a test's to touch")
+
+
+@pytest.fixture
+def host(request, home, untuned):
+    """The facts of this host. Teardown restores every setting that the tests may change."""
+    assert request.node.get_closest_marker("real_host"), (
+        "a test that tunes this host needs the marker real_host"
+    )
     facts = probe_host(HostReader(), ProbeRequest(directories=(str(home),)))
     paths = [*facts.sysctls]
     paths += [
@@ -195,7 +202,7 @@ def test_core_dumps_are_kept(host, home, config):
 @pytest.mark.parametrize(
     "words", [("redpanda", "tune", "all", "--dry-run"), ("redpanda", "check"), ("redpanda", "tune", "list")]
 )
-def test_read_only_commands_open_nothing_for_writing(host, home, config, words):
+def test_read_only_commands_open_nothing_for_writing(untuned, home, config, words):
     log = home / "strace"
     calls = "trace=open,openat,openat2,creat,unlink,unlinkat,rename,renameat2,mkdir,mkdirat,truncate,fallocate,connect"
     environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
@@ -224,7 +231,7 @@ RPK = f"{shlex.quote(sys.executable)} -m rpk.cli.main"
 
 
 @needs_kernel
-def test_read_only_proc_sys_is_a_container(host, home, config):
+def test_read_only_proc_sys_is_a_container(untuned, home, config):
     """With /proc/sys read-only, the command writes nothing and prints a script to run on the host."""
     done = unshared(
         "mount --bind /proc/sys /proc/sys; mount -o remount,ro,bind /proc/sys\n"
@@ -255,6 +262,7 @@ def test_backlogs_in_a_private_network(host, home, config):
     assert Path("/proc/sys/net/core/somaxconn").read_text() == outside
 
 
+@pytest.mark.real_host
 @needs_kernel
 def test_packet_steering_is_applied_and_reverted_on_a_veth_pair(host, home, config, tmp_path):
     """Uses a four-queue veth pair in a private network namespace."""
@@ -297,7 +305,7 @@ cat /sys/class/net/veth0/queues/tx-*/xps_cpus > {tmp_path}/after
 
 
 @needs_kernel
-def test_the_unmodified_command_line_against_a_faked_kernel(host, home, tmp_path):
+def test_the_unmodified_command_line_against_a_faked_kernel(untuned, home, tmp_path):
     """A fake two-socket host is bind-mounted over /sys and /proc in a private mount namespace."""
     from tests.support.fakes.machines import nvme_server
 
@@ -325,7 +333,7 @@ def test_the_unmodified_command_line_against_a_faked_kernel(host, home, tmp_path
     assert len([path for path in paths if path.endswith("xps_cpus")]) == 20
 
 
-def test_loop_device_resolves_to_its_backing_disk(host, tmp_path):
+def test_loop_device_resolves_to_its_backing_disk(untuned, tmp_path):
     """A loop device has its own queue but uses the IRQs of the disk that holds its backing file."""
     image, point = tmp_path / "image", tmp_path / "mount"
     point.mkdir()
@@ -344,7 +352,7 @@ def test_loop_device_resolves_to_its_backing_disk(host, tmp_path):
     assert facts.irq_disks == facts.queue_disks[1:]
 
 
-def test_unprivileged_user_gets_exit_4_and_a_script(host):
+def test_unprivileged_user_gets_exit_4_and_a_script(untuned):
     outside = Path("/proc/sys/vm/swappiness").read_text()
     with tempfile.TemporaryDirectory() as directory:
         os.chmod(directory, 0o755)
@@ -368,5 +376,5 @@ def test_unprivileged_user_gets_exit_4_and_a_script(host):
     assert Path("/proc/sys/vm/swappiness").read_text() == outside
 
 
-def test_check_finishes_without_systemd_dbus_or_ntp(host, config):
+def test_check_finishes_without_systemd_dbus_or_ntp(untuned, config):
     assert run("redpanda", "check", config=config)["checks"]
