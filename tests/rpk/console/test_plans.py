@@ -61,7 +61,7 @@ def test_aborted_records_are_resent_only_on_request(console, broker):
     assert (edit["confirmation"], "aborted" in edit["warnings"][0]) == (target, True)
 
 
-@pytest.mark.integration
+@pytest.mark.smoke
 def test_dead_letters_return_to_their_partitions(console, broker):
     dead, home = create_topic(broker.bootstrap, "letters"), create_topic(broker.bootstrap, "home", 4)
     origins = [

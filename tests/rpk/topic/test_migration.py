@@ -103,7 +103,7 @@ def move(brokers, invoke, home):
     return Migration(invoke, *brokers)
 
 
-@pytest.mark.integration
+@pytest.mark.smoke
 def test_offsets_survive_transactions_trims_and_new_partitions(move):
     move.rpk("topic create TOPIC -p 3 -c retention.ms=-1")
     fill(move.old, move.topic)

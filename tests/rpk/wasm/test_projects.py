@@ -9,7 +9,7 @@ import pytest
 from rpk.wasm.templates import FILES, project_files
 
 
-@pytest.mark.integration
+@pytest.mark.smoke
 @pytest.mark.parametrize("language", ["javascript", "python"])
 def test_a_new_project_passes_its_own_test(invoke, monkeypatch, language):
     created = invoke("wasm", "init", "mask", "-l", language)
