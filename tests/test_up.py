@@ -11,7 +11,11 @@ UP = Path(__file__).resolve().parents[1] / "tools" / "up.py"
 
 @pytest.mark.parametrize(
     ("compiler", "header", "missing"),
-    [("true", True, None), ("true", False, "Python.h"), ("no-such-compiler -pthread", True, "C compiler")],
+    [
+        ("/bin/sh", True, None),
+        ("/bin/sh", False, "Python.h"),
+        ("no-such-compiler -pthread", True, "C compiler"),
+    ],
 )
 def test_missing_compiler_or_header_is_detected(monkeypatch, tmp_path, compiler, header, missing):
     if header:

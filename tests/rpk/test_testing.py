@@ -144,7 +144,7 @@ def test_every_start_method_gives_the_same_error_on_an_unsupported_system(invoke
     started = invoke("container", "start", "--any-port", "--dry-run"), invoke("container", "run", "-h")
     assert [each.status for each in started] == [0, 0]  # their libraries are loaded as on Linux
     monkeypatch.setattr(sys, "platform", "freebsd14")
-    start, run = invoke("container", "start", "--any-port"), invoke("container", "run", "--", "true")
+    start, run = invoke("container", "start", "--any-port"), invoke("container", "run", "--", "rpk")
     assert (start.status, start.stderr) == (run.status, run.stderr)
     with pytest.raises(OperationFailed, match="the broker does not run on freebsd14") as raised:
         KafkaBroker().start()

@@ -99,7 +99,7 @@ def test_all_tuners_disabled_prints_how_to_enable_them(invoke, machine):
     ],
 )
 def test_invalid_arguments_are_usage_errors(invoke, tree, words, status, text):
-    done = invoke("redpanda", "tune", *words)
+    done = invoke("redpanda", "tune", *words, *(["--dry-run"] if "all" in words else []))
     assert done.status == status
     assert text in done.stderr
     assert done.stdout == ""
@@ -187,7 +187,7 @@ def test_persist_writes_boot_files_and_revert_removes_them(invoke, tree):
     rules = Path(f"{root}/etc/udev/rules.d/90-rpk-tune.rules").read_text()
     assert 'KERNEL=="nvme0n1", ATTR{queue/scheduler}="none", ATTR{queue/nomerges}="2"' in rules
     unit = Path(f"{root}/etc/systemd/system/rpk-tune.service").read_text()
-    assert re.search(r"^ExecStart=/.* redpanda tune all$", unit, re.M)
+    assert re.search(r"^ExecStart=\S?/.* redpanda tune all$", unit, re.M)
     assert not re.search(r"smp_affinity|/irq/", unit + rules)
     status = json.loads(invoke("redpanda", "tune", "status", *flags, "--format", "json").stdout)
     assert status["persistent"] is True
