@@ -1,6 +1,7 @@
 """When files are removed or replaced while storage is open, appends fail and the next start reports the loss."""
 
 import asyncio
+import ctypes
 import re
 import shutil
 from functools import partial
@@ -29,9 +30,12 @@ open_test_storage = partial(open_storage, free_bytes_poll_ms=5)
 
 
 def replace_by_copy(path):
+    """Exchange a file or directory with its copy, so that the watcher's thread cannot find it missing."""
     path = Path(path)
-    moved = path.rename(path.parent.parent / f"{path.name}-moved")
-    (shutil.copytree if moved.is_dir() else shutil.copy)(moved, path)
+    copy = path.parent.parent / f"{path.name}-moved"
+    (shutil.copytree if path.is_dir() else shutil.copy)(path, copy)
+    at_fdcwd, rename_exchange = -100, 2
+    assert ctypes.CDLL(None).renameat2(at_fdcwd, bytes(path), at_fdcwd, bytes(copy), rename_exchange) == 0
 
 
 def remove_at_once(directory):
@@ -145,7 +149,7 @@ async def test_a_missing_sealed_segment_counts_as_damage(tmp_path):
 @pytest.mark.parametrize(
     ("damage", "message"),
     [
-        (lambda data: shutil.rmtree(data / "wal"), "write-ahead log directory .* is missing"),
+        (lambda data: remove_at_once(data / "wal"), "write-ahead log directory .* is missing"),
         (lambda data: replace_by_copy(data / "wal"), "write-ahead log file .* was removed or replaced"),
         (lambda data: data.rename(data.parent / "moved"), "the data directory .* is missing"),
     ],
