@@ -110,16 +110,16 @@ check: $(STAMP)
 	@$(ADD) pytest pytest-timeout hypothesis aiokafka
 	CI= $(BIN)/python -m pytest --hypothesis-profile check -q $(SAMPLE)
 
-# Three workers keep two cores busy, because tests also wait.
-PYTEST := $(BIN)/python -m pytest -n 3 --maxfail 20
+# There are more workers than cores, because tests also wait for timers and the disk.
+PYTEST := $(BIN)/python -m pytest --maxfail 20
 
 test: $(DEV)
 	@$(MAKE) $(PAIRED) $(CACHED) $(LINTS)
-	$(PYTEST) --tier test --dist loadfile --hypothesis-profile check
+	$(PYTEST) --tier test -n 4 --dist loadfile --hypothesis-profile check
 
 integration: $(DEV)
 	@$(MAKE) --no-print-directory --jobs 3 install peers $(CACHED)
-	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration --dist loadgroup
+	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration -n 3 --dist loadgroup
 
 wheel:
 	$(LOCKED) "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .

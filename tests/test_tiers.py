@@ -80,7 +80,11 @@ def outcomes(request, tmp_path):
 
     def run(source, *options):
         (tmp_path / "test_sample.py").write_text(source)
-        isolated = {"PYTHONPATH": str(request.config.rootpath), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        isolated = {
+            "PYTHONPATH": str(request.config.rootpath),
+            "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+            "RPK_SEED": "0",
+        }
         done = subprocess.run(
             [sys.executable, "-m", "pytest", "-v", "-p", "tests.support.tiers", *options],
             cwd=tmp_path,
@@ -89,7 +93,7 @@ def outcomes(request, tmp_path):
             text=True,
             check=False,
         )
-        return dict(re.findall(r"^test_sample.py::test_(\w+) ([A-Z]+)", done.stdout, re.M))
+        return dict(re.findall(r"^test_sample.py::test_(\S+) ([A-Z]+)", done.stdout, re.M))
 
     return run
 
@@ -113,3 +117,9 @@ def test_a_process_above_the_tier_fails_the_test_and_does_not_start(outcomes, tm
 )
 def test_options_select_tests_by_their_markers(outcomes, options, selected):
     assert list(outcomes(MARKED, *options.split())) == selected.split()
+
+
+@pytest.mark.parametrize(("tier", "seeds"), [("test", [0]), ("integration", [1, 2])])
+def test_each_seed_runs_in_one_tier(outcomes, tier, seeds):
+    source = "import pytest\n@pytest.mark.parametrize('seed', range(3))\ndef test_seeded(seed): ...\n"
+    assert list(outcomes(source, "--tier", tier)) == [f"seeded[{seed}]" for seed in seeds]

@@ -19,9 +19,9 @@ def run(seeds):
             raise
 
 
-@pytest.mark.parametrize("first", chunks(SEEDS, CHUNK))
-def test_transactions_are_atomic_across_coordinator_failovers(first):
-    run(range(first, first + CHUNK))
+@pytest.mark.parametrize("seed", chunks(SEEDS, CHUNK))
+def test_transactions_are_atomic_across_coordinator_failovers(seed):
+    run(range(seed, seed + CHUNK))
 
 
 @pytest.mark.soak

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.seeds import FIRST_SEED
+
 TESTS = Path(__file__).resolve().parents[1]
 _FORK_EVENTS = {"os.fork", "os.forkpty"}
 _PROGRAM_EVENTS = {"subprocess.Popen", "os.posix_spawn", "os.exec", "os.system", "tests.simulator"}
@@ -95,7 +97,9 @@ def _check(test, processes):
 
 def _is_repeated_in_integration(item):
     """Whether `item` checks more there: a property has all its examples, and the engine's hot modules are compiled."""
-    return bool(item.get_closest_marker("hypothesis")) or _mirrors_compiled_package(item.path.parent)
+    return any(map(item.get_closest_marker, ("hypothesis", "smoke"))) or _mirrors_compiled_package(
+        item.path.parent
+    )
 
 
 @cache
@@ -105,9 +109,15 @@ def _mirrors_compiled_package(directory):
     )
 
 
+def _is_in_make_test(item):
+    """Whether `make test` runs `item`. Of a seeded test, it runs only the first seed."""
+    parameters = item.callspec.params if hasattr(item, "callspec") else {}
+    return tier_of(item) < Tier.INTEGRATION and parameters.get("seed", 0) in (0, FIRST_SEED)
+
+
 SELECTIONS = {
-    "test": lambda item: tier_of(item) < Tier.INTEGRATION,
-    "integration": lambda item: tier_of(item) > Tier.UNIT or _is_repeated_in_integration(item),
+    "test": _is_in_make_test,
+    "integration": lambda item: not _is_in_make_test(item) or _is_repeated_in_integration(item),
 }
 
 

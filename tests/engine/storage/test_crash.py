@@ -151,14 +151,9 @@ async def crash_and_check(simulated_disk, seed):
     await storage.close()
 
 
-@pytest.mark.parametrize("block", range(8))
-def test_acknowledged_records_survive_power_cuts_at_any_step(simulated_disk, block):
-    for seed in range(block * 8, block * 8 + 8):
-        try:
-            asyncio.run(crash_and_check(simulated_disk, seed))
-        except BaseException as error:
-            error.add_note(f"seed {seed}")
-            raise
+@pytest.mark.parametrize("seed", range(64))
+def test_acknowledged_records_survive_power_cuts_at_any_step(simulated_disk, seed):
+    asyncio.run(crash_and_check(simulated_disk, seed))
 
 
 def put(log, value):
@@ -308,11 +303,6 @@ async def compact_and_crash(simulated_disk, seed):
         disk = survivor
 
 
-@pytest.mark.parametrize("block", range(4))
-def test_compaction_and_retention_survive_power_cuts_at_any_step(simulated_disk, block):
-    for seed in range(block * 8, block * 8 + 8):
-        try:
-            asyncio.run(compact_and_crash(simulated_disk, seed))
-        except BaseException as error:
-            error.add_note(f"seed {seed}")
-            raise
+@pytest.mark.parametrize("seed", range(32))
+def test_compaction_and_retention_survive_power_cuts_at_any_step(simulated_disk, seed):
+    asyncio.run(compact_and_crash(simulated_disk, seed))
