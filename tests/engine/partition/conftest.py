@@ -9,9 +9,9 @@ import pytest
 from engine.base.clock import ManualClock
 from engine.model.topic_config import TopicConfig
 from engine.partition.manager import PartitionManager
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from tests.support.brokers.replicas import run_with_cluster
+from tests.support.storage_config import small_wal_config
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 TOPIC_ID = UUID(int=7)
@@ -31,7 +31,7 @@ class LocalBroker:
     async def open(self):
         self.storage = await Storage.open(
             self.directory,
-            config=StorageConfig(),
+            config=small_wal_config(),
             clock=self.clock,
             loop=asyncio.get_running_loop(),
         )

@@ -14,13 +14,13 @@ from engine.raft.ports import DriverConfig
 from engine.rpc.config import RpcConfig
 from engine.rpc.hello import Identity
 from engine.rpc.network import RpcNetwork
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from engine.storage.unsynced import all_batches
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch, iter_records
 from tests.support.fakes.memory_network import MemoryHub
 from tests.support.fakes.raft_frames import mute
+from tests.support.storage_config import small_wal_config
 
 DRIVER = DriverConfig(
     tick_ms=10,
@@ -190,7 +190,7 @@ class World:
     def __init__(self, directory, *, sockets=False, driver=DRIVER, storage_config=None):
         self.directory = directory
         self.driver = driver
-        self.storage_config = storage_config or StorageConfig(compaction_in_process=False)
+        self.storage_config = storage_config or small_wal_config(compaction_in_process=False)
         self.sockets = sockets
         self.hub = None
         self.nodes = {}

@@ -5,10 +5,10 @@ from pathlib import PurePosixPath
 
 from engine.base.clock import ManualClock, SystemClock
 from engine.model.ids import TopicPartition
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch, iter_records
+from tests.support.storage_config import small_wal_config
 from tests.support.waiting import until
 
 PARTITION = TopicPartition("orders", 3)
@@ -16,7 +16,7 @@ PARTITION = TopicPartition("orders", 3)
 
 async def open_storage(path, clock=None, *, disk=None, topic_config=None, **settings):
     """Open storage with these `StorageConfig` settings. Recovered logs get `topic_config`, if it is given."""
-    return await _open(path, StorageConfig(**settings), clock or SystemClock(), disk, topic_config)
+    return await _open(path, small_wal_config(**settings), clock or SystemClock(), disk, topic_config)
 
 
 async def open_simulated(disk, config, clock=None, topic_config=None):

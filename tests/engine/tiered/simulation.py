@@ -10,7 +10,6 @@ from engine.model.topic_config import TopicConfig
 from engine.objectstore.errors import ObjectMissing, StoreError
 from engine.objectstore.names import ManifestName, RemoteTopic, SpilloverName
 from engine.objectstore.store import ObjectInfo
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from engine.tiered.manifest import PartitionManifest, TopicManifest, decode_segments
 from engine.tiered.upload.archiver import Archiver
@@ -20,6 +19,7 @@ from engine.tiered.upload.state import ArchiverSettings, LeaderPartition, Manife
 from engine.wire.batch_header import parse_header, stamp
 from engine.wire.records import build_batch, iter_records
 from engine.wire.restored_batches import restored_batches
+from tests.support.storage_config import small_wal_config
 from tests.support.waiting import until
 
 TOPIC = RemoteTopic(UUID(int=1), "t", UUID(int=2))
@@ -41,7 +41,7 @@ SETTINGS = ArchiverSettings(
 
 async def open_storage(path, clock):
     """Open one broker's storage."""
-    config = StorageConfig(compaction_in_process=False)
+    config = small_wal_config(compaction_in_process=False)
     return await Storage.open(path, config=config, clock=clock, loop=asyncio.get_running_loop())
 
 

@@ -32,9 +32,9 @@ from engine.net.shared import NetShared
 from engine.partition.delayed_fetch import FetchPurgatory
 from engine.partition.manager import PartitionManager
 from engine.partition.timer_wheel import TimerWheel
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from engine.wire.api_keys import ApiKey
+from tests.support.storage_config import small_wal_config
 
 NAMESPACE = UUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")
 
@@ -97,7 +97,7 @@ class BareEngine:
     async def start(self) -> "BareEngine":
         loop = asyncio.get_running_loop()
         clock = SystemClock()
-        self.storage = await Storage.open(self.directory, config=StorageConfig(), clock=clock, loop=loop)
+        self.storage = await Storage.open(self.directory, config=small_wal_config(), clock=clock, loop=loop)
         timers = TimerWheel(loop)
         self.services = Services(
             loop=loop,

@@ -10,11 +10,11 @@ from engine.partition.manager import PartitionManager
 from engine.raft.config import RaftConfig
 from engine.raft.driver import GroupManager
 from engine.raft.ports import DriverConfig
-from engine.storage.config import StorageConfig
 from engine.storage.disk import HostDisk
 from engine.storage.storage import Storage
 from engine.wire.records import build_batch
 from tests.support.fakes.memory_network import MemoryHub
+from tests.support.storage_config import small_wal_config
 from tests.support.waiting import until
 
 TOPIC_ID = UUID(int=7)
@@ -67,7 +67,7 @@ class Node:
         loop = asyncio.get_running_loop()
         self.storage = await Storage.open(
             self.cluster.directory / str(self.node_id),
-            config=StorageConfig(compaction_in_process=False, free_bytes_poll_ms=20),
+            config=small_wal_config(compaction_in_process=False, free_bytes_poll_ms=20),
             clock=SystemClock(),
             loop=loop,
             disk=self.disk,

@@ -26,10 +26,10 @@ from engine.model.ids import NodeId
 from engine.net.budget import MemoryBudget
 from engine.partition.manager import PartitionManager
 from engine.security.session import Session
-from engine.storage.config import StorageConfig
 from engine.storage.storage import Storage
 from engine.wire import cold
 from engine.wire.api_keys import ApiKey
+from tests.support.storage_config import small_wal_config
 from tests.support.waiting import WAIT_SECONDS_MAX
 
 TABLE = load_handlers()
@@ -58,7 +58,7 @@ class HandlerBroker:
         loop = asyncio.get_running_loop()
         clock = SystemClock()
         self.storage = await Storage.open(
-            self.directory, config=StorageConfig(compaction_in_process=False), clock=clock, loop=loop
+            self.directory, config=small_wal_config(compaction_in_process=False), clock=clock, loop=loop
         )
         self.partitions = PartitionManager(self.storage, clock)
         self.config = ClusterConfig()
