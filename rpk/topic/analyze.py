@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections import defaultdict
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
@@ -155,15 +156,22 @@ def count(
             offset_range, full_scan=full_scan
         )
         ranges = {key: each.offsets for key, each in bounds.items()}
+
+        def add(fetched: list[Fetched]) -> None:
+            for batch in fetched:
+                if times is None or _selects(times, batch):
+                    batches, size = totals[batch.key]
+                    totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
+
         for fetched in read_batches(source, ranges):
             deadline.check("reading the batches; try a shorter --time-range")
-            for batch in fetched:
-                if times is not None and not _selects(times, batch):
-                    continue
-                batches, size = totals[batch.key]
-                totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
+            add(fetched)
             if times is not None:
                 times.drop_passed(ranges)
+        if times is not None:
+            read, end_s = partial(read_batches, source), time.monotonic() + deadline.remaining_s()
+            for fetched in times.read_remainder(read, run.out.warning, run.out.caution, end_s):
+                add(fetched)
     return totals
 
 
@@ -175,7 +183,13 @@ def _selects(times: TimeRange, batch: Fetched) -> bool:
     # With LogAppendTime, the broker sets only the maximum, which applies to every record.
     first_ms = header.max_timestamp if header.timestamp_type else header.first_timestamp
     if not header.is_control_batch:  # a marker has the broker's time, not the producer's
-        times.observe(batch.key, first_ms, header.last_offset - header.base_offset + 1, len(batch.body))
+        times.observe(
+            batch.key,
+            first_ms,
+            header.last_offset - header.base_offset + 1,
+            len(batch.body),
+            header.base_offset,
+        )
     return max(first_ms, times_ms.start) <= min(header.max_timestamp, times_ms.stop - 1)
 
 

@@ -71,7 +71,7 @@ class BoundsResolver:
         if (times_ms := timestamps(offsets)) is None:
             return bounds, None
         latest = self.at(LATEST)
-        later = {key: latest[key] - max(each.start, each.end or 0) for key, each in bounds.items()}
+        later = {key: range(max(each.start, each.end or 0), latest[key]) for key, each in bounds.items()}
         extended = {key: each._replace(end=latest[key]) for key, each in bounds.items()}
         return extended, TimeRange(times_ms, later, full_scan=full_scan)
 

@@ -12,13 +12,16 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.header_names import text_header_names
+from rpk.client.records.ranges import read_ranges
 from rpk.out.errors import TransientError
 from rpk.topic.bounds import BoundsResolver
 from rpk.topic.offsets import OFFSET_MAX
 from rpk.topic.tails import records_before_end, start_at_last_records
+from rpk.topic.time_range import incomplete_search
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Sequence
+    from contextlib import AbstractContextManager
 
     from rpk.client.kafka.model import TopicPartition
     from rpk.client.records.batch_consumer import BatchConsumer
@@ -70,6 +73,7 @@ class Selection:
     watch: PartitionWatch | None = None
     """Detects outages and deleted topics. Without it, any time without records is idle time."""
     warn: Callable[[str], None] = field(default=lambda _: None)
+    advise: Callable[[str], None] = field(default=lambda _: None)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -96,8 +100,12 @@ def read_range(
 
     The range `-N:end` is the newest N records of each partition. Raises RpkError if the offsets cannot be listed.
 
-    open_searcher: returns a consumer that finds those records in place of `source`.
+    open_searcher: returns a consumer that finds those records, or the late ones of a time range, in place of `source`.
     """
+
+    def searching() -> AbstractContextManager[RecordConsumer | BatchConsumer]:
+        return nullcontext(source) if open_searcher is None else closing(open_searcher())
+
     resolver = BoundsResolver(partitions, source.offsets_at)
     bounds, times = resolver.resolve_all(offsets, full_scan=selection.full_scan)
     # Offset 0 commonly stands for the oldest record.
@@ -114,14 +122,16 @@ def read_range(
                 selection.watch.check(partitions, time.monotonic() - started_s)
             return selection.cancelled() or time.monotonic() >= end_s
 
-        with nullcontext(source) if open_searcher is None else closing(open_searcher()) as searcher:
+        with searching() as searcher:
             bounds = start_at_last_records(
                 searcher, bounds, resolver.at(EARLIEST), resolver.at(LATEST), count, is_over
             )
     bounds = {key: item for key, item in bounds.items() if not item.empty}
     if bounds:
         source.assign({key: item.start for key, item in bounds.items()})
-    return ConsumeSession(source, selection, bounds, times)
+    if times is None:
+        return ConsumeSession(source, selection, bounds)
+    return TimeRangeSession(source, selection, bounds, times, searching)
 
 
 class ConsumeSession:
@@ -358,3 +368,43 @@ class ConsumeSession:
             for key, end in ended.items():
                 self._range_ended(key, end)
         return not self._unfinished
+
+
+class TimeRangeSession(ConsumeSession):
+    """A session that also searches a small remainder of the logs for late records of its time range."""
+
+    _times: TimeRange
+
+    def __init__(
+        self,
+        source: RecordConsumer | BatchConsumer,
+        selection: Selection,
+        bounds: dict[TopicPartition, PartitionBounds],
+        times: TimeRange,
+        searching: Callable[[], AbstractContextManager[RecordConsumer | BatchConsumer]],
+    ) -> None:
+        super().__init__(source, selection, bounds, times)
+        self._searching = searching
+
+    def __iter__(self) -> Iterator[Sequence[RecordView]]:
+        yield from super().__iter__()
+        selection, times = self._selection, self._times
+        if self._unfinished or self._has_all_records() or selection.cancelled():
+            return
+        for fetched in times.read_remainder(self._search, selection.warn, selection.advise, self.end_s):
+            keyed = (((record.topic(), record.partition()), record) for record in fetched)
+            records = [record for key, record in keyed if times.selects(key, record)]
+            if selection.decoder is not None:
+                records = [selection.decoder.decoded(record) for record in records]
+            yield from self._deliver(records)
+            if self._has_all_records() or selection.cancelled():
+                return
+
+    def abandon(self, count: int) -> None:
+        super().abandon(count)
+        if time.monotonic() >= self.end_s and not self.progress.timed_out:
+            self._selection.warn(incomplete_search("--timeout expired"))
+
+    def _search(self, ranges: dict[TopicPartition, range], stalled_s: float) -> Iterator[list[Record]]:
+        with self._searching() as searcher:
+            yield from read_ranges(searcher, ranges, stalled_s)

@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from functools import partial
 from itertools import chain
 from typing import Annotated, Any
 
@@ -207,7 +208,9 @@ def _records(
         rows: dict[TopicPartition, list[Row]] = {key: [] for key in ranges}
         sizes = dict.fromkeys(ranges, 0)
         count = 0
-        for records in chain(read_ranges(source, ranges, run.timeout_s(STALLED_S)), [[]]):
+        read = partial(read_ranges, source)
+        remainder = () if times is None else times.read_remainder(read, run.out.warning, run.out.caution)
+        for records in chain(read(ranges, run.timeout_s(STALLED_S)), remainder, [[]]):
             count += len(records)
             on_progress(count)
             for record in records:

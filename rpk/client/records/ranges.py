@@ -38,14 +38,16 @@ def read_ranges(
     return _read(source, ranges, source.fetch, span, stalled_s)
 
 
-def read_batches(source: BatchConsumer, ranges: dict[TopicPartition, range]) -> Iterator[list[Fetched]]:
+def read_batches(
+    source: BatchConsumer, ranges: dict[TopicPartition, range], stalled_s: float = math.inf
+) -> Iterator[list[Fetched]]:
     """Like `read_ranges`, but yield the undecoded batches that overlap the ranges."""
     return _read(
         source,
         ranges,
         source.fetch_batches,
         lambda batch: (batch.key, batch.header.base_offset, batch.header.last_offset),
-        math.inf,
+        stalled_s,
     )
 
 

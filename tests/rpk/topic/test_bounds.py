@@ -77,7 +77,10 @@ def test_the_look_ahead_extends_only_as_far_as_the_disorder_seen(monkeypatch, ti
     seen = []
     for each in times:
         record = SimpleNamespace(
-            key=bytes, value=lambda: bytes(size), timestamp=lambda at=each: (1, 10**12 + at)
+            offset=lambda: 50 + len(seen),
+            key=bytes,
+            value=lambda: bytes(size),
+            timestamp=lambda at=each: (1, 10**12 + at),
         )
         seen.append((each, time_range.selects(TOPIC, record)))
         if time_range.passed:

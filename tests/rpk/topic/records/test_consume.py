@@ -27,12 +27,17 @@ def test_ranges(rpk, numbers, offset, expected):
 
 
 @pytest.mark.smoke
-def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_topic):
+@pytest.mark.parametrize(("later", "found"), [(20, 2), (80, 1)], ids=["12 MB", "48 MB"])
+def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_topic, later, found):
     topic, times = new_topic(), "1000000000000:1000000001000"
-    data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(20), 0))
+    data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(later), 0))
     rpk.produce(topic, data, "-f", r"%d %v\n", "-z", "none", "-o", "")
-    for count, *flags in ((1,), (2, "--full-scan")):
+    for count, *flags in ((found,), (2, "--full-scan")):
         assert rpk("consume", topic, "-o", f"@{times}", "-f", "%p", *flags) == (b"0" * count, "")
+        assert rpk("consume", topic, "-o", f"@{times}", "-f", "%[", *flags) == (
+            b"0" * count,
+            "",
+        )  # reads batches
         rows, _ = rpk("query", f"select count(*) from {topic}", "-o", f"@{times}", "--no-headers", *flags)
         report, _ = rpk("analyze", topic, "-t", times, "--format", "json", *flags)
         assert int(rows) == json.loads(report)["summary"]["batches_per_second"] == count
