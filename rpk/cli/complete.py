@@ -1,4 +1,4 @@
-"""Shell completion of commands, flags, and cached topic, group and profile names."""
+"""Shell completion of commands, flags, local clusters, and cached topic, group and profile names."""
 
 from __future__ import annotations
 
@@ -105,6 +105,10 @@ def _candidates(
         if previous in names and takes_value:
             if values is not None:
                 return [(name, "") for name in values]
+            if "--name" in names and node.module.startswith("rpk.container."):
+                from rpk.container import cluster as clusters
+
+                return [(name, "") for name in clusters.names(environment)]
             kind = next((_FLAG_KINDS[name] for name in names if name in _FLAG_KINDS), None)
             return _names(kind, environment, options) if kind else []
     given = len([word for word in rest if not word.startswith("-")])

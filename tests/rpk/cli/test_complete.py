@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from rpk.container import cluster as clusters
 from tests.support.fakes.kafka import FakeBroker
 
 
@@ -126,3 +127,12 @@ def test_completion_times_out_on_an_unresponsive_address(complete, black_hole):
 
 def test_unknown_shell_is_a_usage_error(invoke):
     assert invoke("generate", "shell-completion", "tcsh").status == 2
+
+
+def test_name_completes_local_clusters(complete):
+    assert complete("container", "stop", "--name", "") == []
+    for name in ("shop", "default"):
+        clusters.Cluster(directory=clusters.home(os.environ, name)).save()
+    assert complete("container", "stop", "--name", "") == ["default", "shop"]
+    assert complete("container", "start", "--name=s") == ["--name=shop"]
+    assert complete("transform", "deploy", "--name", "") == []
