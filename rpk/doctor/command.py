@@ -15,8 +15,10 @@ from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.history import explain_losses, history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
+from rpk.out.colour import is_terminal
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
+from rpk.out.wording import counted
 from rpk.system import files, paths
 from rpk.system.platform import IS_MACOS
 from rpk.system.python import module_command
@@ -73,6 +75,8 @@ def command(
         findings = _collect(run, root, topic or (), shards=shards)
     findings, not_checked = split_not_checked([*explain_losses(findings, history), *gaps])
     bad = [each for each in findings if strict or each.severity == FATAL]
+    is_interactive = is_terminal(run.out.stdout) and run.out.format in ("text", "wide")
+    render = _terminal_views if is_interactive else _views
     run.out.document(
         {
             "ok": not bad,
@@ -80,14 +84,16 @@ def command(
             "not_checked": [each.as_data() for each in not_checked],
             "history": history,
         },
-        *(_views(findings) if findings else [Text(_all_clear(not_checked))]),
+        *(render(findings) if findings else [Text(_all_clear(not_checked))]),
         *([history_view(history)] if since else []),
         *_not_checked_views(not_checked),
     )
     if bad:
-        first = bad[0]
+        first, count = bad[0], counted(len(bad), "finding")
+        if is_interactive and run.out.is_attended:
+            raise Unhealthy(f"{count}; see above")
         raise Unhealthy(
-            f"{len(bad)} finding{'s' if len(bad) > 1 else ''}: {first.finding}",
+            f"{count}: {first.finding}",
             cause=first.evidence or None,
             hint=first.fix or None,
         )
@@ -164,13 +170,30 @@ def _views(findings: Sequence[Finding]) -> list[View]:
     lines = []
     for each in findings:
         lines.append(f"{each.finding}{f': {each.evidence}' if each.evidence else ''}")
-        lines += [f"  effect: {effect}" for effect in each.effects]
-        if each.fix:
-            lines.append(f"  fix: {each.fix}")
-        lines += [f"  if needed: {fix}" for fix in each.other_fixes[:OTHER_FIXES_MAX]]
-        if rest := each.other_fixes[OTHER_FIXES_MAX:]:
-            lines.append(f"  if needed: {len(rest)} more, which --format json lists")
+        lines += _effects_and_fixes(each)
     return [Table(COLUMNS, [each.as_data() for each in findings]), Text(*lines, title="HOW TO FIX")]
+
+
+def _terminal_views(findings: Sequence[Finding]) -> list[View]:
+    """Render each finding once, with its details below it. Scripts get the uninterrupted table of `_views`."""
+    width = max(len("AREA"), *(len(each.area) for each in findings))
+    lines = [f"SEVERITY  {'AREA':{width}}  FINDING"]
+    for each in findings:
+        lines.append(f"{each.severity:8}  {each.area:{width}}  {each.finding}")
+        if each.evidence:
+            lines.append(f"  evidence: {each.evidence}")
+        lines += _effects_and_fixes(each)
+    return [Text(*lines)]
+
+
+def _effects_and_fixes(finding: Finding) -> list[str]:
+    lines = [f"  effect: {effect}" for effect in finding.effects]
+    if finding.fix:
+        lines.append(f"  fix: {finding.fix}")
+    lines += [f"  if needed: {fix}" for fix in finding.other_fixes[:OTHER_FIXES_MAX]]
+    if rest := finding.other_fixes[OTHER_FIXES_MAX:]:
+        lines.append(f"  if needed: {len(rest)} more, which --format json lists")
+    return lines
 
 
 def _not_checked_views(entries: Sequence[Finding]) -> list[View]:

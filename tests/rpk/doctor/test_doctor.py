@@ -146,3 +146,15 @@ def test_no_problems_is_claimed_only_for_what_was_checked(invoke, monkeypatch, a
     monkeypatch.setattr(command, "_collect", lambda *_, **__: skipped)
     result = invoke("doctor", "--strict")
     assert (result.status, result.stdout.startswith(sentence)) == (0, True)
+
+
+def test_terminal_shows_a_finding_once_and_a_pipe_keeps_the_table(invoke, monkeypatch):
+    texts = ("broker 1 is down", "connection refused", "start it")
+    monkeypatch.setattr(command, "_collect", lambda *_, **__: [Finding("broker", "fatal", *texts)])
+    piped = invoke("doctor")
+    assert piped.stdout.splitlines()[1:3] == ["fatal     broker  broker 1 is down", ""]
+    assert "broker 1 is down" in piped.stderr
+    monkeypatch.setattr(command, "is_terminal", lambda _: True)
+    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
+    shown = invoke("doctor")
+    assert (shown.status, [(shown.stdout + shown.stderr).count(text) for text in texts]) == (10, [1, 1, 1])
