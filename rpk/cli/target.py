@@ -6,9 +6,15 @@ from rpk.config.address_sources import ADMIN, REGISTRY, Api
 from rpk.config.run import Run
 from rpk.out.colour import is_terminal
 
+_REVERSIBLE = ("rpk group seek", "rpk security disable", "rpk cluster storage unmount")
+
 
 def announce_target(run: Run) -> None:
-    """On a terminal, print the address and profile when the command first connects, which is before any prompt."""
+    """On a terminal, print the address and profile when the command first connects, which is before any prompt.
+
+    Also sets `run.deletes`, which makes the check of that address stricter.
+    """
+    run.deletes = run.command not in _REVERSIBLE
     check = run.check_addresses
 
     def announce(connecting: Run, api: Api) -> None:

@@ -54,12 +54,16 @@ class OtherCluster(ConfigError):
 
 def require_same_cluster(run: Run, api: Api, *, other_login: bool = False) -> None:
     """Raise OtherCluster unless the run's addresses of `api` belong to the cluster that the overriding
-    addresses select.
+    addresses select. The profile of a local cluster is also checked by `rpk.client.stopped_cluster`.
 
     other_login: the caller has other credentials than the run's, so it may still reach an API that rejects
     the run's.
     """
     settings = run.settings
+    if settings.local_cluster:
+        from rpk.client.stopped_cluster import check_profile
+
+        check_profile(run, api)
     verified = _verified.setdefault(settings, set())
     overridden = [each for each in overriding(settings, api) if not _selects_from_source(settings, each, api)]
     if not overridden or api in verified:

@@ -28,7 +28,8 @@ def resolve(
     from rpk.config import rpk_yaml
 
     layers: list[Layer] = [*override_layers(options), *environment_layers(environment)]
-    profile = ""
+    profile = local_cluster = ""
+    named = options.profile or environment.get("RPK_PROFILE")
     path = options.config or paths.rpk_yaml(environment)
     if not options.ignore_profile:
         project = rpk_yaml.load_project(paths.project_file(), warn)
@@ -38,13 +39,14 @@ def resolve(
         files = rpk_yaml.load(path, warn, required=options.config is not None)
         if files.is_node_file:
             node_path, files = path, rpk_yaml.RpkYaml.empty(paths.rpk_yaml(environment))
-        selected = options.profile or environment.get("RPK_PROFILE") or files.current_profile
+        selected = named or files.current_profile
         if selected:
             layer = files.profile_layer(selected)
             if layer is not None:
                 layers.append(layer)
                 profile = selected
-            elif options.profile or environment.get("RPK_PROFILE"):
+                local_cluster = files.local_cluster(profile, paths.default_local_cluster(environment))
+            elif named:
                 raise unknown_profile(selected, files.names(), files.path)
             else:  # continuing would connect to whichever cluster the defaults point at
                 raise ConfigError(
@@ -62,7 +64,10 @@ def resolve(
                 from rpk.config import host_access
 
                 layers.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
-    return Settings(merge(layers), profile=profile, path=path)
+    settings = Settings(merge(layers), profile=profile, path=path)
+    settings.is_profile_named = bool(profile and named)
+    settings.local_cluster = local_cluster
+    return settings
 
 
 def resolve_profile(
@@ -83,7 +88,10 @@ def resolve_profile(
     layer = files.profile_layer(name)
     if layer is None:
         raise unknown_profile(name, files.names(), files.path)
-    return Settings(merge([layer, files.globals_layer()]), profile=name, path=path)
+    settings = Settings(merge([layer, files.globals_layer()]), profile=name, path=path)
+    settings.is_profile_named = True
+    settings.local_cluster = files.local_cluster(name, paths.default_local_cluster(environment))
+    return settings
 
 
 def unknown_profile(name: str, known: list[str], path: str) -> NotFound:

@@ -118,6 +118,14 @@ class RpkYaml:
         profile = self.profile(name)
         return None if profile is None else (f"profile {name}", settings_of(profile, self.path))
 
+    def local_cluster(self, name: str, default_directory: str) -> str:
+        """Return the directory of the local cluster that a profile was written for, or an empty string."""
+        owner = (self.profile(name) or {}).get(OWNER)
+        if isinstance(owner, dict):
+            return str(owner.get("directory") or "")
+        # Earlier releases had only the default cluster, and recorded no owner.
+        return default_directory if name.partition("-secure")[0] == "rpk-container" else ""
+
     def globals_layer(self) -> tuple[str, dict[str, str]]:
         """Return the settings of `globals`."""
         return f"globals of {self.path}", settings_of({"globals": self.globals}, self.path)

@@ -79,6 +79,10 @@ class Settings:
         """
         self.profile = profile
         self.path = path
+        self.is_profile_named = False
+        """Whether a flag or RPK_PROFILE names the profile, as opposed to `rpk profile use`."""
+        self.local_cluster = ""
+        """The directory of the `rpk container` cluster that the profile was written for, if any."""
 
     def text(self, name: str) -> str:
         return self.values[name].text

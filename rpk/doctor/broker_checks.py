@@ -155,6 +155,8 @@ class BrokerChecks:
             for node in nodes
             if node in self._processes and (reason := self._processes[node].exit_reason)
         ]
+        if self._processes and not any(each.is_running for each in self._processes.values()):
+            evidence.append("the local cluster is stopped")
         finding = down_finding(self._overview, state, nodes, "; ".join(evidence))
         if state in ("refused", "isolated", "unseen"):
             return finding

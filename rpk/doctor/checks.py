@@ -11,6 +11,7 @@ from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.same_cluster import OtherCluster
+from rpk.client.stopped_cluster import mark_reported, taken_address
 from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
 from rpk.cluster.health.conditions import query_conditions
@@ -18,6 +19,7 @@ from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, fin
 from rpk.cluster.health.problems import join_names
 from rpk.cluster.health.requests import add_details
 from rpk.cluster.health.views import most_reliable_view
+from rpk.config.address_sources import ADMIN, KAFKA
 from rpk.config.settings import Settings, Value, is_on_this_host
 from rpk.doctor import client_side
 from rpk.doctor.broker_checks import BrokerChecks
@@ -90,6 +92,7 @@ def diagnose(
         _ = settings.brokers, settings.admin_addresses, settings.kafka_tls, settings.admin_tls, settings.sasl
     except RpkError as error:
         return [finding_of(error, "settings")]
+    stopped = _stopped_local_cluster(settings)
     probes = probe(clients, topics)
     uses_admin = not settings.is_default("admin.hosts")
     other = _other_cluster(clients) if probes.views else None
@@ -107,6 +110,7 @@ def diagnose(
     ):  # the cluster's own certificate findings are more specific
         from_kafka = [each for each in from_kafka if (each.area, each.severity) != ("tls", WARNING)]
     findings = [
+        *stopped,
         *brokers.findings(),
         *from_admin,
         *from_kafka,
@@ -114,6 +118,15 @@ def diagnose(
         *_unchecked_hosts(probes, is_host_checked=is_host_checked),
     ]
     return ranked(fold(merge_shards(findings, Hosts.from_overview(overview or {}))))
+
+
+def _stopped_local_cluster(settings: Settings) -> list[Finding]:
+    """Report that the profile's local cluster is stopped, if something else has its ports."""
+    taken = taken_address(settings, KAFKA) or taken_address(settings, ADMIN)
+    if taken is None:
+        return []
+    mark_reported(settings)
+    return [Finding("settings", FATAL if settings.is_profile_named else WARNING, *taken)]
 
 
 def _other_cluster(clients: Clients) -> OtherCluster | None:

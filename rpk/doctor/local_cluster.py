@@ -65,12 +65,13 @@ class LocalCluster:
 
 
 def find_local_cluster(environment: Mapping[str, str], settings: Settings) -> LocalCluster | None:
-    """Return this user's local cluster whose ports are in `brokers`, preferring one that is running."""
+    """Return this user's local cluster whose ports are in `brokers`, preferring one that is running, then the profile's."""
     try:
         seeds: Sequence[str] = settings.brokers
         stored = [load(home(environment, name)) for name in names(environment)]
     except RpkError:
         return None
+    stored.sort(key=lambda each: each is None or each.directory != settings.local_cluster)
     clusters = [LocalCluster(each) for each in stored if each is not None]
     matching = [each for each in clusters if any(each.node_at(seed) is not None for seed in seeds)]
     if len(matching) > 1:

@@ -12,6 +12,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+NAMED_CLUSTERS = "containers"
+
 
 def _home(environment: Mapping[str, str]) -> str:
     return environment.get("HOME") or os.path.expanduser("~")
@@ -31,6 +33,12 @@ def config_directory(environment: Mapping[str, str] = os.environ) -> str:
 def state_directory(environment: Mapping[str, str] = os.environ) -> str:
     """Return `$XDG_STATE_HOME/rpk`, which holds local clusters, journals and crash reports."""
     return os.path.join(_base(environment, "XDG_STATE_HOME", ".local", "state"), "rpk")
+
+
+def local_cluster_name(directory: str) -> str:
+    """Return the --name of the local cluster in `directory`; empty for the default cluster."""
+    parent, name = os.path.split(directory)
+    return name if os.path.basename(parent) == NAMED_CLUSTERS else ""
 
 
 def default_local_cluster(environment: Mapping[str, str] = os.environ) -> str:

@@ -26,6 +26,11 @@ def check_free(address: str, port: int) -> None:
         raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
 
 
+def is_listening(address: str, port: int) -> bool:
+    """Return whether a server accepts connections on this IPv4 address and port."""
+    return _has_listener(socket.AF_INET, address, port)
+
+
 def _has_listener(family: socket.AddressFamily, address: str, port: int) -> bool:
     with socket.socket(family) as client:
         client.settimeout(CONNECT_S)

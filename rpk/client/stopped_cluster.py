@@ -1,0 +1,89 @@
+"""A guard for the profile of a stopped local cluster, whose ports another cluster may have taken.
+
+Every command with such a profile runs it, so it reads the few fields that it needs from the cluster's state file
+without loading `rpk.container`. Nothing is sent while one of the cluster's brokers runs.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, NamedTuple
+from weakref import WeakSet
+
+from rpk.config.address_sources import ADMIN, KAFKA, REGISTRY, Api, endpoints
+from rpk.out.errors import ConfigError
+from rpk.system import paths
+
+if TYPE_CHECKING:
+    from rpk.config.run import Run
+    from rpk.config.settings import Settings
+
+_HOST = "127.0.0.1"
+_PORT_FIELDS = {KAFKA: "kafka", ADMIN: "admin", REGISTRY: "schema_registry"}
+
+_reported: WeakSet[Settings] = WeakSet()
+
+
+class TakenAddress(NamedTuple):
+    """The description of a stopped cluster's address on which something else listens."""
+
+    problem: str
+    cause: str
+    hint: str
+
+
+def check_profile(run: Run, api: Api) -> None:
+    """Warn once if the profile's address of `api` was taken. Raises ConfigError for a deletion through a named profile."""
+    settings = run.settings
+    if settings in _reported or (taken := taken_address(settings, api)) is None:
+        return
+    if run.deletes and settings.is_profile_named:
+        raise ConfigError(taken.problem, cause=taken.cause, hint=taken.hint, name="LOCAL_CLUSTER_STOPPED")
+    mark_reported(settings)
+    run.out.warning(f"{taken.problem}, and {taken.cause}; {taken.hint}")
+
+
+def mark_reported(settings: Settings) -> None:
+    """Suppress further warnings for these settings."""
+    _reported.add(settings)
+
+
+def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
+    """Describe the first address of `api` that accepts connections although the profile's local cluster is stopped."""
+    sources = {settings.values[each.key].source for each in (KAFKA, ADMIN, api)} - {"default"}
+    if not settings.local_cluster or sources != {f"profile {settings.profile}"}:
+        return None
+    ports = _ports_if_stopped(settings.local_cluster, api)
+    if not ports:
+        return None
+    from rpk.system.ports import is_listening
+
+    for host, port, _ in sorted(endpoints(settings, api)):
+        if host == "localhost" and port in ports and is_listening(_HOST, port):
+            name = paths.local_cluster_name(settings.local_cluster)
+            return TakenAddress(
+                f"the local cluster of profile {settings.profile} is stopped",
+                f"another cluster or program responded at {_HOST}:{port}",
+                f"start it with rpk container start{f' --name {name}' if name else ''}, or select the other "
+                f"cluster with its own profile or -X {api.key}={_HOST}:{port}",
+            )
+    return None
+
+
+def _ports_if_stopped(directory: str, api: Api) -> set[int]:
+    """Return the cluster's ports of `api`; empty if one of its brokers runs or its state cannot be read."""
+    import json
+
+    from rpk.system.process import Identity, is_running
+
+    try:
+        with open(os.path.join(directory, "cluster.json"), "rb") as file:
+            state = json.load(file)
+        nodes = state["nodes"]
+        if state["runtime"] == "process":
+            is_up = any(is_running(Identity(node["pid"], node["started"])) for node in nodes)
+        else:  # querying Docker or Podman would slow down every command
+            is_up = any(node["wanted"] for node in nodes)
+        return set() if is_up else {node["ports"][_PORT_FIELDS[api]] for node in nodes}
+    except (OSError, ValueError, KeyError, TypeError):  # rpk container reports a corrupt file
+        return set()
