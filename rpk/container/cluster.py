@@ -32,7 +32,7 @@ SUBNET = "172.24.1.0/24"
 DEFAULT_NAME = "default"
 BASE_NAME = "rpk-container"
 """The default cluster's preferred profile and network name."""
-NAMED_DIRECTORY = "containers"
+NAMED_DIRECTORY = paths.NAMED_CLUSTERS
 NAME_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,39}")
 LOG_TAIL_LINES = 20
 LOG_TAIL_BYTES = 64 << 10
@@ -64,6 +64,8 @@ class Node:
     """The version of rpk that started the process; empty for an earlier one."""
     wanted: bool = False
     """Whether the broker should be running. If so, a missing process means that it failed."""
+    requested_ports: dict[str, int] = field(default_factory=dict)
+    """The ports, by kind, that were in use and have a substitute in `ports`."""
     others: dict[str, object] = field(default_factory=dict)
     """Unknown keys written by a newer rpk, preserved on save."""
 
@@ -103,8 +105,7 @@ class Cluster:
     @property
     def name(self) -> str:
         """The value of `--name` that selects the cluster."""
-        parent, name = os.path.split(self.directory)
-        return name if os.path.basename(parent) == NAMED_DIRECTORY else DEFAULT_NAME
+        return paths.local_cluster_name(self.directory) or DEFAULT_NAME
 
     def command(self, arguments: str) -> str:
         """Return the `rpk container` command line that applies `arguments` to this cluster."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import secrets
 import time
-from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
@@ -149,8 +148,9 @@ def command(
     With --name, several clusters run side by side, each with its own data, ports and profile (rpk-container-NAME). If that
     profile name is taken, a number is appended. The other rpk container commands take the same --name.
 
-    Data and logs are kept in the user's state directory. An existing cluster restarts with its original ports and
-    settings. If a port is in use, the next free one is taken and printed.
+    Data and logs are kept in the user's state directory. An existing cluster restarts with its settings, and on its
+    previous ports unless a port flag gives others. If a port is in use, the next free one is taken and printed; a later
+    start with --strict-ports returns to the requested one.
 
     --file, --topic and --user can be given at every start: missing items are created, partition counts are increased,
     configs are updated, and nothing is deleted. The file is that of rpk cluster apply. A user without a password gets a
@@ -207,17 +207,19 @@ def command(
                 cluster = seeds.defer_auto_creation(cluster, desired)
             else:
                 require_matching_cluster(cluster, runtime, nodes, secure=secure)
-                if strict_ports or any_port or any(port_flags.values()):
-                    run.out.warning(
-                        f"the existing local cluster keeps its original ports; {_recreate_hint(cluster)}"
-                    )
                 cluster = members.without_decommissioned(run, cluster)
                 cluster = access.with_profile_credentials(cluster, run.environment)
-                cluster = prepare_restart(run, broker_runtime, cluster, texts, reserved)
+                cluster = prepare_restart(
+                    run, broker_runtime, cluster, texts, reserved, ports, strict=strict_ports
+                )
             seeds.check_replicas(desired, len(cluster.nodes))
             if run.options.dry_run:
                 _report_dry_run(run, cluster)
                 return
+            if before is not None and before.nodes != cluster.nodes:
+                cluster.save()  # the file and the profiles must agree even if the start fails
+                _follow_ports(run, before, cluster)
+                before = cluster
             started = any(broker_runtime.state(cluster, node).status != RUNNING for node in cluster.nodes)
             with run.waiting("the local cluster"):
                 cluster = broker_runtime.start(cluster, run.environment, run.out.notice)
@@ -253,7 +255,20 @@ def _plan_nodes(
     plan, notes = addresses.plan(count, ports, strict=strict, taken=() if strict else reserved - explicit)
     for note in notes:
         run.out.notice(note)
-    return tuple(Node(node_id=at, ports=each) for at, each in enumerate(plan))
+    # A default port that belongs to another local cluster is not one to return to.
+    flags = dict(ports) | {
+        kind: [port]
+        for kind, port in addresses.DEFAULT_PORTS.items()
+        if ports[kind] == [] and port not in reserved
+    }
+    return tuple(
+        Node(
+            node_id=at,
+            ports=each,
+            requested_ports=addresses.unmet(addresses.ports_from_flags(at, flags), each),
+        )
+        for at, each in enumerate(plan)
+    )
 
 
 def _new_cluster(
@@ -390,9 +405,16 @@ def select_profile(cluster: Cluster, environment: Mapping[str, str]) -> tuple[Cl
 
 
 def prepare_restart(
-    run: Run, broker_runtime: Runtime, cluster: Cluster, settings: tuple[str, ...], reserved: set[int]
+    run: Run,
+    broker_runtime: Runtime,
+    cluster: Cluster,
+    settings: tuple[str, ...],
+    reserved: set[int],
+    ports: Mapping[str, list[int] | None] | None = None,
+    *,
+    strict: bool = False,
 ) -> Cluster:
-    """Prepare an existing cluster for a restart, replacing any ports that are now in use."""
+    """Prepare an existing cluster for a restart, applying the port flags and replacing any ports that are now in use."""
     if settings and settings != cluster.settings:
         raise OperationFailed(
             "the local cluster already exists with different --set values",
@@ -405,19 +427,28 @@ def prepare_restart(
             hint=f"resume them with {cluster.command('heal')}",
         )
     ended = [node for node in cluster.nodes if broker_runtime.state(cluster, node).status != RUNNING]
+    ports = ports or {}
+    if any(
+        addresses.unmet(addresses.required_ports(node, ports, strict=strict), node.ports)
+        for node in cluster.nodes
+        if node not in ended
+    ):
+        run.out.warning(
+            f"running brokers keep their ports; to change them, run {cluster.command('stop')}, then repeat this command"
+        )
     if not ended:
         run.out.notice("the local cluster is already running")
         return cluster
     whole = len(ended) == len(cluster.nodes)
     subject = "the local cluster" if whole else f"broker {', '.join(str(node.node_id) for node in ended)}"
     run.out.notice(f"restarting {subject} with its existing data")
-    for node in ended:
-        fixed = {kind: [getattr(node.ports, kind)] for kind in addresses.DEFAULT_PORTS}
-        taken = (reserved | neighbors.ports(cluster.nodes)) - neighbors.ports([node])
-        (ports,), notes = addresses.plan(1, fixed, strict=False, taken=taken)
-        for note in notes:
-            run.out.notice(note)
-        cluster = cluster.with_node(replace(node, ports=ports))
+    planned, notes = addresses.replan(
+        ended, ports, strict=strict, taken=reserved | neighbors.ports(cluster.nodes)
+    )
+    for note in notes:
+        run.out.notice(note)
+    for node in planned:
+        cluster = cluster.with_node(node)
     return cluster
 
 

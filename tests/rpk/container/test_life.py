@@ -159,7 +159,7 @@ def test_second_start_reports_options_that_it_cannot_change(home):
     rpk(home, "container", "start", "--any-port", "--set", "log_retention_ms=1000")
     again = rpk(home, "container", "start", "--kafka-ports", "19092")
     assert "the local cluster is already running" in again.stderr
-    assert "warning: the existing local cluster keeps its original ports" in again.stderr
+    assert "warning: running brokers keep their ports; to change them, run rpk container stop" in again.stderr
     assert "\nA test record was produced and consumed." in again.stdout
     for other in (("--set", "log_retention_ms=2000"), ("--runtime", "docker")):
         refused = rpk(home, "container", "start", *other, expected=1)
