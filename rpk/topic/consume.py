@@ -326,8 +326,9 @@ def command(
     if the topic is deleted. A stale read replica gives 1 if its source topic is gone, otherwise 3.
     Outages and rebalances do not count as idle time.
 
-    A group commits records once they are decoded and written to stdout, except, on Linux, those left in a pipe that
-    its reader has closed; `-o :end` drains the group. To commit only processed records, use --exec: the
+    A group commits records once they are decoded and written to stdout; `-o :end` drains the group. On Linux, it
+    waits until they are read from a pipe. If a signal, a timeout, a rebalance or an idle reader ends that wait, it
+    commits the records in an open pipe with a warning. To commit only processed records, use --exec: the
     command gets the formatted record on stdin, and RECORD_TOPIC, RECORD_PARTITION and RECORD_OFFSET in its
     environment. Its first failure stops the read.
 

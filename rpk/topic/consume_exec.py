@@ -95,11 +95,16 @@ class CommandRunner:
 
 def skip_hint(run: Run, group: str, record: RecordView) -> str:
     """Return the hint for a record that stops a group, with the command that skips it."""
-    options, following = (
-        run.options,
-        f"{record.topic()}/{record.partition()}={(record.offset() or 0) + 1}",
-    )
-    words = ["rpk", "group", "seek", group, "--to-offset", following, "--allow-new-topics"]
+    following = {(record.topic() or "", record.partition() or 0): (record.offset() or 0) + 1}
+    seek = seek_command(run, group, following)
+    return f"the next run starts at this record; to skip it once the group has no members: {seek}"
+
+
+def seek_command(run: Run, group: str, offsets: dict[tuple[str, int], int]) -> str:
+    """Return the command that moves a group to these offsets, with this run's connection flags except secrets."""
+    options = run.options
+    targets = ",".join(f"{topic}/{index}={offset}" for (topic, index), offset in sorted(offsets.items()))
+    words = ["rpk", "group", "seek", group, "--to-offset", targets, "--allow-new-topics"]
     flags = [("--profile", options.profile), ("--config", options.config)]
     flags += [
         ("-X", each)
@@ -107,9 +112,7 @@ def skip_hint(run: Run, group: str, record: RecordView) -> str:
         if not is_secret_key(each.partition("=")[0])
     ]
     words += [word for flag, value in flags if value for word in (flag, value)]
-    return (
-        f"the next run starts at this record; to skip it once the group has no members: {shlex.join(words)}"
-    )
+    return shlex.join(words)
 
 
 def _terminate(pid: int) -> None:

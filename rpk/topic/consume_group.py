@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.consumer import BATCH
+from rpk.config.run import current
 from rpk.out.errors import RpkError, TransientError
+from rpk.out.wording import counted
 from rpk.topic.bounds import PartitionBounds
 from rpk.topic.consume_offsets import DeliveredOffsets
 from rpk.topic.consume_session import ConsumeSession, Record, Selection
@@ -52,6 +54,7 @@ class GroupSession(ConsumeSession):
         self._member = source
         self._partitions = partitions
         self._out = out
+        self._output = output
         self._group = group
         self._commit_each = commit_each
         self._has_end_offsets = drain
@@ -95,13 +98,13 @@ class GroupSession(ConsumeSession):
             now_s = time.monotonic()
             if self._selection.cancelled():
                 end_s = min(end_s, now_s + GRACE_S)
-            if now_s >= end_s:
+            if now_s >= end_s or self._offsets.is_reader_overdue():
                 break
             if now_s - polled_s >= COMMIT_INTERVAL_S:
                 polled_s = now_s
                 self._commit(wait=False)
                 self._stay_in_group()
-        self._offsets.release()
+        self._release()
         self._commit(wait=True)
 
     def report_unread(self) -> None:
@@ -111,6 +114,23 @@ class GroupSession(ConsumeSession):
                 f"the last records were not read from the pipe, so group {self._group} has not committed them; "
                 "the next run prints them again"
             )
+
+    def _release(self) -> None:
+        """Let the next commit include the records in an open pipe.
+
+        The warning precedes the commit, which a second signal can cut short. It includes earlier releases that are
+        still unread, so that its seek does not undo that of an earlier warning.
+        """
+        if not (self._offsets.release() and (unread := set(self._output.unread_records()))):
+            return
+        from rpk.topic.consume_exec import seek_command
+
+        oldest = {(topic, partition): offset for topic, partition, offset in sorted(unread, reverse=True)}
+        self._out.warning(
+            f"group {self._group} is committing {counted(len(unread), 'record')} not yet read from the pipe; "
+            "if the reader does not finish, undo that once the group has no members: "
+            + seek_command(current(), self._group, oldest)
+        )
 
     def _stay_in_group(self) -> None:
         """Poll without reading further, since a member that does not poll is removed."""
@@ -156,7 +176,7 @@ class GroupSession(ConsumeSession):
         for _ in self._offsets.wait_for_reader():
             if time.monotonic() >= end_s:
                 break
-        self._offsets.release()
+        self._release()
         try:
             self._commit(wait=True)
         except RpkError as error:
@@ -236,7 +256,12 @@ class GroupSession(ConsumeSession):
             return False
         if self._selection.per_partition and self._assigned:
             return True
-        return self._has_end_offsets and self._others_are_drained()
+        if not self._has_end_offsets:
+            return False
+        # This member's read has ended, and the members that it waits for may be waiting for its commit.
+        if self._offsets.is_reader_overdue():
+            self._release()
+        return self._others_are_drained()
 
     def _others_are_drained(self) -> bool:
         """Whether other members have committed their partitions up to the end offsets. Raises RpkError if they stall."""

@@ -12,8 +12,10 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import TopicPartition
     from rpk.topic.record_streams import OutputStream
 
-READER_IDLE_MAX_S = 10.0
-"""How long offsets are held back for a reader that takes nothing. It may be waiting for this process to exit."""
+READER_START_MAX_S = 10.0
+"""How long a reader has to begin reading. One that has not may be waiting for this process to exit."""
+READER_IDLE_MAX_S = 300.0
+"""How long a reader that has begun may take nothing, once the read has ended."""
 _CHECK_MIN_S = 0.001
 _CHECK_MAX_S = 0.1
 
@@ -27,9 +29,10 @@ class DeliveredOffsets:
         self._read: dict[TopicPartition, int] = {}
         self._unread: deque[tuple[int, dict[TopicPartition, int]]] = deque()
         """Offsets, each with the byte position at which their records end. The pipe's capacity bounds them."""
-        self._position = self._end = 0
-        """The last known byte positions of the reader and the writer."""
-        self._idle_since_s = time.monotonic()
+        self._position = 0
+        """The furthest known byte position of the reader."""
+        self._first_write_s: float | None = None
+        self._idle_since_s: float | None = None
 
     def start(self, key: TopicPartition, offset: int) -> None:
         """Set the offset at which a partition begins, which depends on no output."""
@@ -39,9 +42,9 @@ class DeliveredOffsets:
         """Note that all records before these offsets have been written or filtered out."""
         self.written |= offsets
         position = self._output.piped_bytes
-        if self._position == self._end:
-            self._idle_since_s = time.monotonic()  # the reader had nothing to take
-        self._end = position
+        if position and self._first_write_s is None:
+            self._first_write_s = time.monotonic()
+        self._idle_since_s = None
         if self._unread and self._unread[-1][0] == position:
             self._unread[-1][1].update(offsets)
         else:
@@ -55,20 +58,34 @@ class DeliveredOffsets:
 
     def read(self) -> dict[TopicPartition, int]:
         """Return the offsets that may be committed."""
-        position, now_s = self._output.read_bytes(), time.monotonic()
-        if position != self._position:
-            self._position, self._idle_since_s = position, now_s
+        position = self._output.read_bytes()
+        if position > self._position:
+            self._position, self._idle_since_s = position, None
         while self._unread and self._unread[0][0] <= position:
             self._read |= self._unread.popleft()[1]
-        if now_s - self._idle_since_s >= READER_IDLE_MAX_S:
-            self.release()
         return self._read
 
-    def release(self) -> None:
-        """Count everything written as read, unless the pipe is closed: a reader that is only slow will still get it."""
-        if self._unread and self._output.has_reader():
-            self._read |= self.written
-            self._unread.clear()
+    def is_reader_overdue(self) -> bool:
+        """Whether the reader's time is up. Call this only once the read has ended: the first call starts the idle time."""
+        if not self.has_unread or self._first_write_s is None:
+            return False
+        now_s = time.monotonic()
+        if not self._position:
+            return now_s - self._first_write_s >= READER_START_MAX_S
+        if self._idle_since_s is None:
+            self._idle_since_s = now_s
+        return now_s - self._idle_since_s >= READER_IDLE_MAX_S
+
+    def release(self) -> bool:
+        """Count everything written as read, unless the pipe is closed: a reader that is only slow will still get it.
+
+        Return whether that released any offsets.
+        """
+        if not (self.has_unread and self._output.has_reader()):
+            return False
+        self._read |= self.written
+        self._unread.clear()
+        return True
 
     @property
     def has_unread(self) -> bool:

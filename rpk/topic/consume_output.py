@@ -110,7 +110,10 @@ class RecordPrinter(NamedTuple):
         start = 0
         while start < len(records):
             part = records[start : start + size]
-            data = self.render(part if self.translator is None else self.translator(part))
+            shown = part if self.translator is None else self.translator(part)
+            # Rendering each record separately shows where it ends in the pipe.
+            rendered = [self.render((record,)) for record in shown] if sliced else [self.render(shown)]
+            data = b"".join(rendered)
             if singly and time.monotonic() >= session.end_s:
                 is_complete = False
             elif runner is None:
@@ -124,6 +127,8 @@ class RecordPrinter(NamedTuple):
             if not is_complete:
                 session.abandon(len(records) - start)
                 return False
+            if sliced:
+                output.track(part, rendered)
             session.acknowledge(part)
             start += size
             if not singly:

@@ -135,8 +135,32 @@ def test_a_caller_that_reads_after_the_exit_advances_the_group(cli, broker, flag
     topic = filled_topic(broker, 5)
     with consuming(cli, topic, "-g", topic, "-n", "3", "-f", "value", *flags) as process:
         assert process.wait(WAIT_SECONDS_MAX) == 0
-        assert (complete_lines(process.stdout.read()), process.stderr.read()) == ([0, 1, 2], b"")
+        assert complete_lines(process.stdout.read()) == [0, 1, 2]
+        (warning,) = process.stderr.read().splitlines()
+    assert b"committing 3 records" in warning
     assert committed(broker, topic) == [3]
+
+
+@pytest.mark.parametrize("event", ["signal", "rebalance"])
+def test_the_printed_seek_restores_exactly_the_unread_records(cli, broker, event):
+    topics = [filled_topic(broker, 20, partitions=2, width=986) for _ in range(2)]
+    arguments = (*topics, "-g", topics[0], "-o", ":end", "-f", r"%t%v\n")  # 1,000 bytes a line
+    with consuming(cli, *arguments) as process:
+        wait_until_full(process.stdout)
+        assert len(process.stdout.read(5000)) == 5000
+        if event == "rebalance":
+            cli("consume", *arguments)
+        else:
+            process.terminate()
+        assert process.wait(WAIT_SECONDS_MAX) == (143 if event == "signal" else 0)
+        unread = process.stdout.read()
+        (warning,) = (line for line in process.stderr.read().decode().splitlines() if "group seek" in line)
+    assert "committing 35 records" in warning
+    assert cli("consume", *arguments) == (b"", "")
+    seek = shlex.split(warning.rpartition(": rpk ")[2])
+    subprocess.run([cli.forked_program, *seek], env=cli.environment, check=True)
+    restored, stderr = cli("consume", *arguments)
+    assert (sorted(restored.split()), stderr) == (sorted(unread.split()), "")
 
 
 @pytest.mark.parametrize("flag", ["--use-schema-registry", "--display"])
