@@ -15,6 +15,7 @@ from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from rpk.cli import options, usage, words
 from rpk.cli.declare import command_of, option, options_of
+from rpk.cli.empty_filters import check_filters
 from rpk.cli.table import GLOBAL_FLAGS, ROOT
 from rpk.config.run import current
 from rpk.out.commands import Command, Group, find
@@ -201,6 +202,14 @@ class Leaf(TyperCommand):
             from rpk.cli.compatible import apply_compatibility
 
             apply_compatibility(run, self.path)
+        if not run.out.compatible:
+            given = {
+                name: ctx.params.get(each.name)
+                for each in self.params
+                if (source := ctx.get_parameter_source(each.name)) and source.name == "COMMANDLINE"
+                for name in each.opts
+            }
+            check_filters(self.path, given, run.out)
         if self.entry.deprecated:
             run.out.warning(f'"{self.path}" is deprecated; use "{self.entry.deprecated}"')
         module = import_module(self.entry.module)

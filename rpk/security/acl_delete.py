@@ -45,7 +45,8 @@ def command(
 ) -> None:
     """Delete the ACLs that match the flags, or all ACLs if no flag is given.
 
-    Lists the matching ACLs, asks for confirmation, and deletes only those listed.
+    Lists the matching ACLs, asks for confirmation, and deletes only those listed. An empty filter, as from an
+    unset variable, is refused.
     """
     run = current()
     filters = selection.filters()
