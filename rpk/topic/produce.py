@@ -323,7 +323,8 @@ def command(
     produced as tombstones with -Z.
 
     With -f csv or tsv, each row becomes a JSON object with the names in the header row. Its values are strings,
-    unless --schema-id gives them other types.
+    unless --schema-id gives them other types. If a second separator fits the input, rpk warns or stops; name the
+    right one with --separator.
 
     With --transactional-id, read-committed consumers see all records at once, after the whole input has been
     produced. Any failure, including Ctrl-C, aborts the transaction. The transaction times out after 15 minutes, and

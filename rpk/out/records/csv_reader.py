@@ -27,6 +27,7 @@ _COMMA_AS_TEXT = re.compile(r"[^,]*(?:\d,-?\d|, )[^,]*")
 _OPEN_QUOTE = re.compile(rf'(?:^|[{SEPARATORS}] ?)"')
 _UNDECODED = re.compile("[\0\udc80-\udcff]")
 _HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator"
+_TITLE_HINT = "remove a title above the header; for a single column, pass --separator ,"
 _ENCODING_HINT = 'save it as "CSV UTF-8", or convert it with iconv -f WINDOWS-1252 -t UTF-8'
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
@@ -69,6 +70,8 @@ class CsvReader:
         """The separators that a space always follows in the header."""
         self._row_count = 0
         self._has_skipped_index = False
+        self._has_warned_of_title = False
+        self._previous_has_bar = False
         self._names: list[str] = []
         csv.field_size_limit(ROW_CHARS_MAX)
 
@@ -172,6 +175,13 @@ class CsvReader:
                     f"the separator is ambiguous: it may be {' or '.join(names)}",
                     f"name it, as in --separator {names[-1]}",
                 )
+            if others := [
+                each for each in list(rows)[1:] if not self._is_text(each, found[0], rows[found[0]])
+            ]:
+                self._warn(
+                    f"the input is split at {_shown(found[0])}, but the separator {_shown(others[0])} also fits; "
+                    "check the records with rpk topic consume, and name the right one with --separator"
+                )
         self._separator = found[0] if found else ","
 
     def _first_row(self, lines: list[str], separator: str, *, at_end: bool) -> list[str] | None:
@@ -197,6 +207,13 @@ class CsvReader:
             return False  # a bar often lists alternatives within a cell
         return commonest == "|" or header.count(other) == header.count(commonest)
 
+    def _is_text(self, other: str, chosen: str, cells: list[str]) -> bool:
+        """Return whether `other` is clearly no separator, given the first row's `cells` as split at `chosen`."""
+        if chosen == "\t":
+            return True  # names do not contain tabs
+        # Punctuation in the header and a decimal mark below it, as in "Price, net" and "2,50".
+        return other == "," and other in self._spaced and not any(", " in each for each in cells)
+
     def _record(self, cells: list[str]) -> InputRecord | None:
         names = self._names
         if not names:
@@ -206,13 +223,8 @@ class CsvReader:
             raise self._error(
                 f"the row has {len(cells)} cells, but the header names {len(names)}", _HEADER_HINT
             )
-        if (
-            len(names) == 1
-            and not (self._declared or self._is_tsv)
-            and any(each in cells[0] for each in ";\t")
-        ):
-            hint = "remove a title above the header; for a single column, pass --separator ,"
-            raise self._error("the row has a separator, but the header has none", hint)
+        if len(names) == 1 and not (self._declared or self._is_tsv):
+            self._check_single_column(cells[0])
         if len(names) > 1 and [cells[0].removeprefix(MARK), *cells[1 : len(names)]] == names:
             raise self._error("the header is repeated", "produce each file separately")
         row = dict(zip(names, cells, strict=False))
@@ -223,6 +235,18 @@ class CsvReader:
         if self._key_column is not None:
             record["key"] = row[self._key_column].encode() or None
         return record
+
+    def _check_single_column(self, cell: str) -> None:
+        """Detect a table below a title. Bars are common in text, so they only warn, and only in consecutive rows."""
+        if any(each in cell for each in ";\t"):
+            raise self._error("the row has a separator, but the header has none", _TITLE_HINT)
+        if "|" in cell and self._previous_has_bar and not self._has_warned_of_title:
+            self._has_warned_of_title = True
+            self._warn(
+                f"the input is read as one column, but the separator '|' also fits at line {self._line}; "
+                f"check the records with rpk topic consume, and {_TITLE_HINT}"
+            )
+        self._previous_has_bar = "|" in cell
 
     def _check_unnamed(self, cells: list[str]) -> None:
         """Refuse values without a name, except the leading index of pandas and R. Warn if it is no row number."""

@@ -80,10 +80,8 @@ def test_separator_is_the_only_one_that_fits(size):
         ("csv", b"genre\nwar|drama\n", [{"genre": "war|drama"}]),
         ("csv", b"side (l|r)\nl\n", [{"side (l|r)": "l"}]),
         ("csv", b"n,rgb [r|g|b]\n1,2|3|4\n", [{"n": "1", "rgb [r|g|b]": "2|3|4"}]),
-        ("csv", b"n,l|r\n1,x|y\n", [{"n": "1", "l|r": "x|y"}]),
+        ("csv", b"a\tb\tl|r\n1\t2\tx|y\n", [{"a": "1", "b": "2", "l|r": "x|y"}]),
         ("csv", b"a;b, c;d\n1;2,5;3\n", [{"a": "1", "b, c": "2,5", "d": "3"}]),
-        ("csv", b"a,b,to;cc\n1,x,y;z\n", [{"a": "1", "b": "x", "to;cc": "y;z"}]),
-        ("csv", b"a,b,c|d\n1,2,x|y,\n", [{"a": "1", "b": "2", "c|d": "x|y"}]),
         ("csv", b'a, b, c;d\n1, "x,y", z\n', [{"a": "1", "b": "x,y", "c;d": "z"}]),
         ("csv", b"a,b,c;d\n", []),
         ("tsv", b"city, state\nWaco, TX\n", [{"city, state": "Waco, TX"}]),
@@ -107,6 +105,26 @@ def test_punctuation_is_not_taken_for_the_separator(format, data, rows, size):
 )
 def test_two_plausible_separators_are_refused(data):
     assert "ambiguous" in read(data)[1]
+
+
+@pytest.mark.parametrize("size", [1, 1000])
+@pytest.mark.parametrize(
+    ("data", "other", "last"),
+    [
+        (b"n,l|r\n1,x|y\n", "|", {"n": "1", "l|r": "x|y"}),
+        (b"a,b,to;cc\n1,x,y;z\n", ";", {"a": "1", "b": "x", "to;cc": "y;z"}),
+        (b"a,b,c|d\n1,2,x|y,\n", "|", {"a": "1", "b": "2", "c|d": "x|y"}),
+        (b"id;r,g,b\n1;255,0,0\n", ";", {"id;r": "1;255", "g": "0", "b": "0"}),
+        (b"Orders\nid|item\n1|tea\n", "|", {"Orders": "1|tea"}),
+        (b"Orders\nMarch\n\nid|item\n1|tea\n2|jam\n", "|", {"Orders": "2|jam"}),
+    ],
+)
+def test_a_second_separator_that_fits_warns_once_unless_one_is_named(data, other, last, size):
+    warnings = []
+    rows, error = read(data, size, warn=warnings.append)
+    assert (rows[-1], error) == (last, None)
+    assert [f"'{other}' also fits" in each for each in warnings] == [True]
+    assert read(data, size, separator=",") == (rows, None)
 
 
 def test_a_count_of_days_beyond_the_dates_of_spreadsheets_is_kept():
