@@ -66,7 +66,7 @@ def command(
     Prints the summary and configs by default, and all sections for several topics or for JSON and YAML. A topic
     that does not exist is shown with its error, and the exit status is 5 (1 if other topics were shown). A NOTE
     column marks configs that the topic sets but that have no effect in the bundled broker. While unset, such
-    configs and aliases appear only in JSON and YAML.
+    configs and aliases appear only in JSON, YAML and CSV.
     """
     del page, page_size, watermarks, detailed  # accepted for old scripts; all offsets are always shown
     run = current()
@@ -90,15 +90,27 @@ def command(
             client, chosen, configs=print_configs, partitions=print_partitions, stable=stable
         )
     data = [sections(each, stable=stable) for each in described]
+    all_configs = run.out.structured
     shown = [
         view
         for each in described
         for view in views(
-            each, summary=print_summary, configs=print_configs, partitions=print_partitions, stable=stable
+            each,
+            summary=print_summary,
+            configs=print_configs,
+            partitions=print_partitions,
+            stable=stable,
+            all_configs=all_configs,
         )
     ]
     if len(described) > 1 and not print_summary:
-        shown = named_sections(described, configs=print_configs, partitions=print_partitions, stable=stable)
+        shown = named_sections(
+            described,
+            configs=print_configs,
+            partitions=print_partitions,
+            stable=stable,
+            all_configs=all_configs,
+        )
     run.out.emit(data, *shown)
     for each in described:
         if each.error is None and (error := first_unavailable(each.first, each.last, each.stable)):
@@ -204,9 +216,9 @@ def config_row(config: Config) -> dict[str, object]:
     return row
 
 
-def config_table(configs: Sequence[Config], *, titled: bool) -> Table:
+def config_table(configs: Sequence[Config], *, titled: bool, all_configs: bool = False) -> Table:
     """Return the config table, with a NOTE column if a config has no effect."""
-    rows = [config_row(config) for config in listed_configs(configs)]
+    rows = [config_row(config) for config in (configs if all_configs else listed_configs(configs))]
     columns = [Column("KEY", "key"), Column("VALUE", "value"), Column("SOURCE", "source")]
     if any("no_effect" in row for row in rows):
         columns.append(Column("NOTE", "note"))
@@ -231,7 +243,15 @@ def offsets_rows(each: TopicReport, *, stable: bool) -> list[dict[str, object]]:
     return rows
 
 
-def views(each: TopicReport, *, summary: bool, configs: bool, partitions: bool, stable: bool) -> list[View]:
+def views(
+    each: TopicReport,
+    *,
+    summary: bool,
+    configs: bool,
+    partitions: bool,
+    stable: bool,
+    all_configs: bool = False,
+) -> list[View]:
     """Return the text sections of one topic."""
     topic = each.topic
     shown: list[View] = []
@@ -244,20 +264,30 @@ def views(each: TopicReport, *, summary: bool, configs: bool, partitions: bool, 
     if each.error is not None:
         return shown
     if configs:
-        shown.append(config_table(each.configs, titled=several))
+        shown.append(config_table(each.configs, titled=several, all_configs=all_configs))
     if partitions:
         shown.append(partition_table(offsets_rows(each, stable=stable), titled=several, stable=stable))
     return shown
 
 
 def named_sections(
-    described: Sequence[TopicReport], *, configs: bool, partitions: bool, stable: bool
+    described: Sequence[TopicReport],
+    *,
+    configs: bool,
+    partitions: bool,
+    stable: bool,
+    all_configs: bool = False,
 ) -> list[View]:
     """Return the sections of several topics without their summaries, each preceded by the topic's name."""
     shown: list[View] = []
     for each in described:
         sections = views(
-            each, summary=each.error is not None, configs=configs, partitions=partitions, stable=stable
+            each,
+            summary=each.error is not None,
+            configs=configs,
+            partitions=partitions,
+            stable=stable,
+            all_configs=all_configs,
         )
         shown += sections if each.error is not None else [Pairs([("NAME", each.topic.name)]), *sections]
     return shown
