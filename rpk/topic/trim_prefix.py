@@ -8,13 +8,14 @@ from typing import Annotated
 from typer import Argument, Option
 
 from rpk.client.kafka.client import KafkaClient, connect
+from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.config.lists import comma_separated
 from rpk.config.moments import parse_time_prefix
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
-from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError, result_or_raise
+from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, UsageError, result_or_raise
 from rpk.out.output import ITEM_FIELDS, ItemResult, results_table
 from rpk.out.tables import ADDED, REMOVED, Column
 from rpk.topic.offsets import Position, parse_offset_range
@@ -73,7 +74,8 @@ def command(
     """Delete the oldest records of partitions.
 
     Prints the plan and asks for confirmation, unless --no-confirm or --yes is given. The offset `end` deletes all
-    records. A time deletes the records written before it, and must not be in the future.
+    records. A time deletes the records written before it, and must not be in the future. The topic's
+    cleanup.policy must include delete.
     """
     run = current()
     with connect(run) as client:
@@ -87,8 +89,41 @@ def command(
             if not run.out.confirm("Delete the records before these offsets?", flag="--no-confirm"):
                 raise OperationFailed("nothing was deleted", name="CANCELED")
         responses = client.topics.delete_records(targets)
+        _explain_refusals(client, responses)
     after = {key: responses.get(key, missing_response(*key)) for key in before}
     run.out.results("partition", results(before, after), DONE)
+
+
+def require_trimmable(client: KafkaClient, name: str, action: str) -> None:
+    """Raise OperationFailed if the topic's configs rule out DeleteRecords."""
+    configs = client.configs.describe(TOPIC, [name])[name]
+    if isinstance(configs, AuthError):
+        return  # deleting records does not require the permission to describe configs
+    values = {each.name: each.value or "" for each in result_or_raise(configs)}
+    if values.get("redpanda.remote.readreplica"):
+        raise OperationFailed(action, cause="it is a read replica", name="POLICY_VIOLATION")
+    if "delete" not in values.get("cleanup.policy", "delete"):
+        raise OperationFailed(
+            action,
+            cause="the topic is compacted, and records can be deleted only if cleanup.policy includes delete",
+            hint="set cleanup.policy=compact,delete first, which also applies the retention limits",
+            name="POLICY_VIOLATION",
+        )
+
+
+def _explain_refusals(client: KafkaClient, responses: dict[TopicPartition, int | RpkError]) -> None:
+    """Add the cause to each policy violation, because DeleteRecords responses have no error message."""
+    refused: dict[str, list[RpkError]] = {}
+    for (topic, _), response in responses.items():
+        if isinstance(response, RpkError) and response.name == "POLICY_VIOLATION":
+            refused.setdefault(topic, []).append(response)
+    for topic, errors in refused.items():
+        try:
+            require_trimmable(client, topic, errors[0].message)
+        except RpkError as reason:
+            if reason.name == "POLICY_VIOLATION":  # otherwise the configs are unavailable
+                for error in errors:
+                    error.cause, error.hint = f"{error.name}: {reason.cause}", reason.hint or error.hint
 
 
 def planned(

@@ -29,9 +29,9 @@ from rpk.console.call import (
     Step,
     pluralize,
 )
-from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
+from rpk.out.errors import OperationFailed, RpkError, result_or_raise
 from rpk.out.wording import listed
-from rpk.topic.trim_prefix import missing_response
+from rpk.topic.trim_prefix import missing_response, require_trimmable
 from rpk.wasm.deployed import list_transforms
 
 DEFAULT = "(default)"
@@ -261,7 +261,7 @@ def empty(call: Call, params: TopicParams) -> Plan:
     with kafka.connect(call.run) as client:
         planned = user_topic(client, name)
         require_permission(client, name, "delete", action)
-        _require_trimmable(client, name, action)
+        require_trimmable(client, name, action)
         keys = [(name, each.index) for each in planned.partitions]
         starts, ends = (
             {
@@ -299,20 +299,3 @@ def empty(call: Call, params: TopicParams) -> Plan:
         command=call.command("topic trim-prefix", [name], "-o", "end"),
         apply=apply,
     )
-
-
-def _require_trimmable(client: KafkaClient, name: str, action: str) -> None:
-    """Raise OperationFailed if the topic's configs rule out DeleteRecords."""
-    configs = client.configs.describe(TOPIC, [name])[name]
-    if isinstance(configs, AuthError):
-        return  # deleting records does not require the permission to describe configs
-    values = {each.name: each.value or "" for each in result_or_raise(configs)}
-    if values.get("redpanda.remote.readreplica"):
-        raise OperationFailed(action, cause="it is a read replica", name="POLICY_VIOLATION")
-    if "delete" not in values.get("cleanup.policy", "delete"):
-        raise OperationFailed(
-            action,
-            cause="records can be deleted only if cleanup.policy includes delete",
-            hint="set cleanup.policy=compact,delete first, which also applies the retention limits",
-            name="POLICY_VIOLATION",
-        )
