@@ -276,7 +276,7 @@ class Output:
         return is_terminal(self.stderr)
 
     def caution(self, text: str) -> None:
-        """Warn only on a terminal, of something that a correct script can also cause."""
+        """Print advice, only on a terminal. If data may be lost, changed or misdirected, use `warning`."""
         if self.is_attended:
             self.warning(text)
 
@@ -410,7 +410,11 @@ class Output:
         header, rows = csv_rows.sheet(data, views)
         text = csv_rows.text(rows, self._note_escaped_formula)
         if self.headers and header and header != self._csv_header:
-            text = ("\n" if self._csv_header else "") + csv_rows.text([header]) + text
+            text = (
+                ("\n" if self._csv_header else "")
+                + csv_rows.text([header], self._note_escaped_formula)
+                + text
+            )
             self._csv_header = header
         self._write(for_terminal(text) if is_terminal(self.stdout) else text)
         sentences = [view for view in views if isinstance(view, Text)]
@@ -419,6 +423,10 @@ class Output:
                 self.notice(line)
 
     def _note_escaped_formula(self) -> None:
+        if not self.has_escaped_formula:
+            self.warning(
+                "cells that a spreadsheet would run as formulas begin with an added '; --format json has the exact text"
+            )
         self.has_escaped_formula = True
 
     def _write(self, text: str) -> None:

@@ -161,7 +161,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
         destination = Destination(target, target_client, dest, timeout_s, dry_run=dry_run)
         destination.prepare(topic, configs, same_cluster=same_cluster)
         if destination.is_new and (transform := on_write_transform(client, source)) is not None:
-            run.out.caution(
+            run.out.warning(
                 f"the new topic {dest} lacks the on-write transform {transform.name} of {source}, so records from "
                 "before its deployment are copied unmasked; to mask them, deploy it on the destination first"
             )

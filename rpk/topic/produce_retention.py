@@ -32,16 +32,14 @@ class RetentionCheck:
             return
         limits = self._limits(topic)
         if limits is None or limits.unchecked:
-            warn = self._out.caution
             expired_ms = self._now_ms - _DEFAULT_RETENTION_MS
             warning = (
                 f"record {number} is older than the default retention of 7 days, and the configs of topic {topic} "
                 "cannot be read; check that its retention.ms keeps such records"
             )
         else:
-            warn = self._out.warning
             expired_ms, warning = limits.expired_before_ms(), limits.expiry_warning(f"record {number}")
         if timestamp_ms < expired_ms:
-            warn(warning)
+            self._out.warning(warning)
             expired_ms = 0
         self._suspect_before_ms[topic] = expired_ms

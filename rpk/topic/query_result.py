@@ -13,9 +13,6 @@ from rpk.out.tables import Column, Table
 FETCH_ROWS = 512
 Rows = list[dict[str, object]]
 _BASE64_NOTE = "bytes that are not UTF-8 are printed as base64; select base64(COLUMN) to encode every row"
-_FORMULA_NOTE = (
-    "cells that a spreadsheet would run as formulas begin with an added '; --format json has the exact text"
-)
 
 
 def print_result(run: Run, connection: Any) -> None:  # noqa: ANN401 - DuckDB's connection
@@ -35,8 +32,8 @@ def print_result(run: Run, connection: Any) -> None:  # noqa: ANN401 - DuckDB's 
     with run.waiting("the result"):
         first = fetch() if out.structured else list(chain.from_iterable(chunks))
     out.stream(chain([first], chunks), table)
-    for note in sorted(notes) + [_FORMULA_NOTE] * out.has_escaped_formula:
-        out.caution(note)
+    for note in sorted(notes):
+        out.warning(note)
 
 
 def _unique_names(description: list[tuple[Any, ...]] | tuple[()]) -> list[str]:

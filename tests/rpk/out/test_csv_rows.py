@@ -33,6 +33,7 @@ def test_harmless_cells_are_read_back_unchanged(text):
     out = output(headers=False)
     out.table(COLUMNS, [{"name": text, "n": -1}])
     assert read(out) == [[text, "-1"]]
+    assert out.stderr.getvalue() == ""
 
 
 @pytest.mark.parametrize("text", ["=1+1", "+A1", "-1+1", "@SUM(A1)", "\t=1", "\r=1", "  =1", "＝1", "-1\n=1"])
@@ -40,6 +41,7 @@ def test_formulas_become_text_in_cells_and_headers(text):
     out = output()
     out.table([Column(text, "name")], [{"name": text}])
     assert read(out) == [["'" + text]] * 2
+    assert out.stderr.getvalue().count("warning: cells that a spreadsheet would run") == 1
 
 
 def test_several_tables_become_one_and_sentences_go_to_stderr():

@@ -86,6 +86,4 @@ def test_old_records_need_no_permission_to_describe_configs(invoke, monkeypatch)
         assert invoke(*line.split()).status == 0
     command = ["rpk", "topic", "produce", "orders", "-f", r"%d %v\n"]
     result = subprocess.run(command, input="1000 a\n", capture_output=True, text=True, timeout=60, check=True)
-    assert result.stderr == ""
-    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
-    assert "older than the default retention" in invoke(*command[1:], stdin="1000 a\n").stderr
+    assert "older than the default retention" in result.stderr

@@ -467,10 +467,8 @@ def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_firs
     assert max(values(here, name)) == 0
 
 
-def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin, monkeypatch):
+def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin):
     source = mask(rpk, rpk.topic(records=2))
-    assert "warning" not in rpk(f"topic copy {source} {new_name()}").stderr
-    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
     assert "are copied unmasked" in rpk(f"topic copy {source} {new_name()}").stderr
 
 
