@@ -415,6 +415,7 @@ def command(
         ),
         full_scan=full_scan,
         warn=run.out.warning,
+        advise=run.out.caution,
         records=num,
         per_partition=num_per_partition,
         idle_s=idle_s,
