@@ -96,3 +96,9 @@ def test_only_the_deletion_through_the_named_profile_is_withheld(invoke, tmp_pat
         assert [row["name"] for row in other.json("topic", "list")] == ["named"]
     finally:
         other.purge()
+
+
+def test_pruning_through_a_named_profile_is_refused(invoke, stopped, tmp_path):
+    file = tmp_path / "cluster.yaml"
+    file.write_text("topics: []\n...\n")
+    assert f"error: {STOPPED}" in invoke("cluster", "apply", "-f", str(file), "--prune", *NAMED).stderr
