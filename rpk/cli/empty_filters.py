@@ -2,7 +2,7 @@
 
 The tables list the parameters for which an empty value acts like an omitted one, and so selects something that the
 user did not name. They are keyed like `selectors.SELECTORS`. An entry with several flags lists alternatives that
-form one filter.
+form one filter; `FLAG=VALUE` is an alternative only with that value.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from rpk.out.output import Output
 
 _ACL = (
     "--topic --group --transactional-id --registry-subject --cluster --registry-global",
-    "--resource-name",
+    "--resource-name --resource=cluster",
     "--operation",
     "--allow-principal --allow-role",
     "--deny-principal --deny-role",
@@ -53,7 +53,7 @@ def check_filters(path: str, values: Mapping[str, object], out: Output) -> None:
     for end, filters in {**DELETING, **CHANGING}.items():
         for names in map(str.split, filters if path.endswith(f" {end}") else ()):
             empty = [name for name in names if _is_empty(name, values.get(name))]
-            if empty and end in DELETING and not any(values.get(name) for name in names if name not in empty):
+            if empty and end in DELETING and not any(_is_given(name, values) for name in names if name not in empty):
                 raise UsageError(
                     f"{_are_empty(empty)}, so nothing was deleted",
                     hint="check for an unset variable; to match everything, omit the flag",
@@ -64,6 +64,11 @@ def check_filters(path: str, values: Mapping[str, object], out: Output) -> None:
             f"{_are_empty(ignored)} and treated as omitted, so the change may affect more or other objects than intended; "
             "check the result, and look for an unset variable"
         )
+
+
+def _is_given(alternative: str, values: Mapping[str, object]) -> bool:
+    name, _, value = alternative.partition("=")
+    return str(values.get(name)).lower() == value if value else bool(values.get(name))
 
 
 def _is_empty(name: str, value: object) -> bool:

@@ -19,7 +19,7 @@ def test_every_filter_is_a_parameter_of_its_command():
         leaf, _ = named_leaf(end.split())
         known = {name for each in leaf.params for name in each.opts}
         assert leaf.path.endswith(f" {end}")
-        assert known.issuperset(" ".join(filters).split()), end
+        assert known.issuperset(name.partition("=")[0] for name in " ".join(filters).split()), end
 
 
 @pytest.mark.parametrize("value", ["", " ,", '""'])
@@ -30,6 +30,7 @@ def test_every_filter_is_a_parameter_of_its_command():
         "acl delete --topic orders --allow-role",
         "acl delete --allow-principal ann --deny-principal",
         "acl delete --allow-principal ann --topic",
+        "acl delete --resource topic --resource-name",
         "topic trim-prefix orders -o end -p",
     ],
 )
@@ -47,6 +48,7 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
         "group seek billing --to start --topics",
         "security acl create --group= --allow-host",
         "security acl delete --topic orders --group",
+        "security acl delete --resource cluster --resource-name",
         "cluster loggers set",
         "registry mode set --mode READONLY orders-value",
         "cluster config force-reset name --cache-file",
