@@ -195,3 +195,110 @@ cat host/proc/sys/vm/swappiness
 
 ## check-with-awk
 rpk redpanda check --root "$HOST_TREE" | awk '/^(Swappiness|Clock Source)  / { print $1, $(NF - 1), $NF }'
+
+## group-slow-job-fails
+# The job outlasts the ten seconds that a reader has to begin.
+rpk topic consume jobs -g "$NAME" -f value | { read -r job; echo "began $job"; sleep 13; exit 1; }
+
+## group-slow-job-fails-after-the-read-ends
+rpk topic consume jobs -g "$NAME" -o :end -f value | { read -r job; echo "began $job"; sleep 13; exit 1; }
+
+## group-seek-restores-unread-records
+mkfifo pipe
+rpk topic consume jobs -g "$NAME" -n 2 -f value >pipe 2>errors &
+exec <pipe
+read -r job
+await has_input
+kill -TERM $! 2>/dev/null
+wait $!
+grep -o 'committing [0-9]* record' errors
+eval "$(grep -o 'rpk group seek .*' errors)" >/dev/null
+rpk topic consume jobs -g "$NAME" -n 1 -f value
+
+## group-reader-that-keeps-up-sees-no-warning
+rpk topic consume jobs orders -g "$NAME" -o :end -f value | sort
+
+## time-range-with-a-backfill
+new_topic -c retention.ms=-1
+for second in {10..29} 10; do printf '17000000%d000 %600000s\n' "$second" x; done | rpk topic produce "$NAME" -f '%d %v\n' -o ''
+rpk topic consume "$NAME" -o @1700000010000:1700000011000 -f '%o\n'
+
+## time-range-of-a-large-ordered-topic
+new_topic -c retention.ms=-1
+for second in {10..99}; do printf '17000000%d000 %600000s\n' "$second" x; done | rpk topic produce "$NAME" -f '%d %v\n' -o ''
+rpk topic consume "$NAME" -o @1700000010000:1700000020000 -f '%o\n' | xargs
+
+## produce-csv-below-a-title
+new_topic
+printf 'Orders\nid|item\n1|tea\n' | rpk topic produce "$NAME" -f csv -o '%v\n'
+
+## produce-csv-that-a-second-separator-fits
+new_topic
+printf 'id;r,g,b\n1;255,0,0\n' | rpk topic produce "$NAME" -f csv -o '%v\n'
+
+## produce-csv-with-a-decimal-comma
+new_topic
+printf 'id;item;price, net\n1;tea;2,50\n' | rpk topic produce "$NAME" -f csv -o '%v\n'
+
+## query-as-csv-changes-a-value
+rpk topic query "select '+49 30 1234'" --format csv --no-headers
+
+## acl-delete-with-an-empty-principal
+rpk security acl create --allow-principal ann,bob --topic "$NAME" --operation read &>/dev/null
+rpk security acl delete --allow-principal "" --topic "$NAME" --no-confirm >/dev/null
+echo "status $?"
+rpk security acl list --topic "$NAME" | awk 'NR > 1 { print $1 }' | sort
+
+## acl-list-with-an-empty-principal-and-delete-without-one
+rpk security acl create --allow-principal ann,bob --topic "$NAME" --operation read &>/dev/null
+rpk security acl list --allow-principal "" --topic "$NAME" | grep -c User:
+rpk security acl delete --topic "$NAME" --no-confirm | grep -c User:
+
+## acl-delete-with-an-empty-principal-in-compatibility-mode
+rpk security acl create --allow-principal ann,bob --topic "$NAME" --operation read &>/dev/null
+RPK_COMPAT=rpk rpk security acl delete --allow-principal "" --topic "$NAME" --no-confirm | grep -c User:
+
+## trim-with-empty-partitions
+new_topic -p 1
+echo kept | rpk topic produce "$NAME" >/dev/null
+rpk topic trim-prefix "$NAME" -o end -p "" --no-confirm
+
+## group-seek-with-empty-topics
+rpk topic consume jobs -g "$NAME" -n 5 >/dev/null
+rpk group seek "$NAME" --to start --topics ""
+
+## stopped-profile-reaches-another-cluster
+unset "${!RPK_@}"
+trap 'for each in shop blog; do rpk container purge --name $each --yes; done &>/dev/null' EXIT
+rpk container start --name shop --any-port &>/dev/null || exit
+address=$(rpk container status --name shop | awk 'NR == 2 { print $3 }')
+rpk container stop --name shop &>/dev/null
+rpk container start --name blog --kafka-ports "${address#*:}" --{admin,rpc,proxy,schema-registry}-ports=any --topic a:1 --topic b:1 &>/dev/null || exit
+rpk topic delete a --profile rpk-container-shop 2>/dev/null
+echo "named: status $?"
+rpk profile use rpk-container-shop &>/dev/null
+rpk topic delete b
+
+## stopped-profile-with-an-explicit-address
+brokers=$RPK_BROKERS
+new_topic
+unset "${!RPK_@}"
+trap 'rpk container purge --yes &>/dev/null' EXIT
+rpk container start --any-port --topic own:1 &>/dev/null || exit
+rpk topic delete own --profile rpk-container
+rpk container stop &>/dev/null
+rpk topic delete "$NAME" --profile rpk-container -X brokers="$brokers"
+
+## container-port-that-was-busy-once
+unset "${!RPK_@}"
+other() { HOME=$PWD/other XDG_STATE_HOME= XDG_CONFIG_HOME= rpk container "$@" &>/dev/null; }
+port() { rpk container status | awk 'NR == 2 { sub(/.*:/, "", $3); print $3 }'; }
+restart() { rpk container stop &>/dev/null && rpk container start "$@" &>/dev/null; }
+trap 'other purge --yes; rpk container purge --yes &>/dev/null' EXIT
+other start --any-port || exit
+busy=$(HOME=$PWD/other XDG_STATE_HOME= XDG_CONFIG_HOME= port)
+rpk container start --kafka-ports "$busy" --{admin,rpc,proxy,schema-registry}-ports=any &>/dev/null || exit
+moved=$(port)
+other purge --yes
+restart && echo "stays without a flag: $(($(port) == moved))"
+restart --kafka-ports "$busy" && echo "returns with a flag: $(($(port) == busy))"

@@ -1,12 +1,15 @@
 """Scripts that worked with an earlier release have the same results."""
 
+from pathlib import Path
+
 import pytest
 
 from tests.compatibility.behavior import SCRIPTS, run_scripts
-from tests.compatibility.facts import released_facts
+from tests.compatibility.facts import read, released_facts
 from tests.compatibility.program import Program
 
 pytestmark = pytest.mark.timeout(600)
+CORRECTED = read(Path(__file__).with_name("corrected.txt"))
 
 
 @pytest.fixture(scope="module")
@@ -20,8 +23,9 @@ def outcomes(tmp_path_factory):
 def test_script_has_its_released_results(outcomes, name):
     released = {statement for script, statement in released_facts("behavior") if script == name}
     assert released, "no release has recorded this script"
+    corrected = {statement for script, statement in CORRECTED if script == name}
     actual, stderr = outcomes[name].statements(), outcomes[name].result.stderr
-    assert released <= set(actual), "\n".join([SCRIPTS[name], *actual, stderr])
+    assert released | corrected == set(actual), "\n".join([SCRIPTS[name], *actual, stderr])
 
 
 def test_no_recorded_script_was_removed():
