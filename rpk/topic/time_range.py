@@ -23,11 +23,10 @@ LOOK_AHEAD_RECORDS = 100_000
 LOOK_AHEAD_BYTES = 8 << 20
 """The limits of the look-ahead, which the partitions share."""
 _SHARE_MIN = 0.001
+REMAINDER_RECORDS = 300_000
 REMAINDER_BYTES = 32 << 20
 """The largest estimated size of all partitions' remainders that is still searched."""
 REMAINDER_STALLED_S = 10.0
-_RECORD_OVERHEAD_BYTES = 24
-"""Added to each record's size, so that tiny records are limited too."""
 T = TypeVar("T")
 
 
@@ -40,9 +39,6 @@ class _LookAhead:
         self.share = share
         self.records = self.size_bytes = self.newest_ms = self.lateness_ms = 0
         self.offsets = range(0)
-
-    def bytes_per_offset(self) -> float:
-        return (self.size_bytes + self.records * _RECORD_OVERHEAD_BYTES) / max(len(self.offsets), 1)
 
 
 class TimeRange:
@@ -97,6 +93,16 @@ class TimeRange:
         for key in self.passed:
             ranges.pop(key, None)
 
+    def _is_small(self, remainders: Mapping[TopicPartition, range]) -> bool:
+        """Whether the remainders are within the limits, if each is as dense as its partition's look-ahead."""
+        records = size_bytes = 0.0
+        for key, offsets in remainders.items():
+            ahead = self._partitions[key]
+            scale = len(offsets) / max(len(ahead.offsets), 1)
+            records += scale * ahead.records
+            size_bytes += scale * ahead.size_bytes
+        return records <= REMAINDER_RECORDS and size_bytes <= REMAINDER_BYTES
+
     def read_remainder(
         self,
         read: Callable[[dict[TopicPartition, range], float], Iterator[list[T]]],
@@ -114,10 +120,7 @@ class TimeRange:
         if not (ranges := {key: offsets for key, offsets in remainders.items() if offsets}):
             return
         advice = "the end of the log was not searched for records of this time range; --full-scan does that"
-        if (
-            sum(len(ranges[key]) * self._partitions[key].bytes_per_offset() for key in ranges)
-            > REMAINDER_BYTES
-        ):
+        if not self._is_small(ranges):
             advise(advice)
             return
         self.passed.clear()

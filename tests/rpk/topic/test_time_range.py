@@ -79,3 +79,10 @@ def test_a_large_remainder_is_skipped_with_advice(logs, extra_records):
 def test_a_failure_in_the_remainder_is_one_warning(failure, cause):
     (warning,) = search(log([MIB] * 20), **failure).warnings
     assert cause in warning
+
+
+@pytest.mark.parametrize(("count", "selected"), [(35, [0]), (45, [])])
+def test_the_number_of_records_also_limits_the_remainder(monkeypatch, count, selected):
+    monkeypatch.setattr("rpk.topic.time_range.LOOK_AHEAD_RECORDS", 10)
+    monkeypatch.setattr("rpk.topic.time_range.REMAINDER_RECORDS", 30)
+    assert search(log([1] * count)).selected == selected
