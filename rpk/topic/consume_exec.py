@@ -105,7 +105,14 @@ def seek_command(run: Run, group: str, offsets: dict[tuple[str, int], int]) -> s
     options = run.options
     targets = ",".join(f"{topic}/{index}={offset}" for (topic, index), offset in sorted(offsets.items()))
     words = ["rpk", "group", "seek", group, "--to-offset", targets, "--allow-new-topics"]
-    flags = [("--profile", options.profile), ("--config", options.config)]
+    words += ["--ignore-profile"] if options.ignore_profile else []
+    flags = [
+        ("--profile", options.profile or run.environment.get("RPK_PROFILE")),
+        ("--config", options.config),
+    ]
+    # The variables of a script are unlikely to be set where the command is pasted. A later -X overrides this one.
+    if brokers := run.environment.get("RPK_BROKERS"):
+        flags.append(("-X", f"brokers={brokers}"))
     flags += [
         ("-X", each)
         for each in (*options.legacy, *options.overrides)

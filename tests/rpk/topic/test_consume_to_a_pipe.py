@@ -12,6 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from rpk.client.kafka.model import LATEST
+from rpk.config.run import Options
 from rpk.out.errors import TransientError
 from rpk.topic import consume_group, consume_offsets, consume_output, consume_session, record_streams
 from tests.support.seeds import chunks
@@ -156,9 +157,7 @@ class Pipeline:
             self._simulate_waits(patch)
             out = SimpleNamespace(stdout=stdout, stderr=stdout)
             out.warning = lambda text: self.warnings.append((text, self.was_read()))
-            run = SimpleNamespace(
-                out=out, options=SimpleNamespace(profile="", config="", legacy=(), overrides=())
-            )
+            run = SimpleNamespace(out=out, options=Options(), environment={})
             patch.setattr("rpk.config.run._current", [run])
             selection = consume_session.Selection(cancelled=lambda: bool(self.signal_number), **limits)
             printer = consume_output.RecordPrinter(self.render, None, selection, group="g")
