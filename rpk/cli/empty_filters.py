@@ -53,7 +53,11 @@ def check_filters(path: str, values: Mapping[str, object], out: Output) -> None:
     for end, filters in {**DELETING, **CHANGING}.items():
         for names in map(str.split, filters if path.endswith(f" {end}") else ()):
             empty = [name for name in names if _is_empty(name, values.get(name))]
-            if empty and end in DELETING and not any(_is_given(name, values) for name in names if name not in empty):
+            if (
+                empty
+                and end in DELETING
+                and not any(_is_given(name, values) for name in names if name not in empty)
+            ):
                 raise UsageError(
                     f"{_are_empty(empty)}, so nothing was deleted",
                     hint="check for an unset variable; to match everything, omit the flag",

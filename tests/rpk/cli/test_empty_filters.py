@@ -49,6 +49,7 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
         "security acl create --group= --allow-host",
         "security acl delete --topic orders --group",
         "security acl delete --resource cluster --resource-name",
+        "topic delete orders --profile",
         "cluster loggers set",
         "registry mode set --mode READONLY orders-value",
         "cluster config force-reset name --cache-file",
