@@ -130,8 +130,13 @@ async def test_an_unreadable_block_is_damage_until_it_can_be_read_again(tmp_path
     path = Path(log.segments[0].path)
     content = await asyncio.to_thread(path.read_bytes)
     disk.break_block(path, 14_000)  # only zeros of the second batch
-    with pytest.raises(UnreadableFile):
-        await load(log, 0, 100_000)
+    # The report waits for the read: once the scrubber has found the damage, the read returns the batch before it.
+    readers, reported = log.context.files.readers, []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(readers, "on_unreadable", reported.append)
+        with pytest.raises(UnreadableFile):
+            await load(log, 0, 100_000)
+    readers.on_unreadable(reported[0])
     await until(lambda: log.damage, "the damage is found")
     await storage.housekeep()
     assert [part[:2] for part in log.damage] == [(1, 2)]
