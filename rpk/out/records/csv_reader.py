@@ -111,7 +111,7 @@ class CsvReader:
                 self._choose_dialect(lines[self._line - first :], at_end=at_end)
             start = self._line
             for cells, line_count in self._rows(lines[start - first :], self._separator):
-                if any(map(str.strip, cells)) and (record := self._record(cells)):
+                if any(map(str.strip, cells)) and (record := self._record(cells, lines[self._line - first])):
                     yield record
                 self._line = start + line_count
         self._pending = "".join([*lines[self._line - first :], rest])
@@ -214,7 +214,7 @@ class CsvReader:
         # Punctuation in the header and a decimal mark below it, as in "Price, net" and "2,50".
         return other == "," and other in self._spaced and not any(", " in each for each in cells)
 
-    def _record(self, cells: list[str]) -> InputRecord | None:
+    def _record(self, cells: list[str], first_line: str) -> InputRecord | None:
         names = self._names
         if not names:
             self._read_header(cells)
@@ -224,7 +224,7 @@ class CsvReader:
                 f"the row has {len(cells)} cells, but the header names {len(names)}", _HEADER_HINT
             )
         if len(names) == 1 and not (self._declared or self._is_tsv):
-            self._check_single_column(cells[0])
+            self._check_single_column(cells[0], is_quoted=first_line.startswith('"'))
         if len(names) > 1 and [cells[0].removeprefix(MARK), *cells[1 : len(names)]] == names:
             raise self._error("the header is repeated", "produce each file separately")
         row = dict(zip(names, cells, strict=False))
@@ -236,17 +236,18 @@ class CsvReader:
             record["key"] = row[self._key_column].encode() or None
         return record
 
-    def _check_single_column(self, cell: str) -> None:
+    def _check_single_column(self, cell: str, *, is_quoted: bool) -> None:
         """Detect a table below a title. Bars are common in text, so they only warn, and only in consecutive rows."""
         if any(each in cell for each in ";\t"):
             raise self._error("the row has a separator, but the header has none", _TITLE_HINT)
-        if "|" in cell and self._previous_has_bar and not self._has_warned_of_title:
+        has_bar = "|" in cell and not is_quoted
+        if has_bar and self._previous_has_bar and not self._has_warned_of_title:
             self._has_warned_of_title = True
             self._warn(
                 f"the input is read as one column, but the separator '|' also fits at line {self._line}; "
                 f"check the records with rpk topic consume, and {_TITLE_HINT}"
             )
-        self._previous_has_bar = "|" in cell
+        self._previous_has_bar = has_bar
 
     def _check_unnamed(self, cells: list[str]) -> None:
         """Refuse values without a name, except the leading index of pandas and R. Warn if it is no row number."""

@@ -78,6 +78,7 @@ def test_separator_is_the_only_one_that_fits(size):
     ("format", "data", "rows"),
     [
         ("csv", b"genre\nwar|drama\n", [{"genre": "war|drama"}]),
+        ("csv", b'genre\n"a|b"\n"c|d"\n', [{"genre": "a|b"}, {"genre": "c|d"}]),
         ("csv", b"side (l|r)\nl\n", [{"side (l|r)": "l"}]),
         ("csv", b"n,rgb [r|g|b]\n1,2|3|4\n", [{"n": "1", "rgb [r|g|b]": "2|3|4"}]),
         ("csv", b"a\tb\tl|r\n1\t2\tx|y\n", [{"a": "1", "b": "2", "l|r": "x|y"}]),
