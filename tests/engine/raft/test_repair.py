@@ -97,8 +97,11 @@ def test_range_corrupt_on_all_replicas_does_not_block_the_rest(in_memory, waitin
         nodes = await filled(world, waiting)
         nodes = await restart(world, nodes, lambda paths: flip(paths[0], 5000))
         await waiting(lambda: all(node.group().unrecoverable for node in nodes), "the verdict")
-        leader = await world.leader()
-        await waiting(lambda: leader.group().refusal(1) is None, "no handing over")
+        # A transfer that began before the verdict may still change the leader.
+        await waiting(
+            lambda: any(node.group().refusal(1) is None for node in nodes), "a leader that accepts writes"
+        )
+        (leader,) = (node for node in nodes if node.group().refusal(1) is None)
         end = leader.append(b"after")
         await waiting(lambda: leader.owners[1].high_watermark == end)
         log = leader.group().log
