@@ -104,8 +104,8 @@ def seek_command(run: Run, group: str, offsets: dict[tuple[str, int], int]) -> s
     """Return the command that moves a group to these offsets, with this run's connection flags except secrets."""
     options = run.options
     targets = ",".join(f"{topic}/{index}={offset}" for (topic, index), offset in sorted(offsets.items()))
-    words = ["rpk", "group", "seek", group, "--to-offset", targets, "--allow-new-topics"]
-    words += ["--ignore-profile"] if options.ignore_profile else []
+    argv = ["rpk", "group", "seek", group, "--to-offset", targets, "--allow-new-topics"]
+    argv += ["--ignore-profile"] if options.ignore_profile else []
     flags = [
         ("--profile", options.profile or run.environment.get("RPK_PROFILE")),
         ("--config", options.config),
@@ -118,8 +118,8 @@ def seek_command(run: Run, group: str, offsets: dict[tuple[str, int], int]) -> s
         for each in (*options.legacy, *options.overrides)
         if not is_secret_key(each.partition("=")[0])
     ]
-    words += [word for flag, value in flags if value for word in (flag, value)]
-    return shlex.join(words)
+    argv += [word for flag, value in flags if value for word in (flag, value)]
+    return shlex.join(argv)
 
 
 def _terminate(pid: int) -> None:

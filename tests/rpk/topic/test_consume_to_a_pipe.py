@@ -1,4 +1,4 @@
-"""What `consume -g | reader` commits and reports. The pipe is real; the clock, the reader and the group are simulated."""
+"""The commits and warnings of `consume -g | reader`. The pipe is real; the clock, the reader and the group are simulated."""
 
 import os
 import random
