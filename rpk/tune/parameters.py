@@ -32,6 +32,7 @@ class Parameters:
     dedicated_allowed: bool = False
     dedicated_ratio: int = DEDICATED_RATIO
     rps_rfs_allowed: bool = True
+    keep_boost: bool = False
     write_back_cache: bool | None = None
     smp: int | None = None
     bundled_engine: bool = True

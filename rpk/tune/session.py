@@ -142,6 +142,7 @@ def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, dat
         dedicated_allowed=_flag(tuned, "allow_dedicated_interrupt_mode", path, default=False),
         dedicated_ratio=ratio if isinstance(ratio, int) and ratio > 0 else defaults.DEDICATED_RATIO,
         rps_rfs_allowed=_flag(tuned, "allow_rps_rfs_tuner", path, default=True),
+        keep_boost=_flag(tuned, "keep_cpu_boost", path, default=False),
         write_back_cache={"": None, "on": True, "off": False}[choices.write_back_cache],
         smp=smp if isinstance(smp, int) and smp > 0 else None,
         bundled_engine=tuned.get("engine") != "redpanda",
