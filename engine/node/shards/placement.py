@@ -16,6 +16,7 @@ from engine.base.exit_codes import ExitCode
 from engine.base.helper_cpus import set_helper_cpus
 from engine.base.startup import StartFailed
 from engine.node.arguments import Arguments
+from engine.node.shards.cpus import unbalanced_cpus, usable_cpus
 
 logger = logging.getLogger(__name__)
 
@@ -33,9 +34,15 @@ _LOCK_HINT = (
 def apply_placement(arguments: Arguments) -> None:
     """Pin this process, prefer its NUMA node and lock its memory, as far as the flags say. Raises `StartFailed`."""
     if arguments.cpus is not None and not arguments.overprovisioned:
-        _pin(arguments.cpus)
-        set_helper_cpus(arguments.helper_cpus or ())
-        node = numa_node(arguments.cpus)
+        cpus, helpers = arguments.cpus, arguments.helper_cpus or frozenset()
+        unbalanced = unbalanced_cpus()
+        if len(cpus) > 1 and cpus & unbalanced and (usable := usable_cpus(cpus)):
+            # With the whole set as its affinity, a single shard would never reach an isolated CPU.
+            cpus, helpers = frozenset(usable[:1]), frozenset(usable)
+        _pin(cpus)
+        # A helper stays on the isolated CPU of its shard for as long as its affinity allows that.
+        set_helper_cpus(helpers - unbalanced or helpers)
+        node = numa_node(cpus)
         if node is not None:
             prefer_node(node)
     if arguments.lock_memory:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from engine.node.shards.cpus import spread_across_cores
+from engine.node.shards.cpus import shard_order, spread_across_cores
 from engine.node.shards.placement import NODES, numa_node
 
 PLACEMENT_SCRIPT = """
@@ -27,6 +27,53 @@ def run_with_placement(code, *flags, prefix=()):
 
 def test_cores_that_also_serve_interrupts_follow_the_free_ones():
     assert spread_across_cores([(0, (0, 0)), (1, (0, 1)), (3, (0, 1))], busy={(0, 0)}) == [1, 0, 3]
+
+
+@pytest.mark.parametrize(
+    ("cpus", "isolated", "first"),
+    [
+        (range(16), (), [0, 4, 1, 5, 2, 6, 3, 7, 8, 12]),
+        (range(1, 16), (), [1, 4, 2, 5, 3, 6, 7, 8]),
+        (range(16), (2, 3, 15), [2, 15, 3, 4, 0, 5]),
+    ],
+    ids=["all", "interrupt thread", "isolated"],
+)
+def test_shards_alternate_between_numa_nodes(cpus, isolated, first):
+    nodes = [[cpu for cpu in range(16) if cpu % 8 // 4 == node] for node in (0, 1)]
+    order = shard_order(cpus, cores=[(cpu, cpu + 8) for cpu in range(8)], nodes=nodes, isolated=isolated)
+    assert order[: len(first)] == first
+    assert sorted(order) == list(cpus)
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two CPUs")
+def test_inherited_affinity_limits_only_a_broker_without_a_cpu_set():
+    first, second = sorted(os.sched_getaffinity(0))[:2]
+    code = f"""
+from engine.node.shards.cpus import usable_cpus
+print(sorted(usable_cpus({{{first}, {second}, 4095}})), usable_cpus({{4095}}), usable_cpus(None))
+"""
+    completed = run_with_placement(code, prefix=("taskset", "-c", str(first)))
+    assert completed.stdout == f"{[first, second]} [] {[first]}\n", completed.stderr
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two CPUs")
+def test_single_shard_takes_the_isolated_cpu_and_its_helpers_leave_it(tmp_path):
+    first, second = sorted(os.sched_getaffinity(0))[:2]
+    (tmp_path / "cpu").mkdir()
+    (tmp_path / "cpu/isolated").write_text(f"{second}\n")
+    code = f"""
+from engine.base.helper_cpus import unpin_helper
+from engine.node.shards import cpus
+cpus.SYSTEM = cpus.Path({str(tmp_path)!r})
+apply_placement(parse_arguments(["--cpuset={first},{second}"]))
+print(*os.sched_getaffinity(0))
+unpin_helper(0)
+print(*os.sched_getaffinity(0))
+"""
+    completed = run_with_placement(code)
+    assert completed.stdout == f"{second}\n{first}\n", completed.stderr
 
 
 def test_the_numa_node_is_the_one_with_all_cpus(tmp_path):
