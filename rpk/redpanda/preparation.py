@@ -25,6 +25,8 @@ class TunedSettings:
     cpuset: str = ""
     cpus: int = 0
     latency_us: int | None = None
+    is_binding: bool = True
+    """False in mode mq, which reserves no CPU for interrupts: the broker's own flags then override the CPU list."""
 
 
 def check_host(run: Run, session: Session) -> None:
@@ -72,18 +74,30 @@ def tune_host(run: Run, session: Session) -> None:
 def tuned_settings(state: dict[str, object]) -> TunedSettings:
     """Parse the content of the tuner state file, ignoring invalid values."""
     cpusets = state.get("cpusets")
-    cpuset, count = "", 0
+    cpuset, count, is_binding = "", 0, True
     if isinstance(cpusets, dict):
         from rpk.tune.irq.masks import parse_list
 
+        is_binding = cpusets.get("irq_mode") != "mq"
         text = str(cpusets.get("redpanda_cpuset") or "")
         with contextlib.suppress(ValueError):
             count = parse_list(text).bit_count()
             cpuset = text if count else ""
     latency = state.get("cpu_dma_latency_us")
     return TunedSettings(
-        cpuset=cpuset, cpus=count, latency_us=latency if isinstance(latency, int) and latency >= 0 else None
+        cpuset=cpuset,
+        cpus=count,
+        latency_us=latency if isinstance(latency, int) and latency >= 0 else None,
+        is_binding=is_binding,
     )
+
+
+def within_cgroup(tuned: TunedSettings) -> TunedSettings:
+    """Count only those of the tuned CPUs on which the kernel lets this process run."""
+    from engine.node.shards.cpus import permitted_cpus
+    from rpk.tune.irq.masks import cpus, parse_list
+
+    return replace(tuned, cpus=len(permitted_cpus(set(cpus(parse_list(tuned.cpuset))))))
 
 
 def without_undersized_cpuset(run: Run, tuned: TunedSettings, smp: str) -> TunedSettings:
@@ -91,8 +105,8 @@ def without_undersized_cpuset(run: Run, tuned: TunedSettings, smp: str) -> Tuned
     if not tuned.cpuset or not smp.isdecimal() or int(smp) <= tuned.cpus:
         return tuned
     run.out.warning(
-        f"rpk.smp is {smp}, but tuning left only {tuned.cpus} CPUs to the broker: "
-        "some shards will share a CPU with interrupts"
+        f"the shard count is {smp}, but the broker can use only {tuned.cpus} of the tuned CPUs ({tuned.cpuset}): "
+        "ignoring them, so shards may share a CPU with interrupts"
     )
     return replace(tuned, cpuset="", cpus=0)
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import sys
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
@@ -208,14 +210,7 @@ def command(
     else:
         unsaved = save(run, file, name)
         tuned = prepare(run, path, file, mode=mode, tune=tune, host_check=host_check)
-    if name == engines.BUNDLED and smp_word is None:
-        tuned = preparation.without_undersized_cpuset(run, tuned, str(file.get("rpk.smp")))
-    elif name == engines.BUNDLED and tuned.cpuset:
-        from rpk.redpanda.shard_count import stored_shards
-
-        # --smp is capped at the tuned CPUs, which must not omit a shard with data.
-        stored = stored_shards(Path(str(file.get("redpanda.data_directory") or DATA_DIRECTORY)))
-        tuned = preparation.without_undersized_cpuset(run, tuned, str(stored))
+    tuned = applicable_tuning(run, file, tuned, cpuset=cpuset, smp=smp_word)
     cpuset, smp_word = preparation.cpuset_and_shards(tuned, cpuset, smp_word)
     if name == engines.REDPANDA:
         engine_options = engines.EngineFlags(
@@ -313,7 +308,25 @@ def prepare(
     tuned = preparation.tuned_settings(state_of(HostReader()))
     if tuned.latency_us is not None:
         preparation.hold_latency(run, tuned.latency_us)
-    return tuned
+    return preparation.within_cgroup(tuned)
+
+
+def applicable_tuning(
+    run: Run, file: NodeFile, tuned: preparation.TunedSettings, *, cpuset: str | None, smp: str | None
+) -> preparation.TunedSettings:
+    """Drop the tuned CPU set if a flag overrides it, or if it is too small for the shards that must run."""
+    if not tuned.cpuset:
+        return tuned
+    additional = dict(re.findall(r"(--\w+)[= ](\d\S*)", " ".join(file.words("rpk.additional_start_flags"))))
+    if not tuned.is_binding and (cpuset is not None or "--cpuset" in additional):
+        return replace(tuned, cpuset="", cpus=0)
+    if smp is not None and tuned.is_binding:
+        from rpk.redpanda.shard_count import stored_shards
+
+        # --smp is capped at the tuned CPUs, which must not omit a shard with data.
+        smp = str(stored_shards(Path(str(file.get("redpanda.data_directory") or DATA_DIRECTORY))) or 1)
+    required = additional.get("--smp") or smp or str(file.get("rpk.smp") or 1)
+    return preparation.without_undersized_cpuset(run, tuned, required)
 
 
 def has_swap() -> bool:

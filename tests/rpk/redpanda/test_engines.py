@@ -141,6 +141,39 @@ def test_tuned_cpuset_is_ignored_if_smaller_than_saved_shard_count():
 
 
 @pytest.mark.parametrize(
+    ("mode", "section", "flags", "stored", "expected"),
+    [
+        ("mq", "smp: 2", (), 0, ["--smp=2", "--cpuset=1-2"]),
+        ("mq", "smp: 3", (), 0, ["--smp=3"]),
+        ("mq", "", ("--smp", "3"), 0, ["--smp=3"]),
+        ("mq", "", ("--cpuset", "4"), 0, ["--cpuset=4"]),
+        ("mq", "additional_start_flags: [--smp=3]", (), 0, ["--smp=3"]),
+        ("mq", "additional_start_flags: [--cpuset=4]", (), 0, ["--cpuset=4"]),
+        ("sq", "", ("--smp", "3"), 0, ["--smp=2", "--cpuset=1-2"]),
+        ("sq", "", ("--smp", "3"), 3, ["--smp=3"]),
+    ],
+)
+def test_tuned_cpuset_does_not_prevent_a_start(
+    invoke, tmp_path, monkeypatch, mode, section, flags, stored, expected
+):
+    config = tmp_path / "redpanda.yaml"
+    config.write_text(f"redpanda: {{data_directory: {tmp_path}}}\nrpk: {{{section}}}\n")
+    for index in range(stored):
+        (tmp_path / (f"shards/{index}" if index else "") / "cluster_members").mkdir(parents=True)
+    tuned = tuned_settings({"cpusets": {"irq_mode": mode, "redpanda_cpuset": "1-2"}})
+    argv = []
+    monkeypatch.setattr("rpk.redpanda.start.prepare", lambda *_, **__: tuned)
+    monkeypatch.setattr("rpk.redpanda.start.exec_broker", lambda _, line: argv.extend(line))
+    done = invoke("redpanda", "start", "--config", str(config), "--shard-port-stride=10", *flags)
+    assert done.status == 0, done.stderr
+    assert [word for word in argv if word.startswith(("--smp", "--cpuset"))] == expected
+
+
+def test_tuned_cpus_that_the_kernel_refuses_are_not_counted():
+    assert preparation.within_cgroup(TunedSettings(cpuset="4094-4095", cpus=2)).cpus == 0
+
+
+@pytest.mark.parametrize(
     ("setting", "flags", "is_locked"),
     [
         ("true", (), True),
