@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from rpk.system.host import HostReader
+from rpk.tune.facts.interrupts import probe_irqbalance
+from rpk.tune.irq.irqbalance_file import banned_cpus
 from rpk.tune.irq.masks import cpus, parse_list
 from rpk.tune.irq.topology import CpuSet, build
 
@@ -39,6 +41,8 @@ class CpuFacts:
     intel_idle_max_cstate: int | None = None
     isolated: int = 0
     """CPUs that the isolcpus or nohz_full boot option reserves."""
+    irq_banned: int = 0
+    """CPUs that irqbalance's configuration bans, even if it is not running: at boot, tuning may run first."""
 
     def core_of(self, cpu_mask: int) -> int:
         """Return the mask of the core that contains the lowest CPU of `cpu_mask`."""
@@ -81,6 +85,7 @@ def probe_cpu(host: HostReader) -> CpuFacts:
         cores=tuple(sorted(cores, key=lambda core: core & -core)),
         nodes=nodes or {0: online},
         isolated=_list(host, f"{CPU}/isolated") | _list(host, f"{CPU}/nohz_full"),
+        irq_banned=banned_cpus(probe_irqbalance(host, {}).text) & online,
         governors=governors,
         governors_offered=offered,
         boost=host.read(f"{CPU}/cpufreq/boost"),

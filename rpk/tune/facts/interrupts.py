@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -14,6 +15,8 @@ MANAGED_FILE = "/var/lib/rpk/tune/managed-irqs"
 
 Before Linux 6.12, only a write shows that an interrupt is managed. Unlike the journal, the file is readable without root.
 """
+_DISK_CONTROL = re.compile(r"(?<!,) (?:virtio\d+-(?:config|control|event)|nvme\d+q0)$", re.ASCII)
+"""Does not match the label of a shared IRQ, whose names are separated by commas."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +38,11 @@ class Interrupt:
     def path(self) -> str:
         """The path of the interrupt's affinity file."""
         return f"/proc/irq/{self.number}/smp_affinity"
+
+    @property
+    def is_disk_control(self) -> bool:
+        """Whether this IRQ of a disk completes no I/O requests, like that of the NVMe admin queue."""
+        return _DISK_CONTROL.search(self.label) is not None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

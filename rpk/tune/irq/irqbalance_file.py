@@ -1,9 +1,12 @@
-"""Edits irqbalance's options file to ban IRQs, so that it does not undo their tuned affinity."""
+"""irqbalance's options file: reads its banned CPUs, and bans IRQs so that it does not undo their tuned affinity."""
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Collection, Iterable
+
+from rpk.tune.irq.masks import parse_list, parse_mask
 
 _BANNED = re.compile(r"--banirq=(\d+)")
 
@@ -17,6 +20,16 @@ def banned(text: str, key: str) -> set[int]:
     return {
         int(number) for line in text.splitlines() if _assigns(line, key) for number in _BANNED.findall(line)
     }
+
+
+def banned_cpus(text: str) -> int:
+    """Return the mask of the CPUs that either variable bans. The last assignment counts; an invalid one bans none."""
+    mask = 0
+    for key, parse in (("IRQBALANCE_BANNED_CPUS", parse_mask), ("IRQBALANCE_BANNED_CPULIST", parse_list)):
+        if values := [line.partition("=")[2] for line in text.splitlines() if _assigns(line, key)]:
+            with contextlib.suppress(ValueError):
+                mask |= parse(_unquoted(values[-1].strip(), key)[0])
+    return mask
 
 
 def ban(text: str, key: str, irqs: Iterable[int]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from rpk.tune.irq.masks import format_list, highest, lowest, union
+from rpk.tune.irq.masks import cpus, format_list, highest, lowest, union
 from rpk.tune.irq.topology import distribute, restrict
 
 if TYPE_CHECKING:
@@ -56,9 +56,13 @@ def allowed_cpus(cpu: CpuFacts, parameters: Parameters) -> int:
 
 
 def interrupt_cpus(cpu: CpuFacts, parameters: Parameters) -> int:
-    """Return the allowed CPUs that may handle interrupts: isolated ones only if --cpu-set names no others."""
+    """Return the CPUs that may handle interrupts: the allowed ones that irqbalance does not ban, preferably not isolated.
+
+    If all allowed CPUs are banned, the host's other CPUs take the interrupts. A ban that leaves none is ignored.
+    """
     allowed = allowed_cpus(cpu, parameters)
-    return allowed & ~cpu.isolated or allowed
+    usable = allowed & ~cpu.irq_banned or cpu.online & ~cpu.isolated & ~cpu.irq_banned or allowed
+    return usable & ~cpu.isolated or usable
 
 
 def compute_placement(mode: str, cpu: CpuFacts, parameters: Parameters) -> Placement:
@@ -72,7 +76,8 @@ def compute_placement(mode: str, cpu: CpuFacts, parameters: Parameters) -> Place
     elif mode == "sq-split":
         interrupts = cpu.core_of(candidates) & candidates
     else:
-        interrupts = dedicated_cpus(cpu, candidates, parameters.dedicated_ratio)
+        preferred = dedicated_cpus(cpu, base & ~cpu.isolated or base, parameters.dedicated_ratio)
+        interrupts = _moved_into(cpu, preferred, candidates)
     compute = base & ~interrupts
     if not compute or not interrupts:
         raise PlacementError(
@@ -90,8 +95,19 @@ def dedicated_cpus(cpu: CpuFacts, base: int, ratio: int) -> int:
     return union(highest(share) for share in distribute(restrict(cpu.tree, base), count))
 
 
+def _moved_into(cpu: CpuFacts, preferred: int, candidates: int) -> int:
+    """Replace each preferred CPU that is not a candidate with the nearest one, so that a ban keeps the shard count."""
+    chosen = preferred & candidates
+    for number in cpus(preferred & ~candidates):
+        unused = candidates & ~chosen
+        on_free_cores = unused & ~union(core for core in cpu.cores if core & (chosen | preferred))
+        node = union(mask for mask in cpu.nodes.values() if mask >> number & 1)
+        chosen |= highest(unused & cpu.core_of(1 << number) or on_free_cores & node or on_free_cores)
+    return chosen
+
+
 def nic_mode(cpu: CpuFacts, parameters: Parameters) -> str:
-    """Return the IRQ mode for NICs: dedicated if it is allowed and the broker uses the other CPUs, else mq."""
+    """Return the host's IRQ mode: dedicated if it is allowed and the broker uses the other CPUs, else mq."""
     if parameters.mode is not None:
         return parameters.mode
     if parameters.dedicated_allowed and parameters.cpu_set is None:
@@ -107,9 +123,13 @@ def nic_mode(cpu: CpuFacts, parameters: Parameters) -> str:
 
 
 def disk_mode(cpu: CpuFacts, disks: Sequence[Disk], parameters: Parameters) -> str:
-    """Return the IRQ mode for non-NVMe disks. NVMe interrupts always spread over all CPUs."""
-    if parameters.mode is not None:
-        return parameters.mode
+    """Return the IRQ mode for non-NVMe disks, which is the host's if that is explicit or reserves CPUs.
+
+    Otherwise every CPU may run a shard, and a larger host keeps these interrupts on its first CPU or core.
+    """
+    mode = nic_mode(cpu, parameters)
+    if parameters.mode is not None or mode != "mq":
+        return mode
     if all(disk.nvme for disk in disks) or (cpu.online & ~cpu.isolated).bit_count() <= CORES_FEW:
         return "mq"
     return "sq" if len(cpu.cores) <= CORES_FEW else "sq-split"

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison
 from rpk.tune.irq.masks import format_list, format_mask
+from rpk.tune.layout import confines_broker
 from rpk.tune.plan import Setting
 
 if TYPE_CHECKING:
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
 
     from rpk.tune.facts.host import HostFacts
     from rpk.tune.irq.modes import Placement
+    from rpk.tune.parameters import Parameters
 
 
 def affinity_settings(facts: HostFacts, desired: Sequence[tuple[int, int]], why: str) -> list[Setting]:
@@ -38,11 +40,9 @@ def affinity_settings(facts: HostFacts, desired: Sequence[tuple[int, int]], why:
     return settings
 
 
-def broker_settings(placement: Placement) -> Mapping[str, object]:
-    """Return the state file entries for a placement. The broker pins its shards to `redpanda_cpuset`; mq has
-    no sets.
-    """
-    if placement.mode == "mq":
+def broker_settings(placement: Placement, parameters: Parameters) -> Mapping[str, object]:
+    """Return the state file entries for the host's layout. The broker pins its shards to `redpanda_cpuset`."""
+    if not confines_broker(placement, parameters):
         return {"cpusets": {}}
     return {
         "cpusets": {

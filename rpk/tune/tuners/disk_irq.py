@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from rpk.tune.irq.modes import PlacementError, compute_placement, disk_mode, interrupt_cpus, near_device
-from rpk.tune.irq.topology import distribute_single, restrict
-from rpk.tune.plan import Proposal, Setting
+from rpk.tune.irq.irqbalance_file import banned
+from rpk.tune.irq.modes import PlacementError, disk_mode
+from rpk.tune.layout import ban_notes, cpu_layout, disk_affinities
+from rpk.tune.plan import Proposal
 from rpk.tune.tuners.affinity import affinity_settings, broker_settings
 from rpk.tune.tuners.disk_targets import no_disks
 from rpk.tune.tuners.record import Tuner
@@ -25,34 +26,21 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         names = ", ".join(disk.name for disk in disks)
         own = "has no dedicated IRQs" if len(disks) == 1 else "have no dedicated IRQs"
         return Proposal(unsupported=f"{names} {own}", excused=True)
-    mode = disk_mode(facts.cpu, disks, parameters)
     try:
-        placement = compute_placement(mode, facts.cpu, parameters)
-        everywhere = interrupt_cpus(facts.cpu, parameters)
+        layout = cpu_layout(facts.cpu, parameters)
+        mode = disk_mode(facts.cpu, disks, parameters)
+        affinities = disk_affinities(facts.cpu, disks, parameters)
     except PlacementError as error:
         return Proposal(unsupported=str(error))
-    settings: list[Setting] = []
-    seen: set[int] = set()
-    for nvme, mask in ((True, everywhere), (False, placement.interrupts)):
-        # Distribute per NUMA node, so that disks on different nodes do not compete for the same CPUs.
-        groups: dict[int | None, list[int]] = {}
-        for disk in disks:
-            if disk.nvme is nvme:
-                groups.setdefault(disk.numa_node, []).extend(irq for irq in disk.irqs if irq not in seen)
-                seen.update(disk.irqs)
-        for node, numbers in groups.items():
-            irqs = sorted(set(numbers))
-            near = near_device(facts.cpu, mask, node, len(irqs))
-            masks = distribute_single(restrict(facts.cpu.tree, near), len(irqs))
-            settings += affinity_settings(
-                facts, list(zip(irqs, masks, strict=True)), f"disk interrupts, mode {mode}"
-            )
+    # A control IRQ keeps its share of the CPUs and an existing ban, so that a host where it was placed does not drift.
+    queues = {irq: mask for irq, mask in affinities.items() if not facts.interrupts[irq].is_disk_control}
+    already_banned = affinities.keys() & banned(facts.irqbalance.text, facts.irqbalance.key)
     notes = () if mode == "mq" else (f"mode {mode}: applies to the IRQs of non-NVMe disks",)
     return Proposal(
-        settings=tuple(settings),
-        ban_irqs=tuple(sorted(seen)),
-        broker_settings=broker_settings(placement) if parameters.mode else None,
-        notes=notes,
+        settings=tuple(affinity_settings(facts, list(queues.items()), f"disk interrupts, mode {mode}")),
+        ban_irqs=tuple(sorted(queues.keys() | already_banned)),
+        broker_settings=broker_settings(layout, parameters),
+        notes=(*notes, *ban_notes(facts.cpu, parameters)),
     )
 
 
@@ -60,9 +48,9 @@ TUNER = Tuner(
     name="disk_irq",
     key="tune_disk_irq",
     summary="Distribute disk IRQs across CPUs.",
-    what="Sets smp_affinity for each IRQ of the data directory's disks and bans those IRQs in irqbalance. NVMe IRQs use all "
-    "allowed CPUs; others depend on the mode (mq with at most 4 CPUs, sq with at most 4 cores, otherwise sq-split). "
-    "Kernel-managed IRQs are reported as refused.",
+    what="Sets smp_affinity for each I/O queue IRQ of the data directory's disks and bans those IRQs in irqbalance. NVMe IRQs "
+    "use all allowed CPUs; others follow --mode or use the dedicated interrupt CPUs. Without either, the mode is mq with at "
+    "most 4 CPUs, sq with at most 4 cores, otherwise sq-split. Kernel-managed IRQs stay where they are.",
     why="By default, one CPU may handle the I/O completions of all disks, which delays the shard on that CPU.",
     risk="The wrong mode concentrates IRQs on a few CPUs; compare latency before and after.",
     plan=plan,

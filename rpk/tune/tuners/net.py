@@ -6,10 +6,11 @@ from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, Comparison, SetChannels, SetNtuple
 from rpk.tune.irq.masks import format_mask
-from rpk.tune.irq.modes import PlacementError, compute_placement, near_device, nic_mode
+from rpk.tune.irq.modes import PlacementError, near_device
 from rpk.tune.irq.nic_queues import DRIVERS_WITH_CHANNELS, RSS_QUEUES_MAX, QueueIrqs, classify, spread
 from rpk.tune.irq.topology import distribute
 from rpk.tune.irq.topology import restrict as restrict_tree
+from rpk.tune.layout import ban_notes, cpu_layout
 from rpk.tune.plan import Proposal, Refusal, Setting
 from rpk.tune.tuners.affinity import affinity_settings, broker_settings
 from rpk.tune.tuners.record import Tuner, number_setting
@@ -44,9 +45,8 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     actions: list[Action] = []
     refused: list[Refusal] = []
     ban: list[int] = []
-    mode = nic_mode(facts.cpu, parameters)
     try:
-        placement = compute_placement(mode, facts.cpu, parameters)
+        placement = cpu_layout(facts.cpu, parameters)
     except PlacementError as error:
         return Proposal(unsupported=str(error))
     for name in facts.nic_targets:
@@ -54,12 +54,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         queues, change = channel_count(nic, placement, parameters)
         if change is not None:
             actions.append(change)
-        receiving = min(queues, RSS_QUEUES_MAX.get(nic.driver, queues))
-        irqs = classify(
-            {irq: facts.interrupts[irq].label for irq in nic.irqs},
-            rx_queues=receiving,
-            tx_queues=len(nic.tx) if change is None else queues,
-        )
+        irqs = queue_irqs(facts, nic, placement, parameters)
         # Ban only the IRQs that are placed here; irqbalance keeps the rest.
         ban += (*irqs.receive, *irqs.transmit, *irqs.idle)
         settings += _interrupts(facts, nic, irqs, placement)
@@ -80,8 +75,8 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         actions=tuple(actions),
         refused=tuple(refused),
         ban_irqs=tuple(sorted(ban)),
-        broker_settings=broker_settings(placement),
-        notes=notes,
+        broker_settings=broker_settings(placement, parameters),
+        notes=(*notes, *ban_notes(facts.cpu, parameters)),
     )
 
 
@@ -108,6 +103,16 @@ def channel_count(nic: Nic, placement: Placement, parameters: Parameters) -> tup
     return count, SetChannels(interface=nic.name, old=old, new=new, why="one queue per interrupt CPU")
 
 
+def queue_irqs(facts: HostFacts, nic: Nic, placement: Placement, parameters: Parameters) -> QueueIrqs:
+    """Group the NIC's IRQs by the queues that it has after tuning."""
+    queues, change = channel_count(nic, placement, parameters)
+    return classify(
+        {irq: facts.interrupts[irq].label for irq in nic.irqs},
+        rx_queues=min(queues, RSS_QUEUES_MAX.get(nic.driver, queues)),
+        tx_queues=len(nic.tx) if change is None else queues,
+    )
+
+
 def _interrupts(facts: HostFacts, nic: Nic, irqs: QueueIrqs, placement: Placement) -> list[Setting]:
     near = near_device(facts.cpu, placement.interrupts, nic.numa_node, len(irqs.receive))
     pairs = spread(facts.cpu.tree, near, (irqs.receive, irqs.transmit, irqs.idle))
@@ -119,7 +124,8 @@ def _receive(
 ) -> list[Setting]:
     """Return the RPS and RFS settings. Both are off if every CPU has its own hardware receive queue."""
     live = [queue for queue in nic.rx if queue.index < queues]
-    targets = placement.compute & ~facts.cpu.isolated  # the kernel drops isolated CPUs from rps_cpus
+    # The kernel drops isolated CPUs from rps_cpus. Banned ones are left out because RPS interrupts its target.
+    targets = placement.compute & ~facts.cpu.isolated & ~facts.cpu.irq_banned
     receiving = min(len(live), RSS_QUEUES_MAX.get(nic.driver, len(live)))
     enough = placement.mode == "mq" and receiving >= targets.bit_count()
     off = enough or not targets or not parameters.rps_rfs_allowed
@@ -128,7 +134,7 @@ def _receive(
     why = "every CPU has a receive queue" if enough else "distributes packets across the broker's CPUs"
     if off and not enough:
         why = (
-            "the broker's CPUs are isolated"
+            "the broker's CPUs are isolated or banned in irqbalance"
             if parameters.rps_rfs_allowed
             else "rpk.allow_rps_rfs_tuner is false"
         )

@@ -146,11 +146,11 @@ def test_bans_of_renumbered_irqs_are_removed_and_the_operators_stay(machine, inv
         assert invoke("redpanda", "tune", *args, "--root", fake_host.root).status == 0
         return banned(fake_host.kernel().read("/etc/default/irqbalance"), "OPTIONS")
 
-    assert bans("all") == {2, *range(25, 32)}
+    assert bans("all") == {2, *range(25, 29), 30, 31}
     fake_host.irqs = [each for each in fake_host.irqs if "Tx-Rx" not in each[1]]
     fake_host.file(f"{PCI}/0000:00:05.0/msi_irqs/{fake_host.irq('eth0-Tx-Rx-0', number=250)}", "msix")
     fake_host.finish().file("/proc/sys/kernel/random/boot_id", "next")
-    assert bans("net") == {2, 29, 30, 31, 250}
+    assert bans("net") == {2, 30, 31, 250}
     assert bans("revert") == {2}
 
 

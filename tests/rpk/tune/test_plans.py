@@ -98,7 +98,7 @@ def test_disk_irqs_stay_on_the_devices_numa_node(machine):
     node = sum((1 << core) | (1 << (core + 32)) for core in range(16, 32))
     desired = [parse_mask(text) for text in values(plan, "smp_affinity").values()]
     desired += [parse_mask(refusal.desired) for tuner in plan.tuners for refusal in tuner.refused]
-    assert len(desired) == 9
+    assert len(desired) == 8
     assert all(mask & node == mask for mask in desired)
 
 
@@ -145,7 +145,7 @@ def test_irqbalance_bans_are_written_before_irqs_move(machine):
     first = plan.steps[0]
     assert isinstance(first.action, WriteFile)
     assert first.owners == ("disk_irq", "net")
-    assert 'IRQBALANCE_ARGS="--bar --banirq=25' in first.action.new.text
+    assert 'IRQBALANCE_ARGS="--bar --banirq=26' in first.action.new.text
     assert 'OPTIONS="--foo"\n' in first.action.new.text
 
 
