@@ -58,11 +58,14 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         # Ban only the IRQs that are placed here; irqbalance keeps the rest.
         ban += (*irqs.receive, *irqs.transmit, *irqs.idle)
         settings += _interrupts(facts, nic, irqs, placement)
-        settings += _receive(facts, nic, placement, parameters, queues)
+        steering, uses_rfs = _receive(facts, nic, placement, parameters, queues)
+        settings += steering
         settings += _transmit(facts, nic, placement, None if change is None else queues)
-        if nic.ntuple is False and nic.driver in NTUPLE_DRIVERS and placement.mode == "mq":
+        if nic.ntuple is False and nic.driver in NTUPLE_DRIVERS and placement.mode == "mq" and uses_rfs:
             actions.append(
-                SetNtuple(interface=name, old=False, new=True, why="steers flows to the CPU that reads them")
+                SetNtuple(
+                    interface=name, old=False, new=True, why="accelerated RFS; may briefly take the NIC down"
+                )
             )
     settings += [
         setting
@@ -80,8 +83,11 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     )
 
 
-NTUPLE_DRIVERS = ("ixgbe", "i40e", "ice", "mlx5_core", "bnxt_en")
-"""Drivers whose filters are known to steer flows usefully."""
+NTUPLE_DRIVERS = ("ice", "mlx5_core", "bnxt_en")
+"""Drivers with accelerated RFS, which needs ntuple filters.
+
+ixgbe and i40e steer flows by themselves (ATR). On ixgbe, enabling ntuple disables that and resets the NIC.
+"""
 
 
 def channel_count(nic: Nic, placement: Placement, parameters: Parameters) -> tuple[int, SetChannels | None]:
@@ -121,8 +127,8 @@ def _interrupts(facts: HostFacts, nic: Nic, irqs: QueueIrqs, placement: Placemen
 
 def _receive(
     facts: HostFacts, nic: Nic, placement: Placement, parameters: Parameters, queues: int
-) -> list[Setting]:
-    """Return the RPS and RFS settings. Both are off if every CPU has its own hardware receive queue."""
+) -> tuple[list[Setting], bool]:
+    """Return the RPS and RFS settings, and whether RFS is on. Both are off if every CPU has a receive queue."""
     live = [queue for queue in nic.rx if queue.index < queues]
     # The kernel drops isolated CPUs from rps_cpus. Banned ones are left out because RPS interrupts its target.
     targets = placement.compute & ~facts.cpu.isolated & ~facts.cpu.irq_banned
@@ -155,7 +161,7 @@ def _receive(
                     why="steers packets to the thread that reads the socket" if flows else why,
                 )
             )  # fmt: skip
-    return settings
+    return settings, flows > 0
 
 
 def _transmit(facts: HostFacts, nic: Nic, placement: Placement, left: int | None) -> list[Setting]:
@@ -182,9 +188,10 @@ TUNER = Tuner(
     what="For each NIC that the broker listens on (bonds and VLANs are resolved to their hardware devices): bans its IRQs in "
     "irqbalance, assigns them by mode (mq, sq, sq-split, dedicated), and sets RPS, RFS and XPS. Dedicated mode also sets "
     "one queue per interrupt CPU. Raises net.core.rps_sock_flow_entries to 32768, and somaxconn and tcp_max_syn_backlog "
-    "to 4096. Writes the remaining CPUs to the node tuner state file, which the broker uses to pin its shards.",
+    "to 4096. Writes the remaining CPUs to the node tuner state file, which the broker uses to pin its shards. "
+    "In mq mode with RFS, enables ntuple filters for accelerated RFS on ice, mlx5 and bnxt NICs.",
     why="By default, one CPU may handle the packets of all connections, and bursts of new connections may be refused.",
     risk="The sq and dedicated modes help only if the broker stays off the interrupt CPUs. Changing the queue count briefly "
-    "takes the NIC down.",
+    "takes the NIC down, and enabling ntuple may.",
     plan=plan,
 )
