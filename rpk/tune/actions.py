@@ -5,12 +5,15 @@ Actions are plain data: `rpk.tune.executors` performs them and `rpk.tune.records
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import ClassVar, Generic, Self, TypeVar
 
 from rpk.out.wording import counted
 from rpk.tune.facts.files import FileText
+from rpk.tune.facts.state_file import HEAD, parse_state
+from rpk.tune.irq.irqbalance_file import describe_bans
 from rpk.tune.irq.masks import format_mask, parse_mask
 
 Value = TypeVar("Value")
@@ -18,6 +21,8 @@ QueueCounts = tuple[int, int, int]
 """A NIC's queue counts: (combined, rx, tx)."""
 
 DIFFERENCE_WORDS_MAX = 4
+FILE_SIZE = re.compile(r"[\d,]+ lines?, mode \d{4}")
+"""The displayed value of a file that has no better description."""
 VOLATILE_PREFIXES = ("/proc/", "/sys/", "/run/", "/var/run/", "/dev/")
 """Path prefixes whose content does not survive a reboot."""
 
@@ -139,10 +144,25 @@ class WriteFile(PathChange[FileText | None]):
         if value is None:
             return "absent"
         other = self.new if value is self.old else self.old
+        effect = self._effect(value)
+        if effect and (other is None or other == value or self._effect(other) != effect):
+            return effect
         if other is not None and other.text.split() != value.text.split():
             return _difference(value.text, other.text)
         lines = value.text.count("\n")
         return f"{counted(lines, 'line')}, mode {value.mode:04o}"
+
+    def _effect(self, file: FileText) -> str:
+        """Describe what irqbalance's options or the node tuner state file do; empty for other files."""
+        if self.path.endswith("/irqbalance"):
+            return describe_bans(file.text)
+        if not file.text.startswith(HEAD):
+            return ""
+        state = parse_state(file.text)
+        cpusets, latency = state.get("cpusets"), state.get("cpu_dma_latency_us")
+        cpus = cpusets.get("redpanda_cpuset") if isinstance(cpusets, dict) else None
+        effect = f"broker on CPUs {str(cpus).replace(',', ', ')}" if cpus else "broker on any CPU"
+        return effect if latency is None else f"{effect}; wake-up latency {latency} us"
 
 
 def _difference(text: str, other: str) -> str:

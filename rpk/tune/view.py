@@ -116,6 +116,7 @@ def change_rows(results: Sequence[TunerResult]) -> list[dict[str, object]]:
                     "reason": each.reason,
                     "survives_reboot": action.survives_reboot,
                     "undo_id": each.undo_id,
+                    "excused": each.excused,
                 }
             )
         if result.plan.enabled:
@@ -132,6 +133,7 @@ def change_rows(results: Sequence[TunerResult]) -> list[dict[str, object]]:
                         "reason": refusal.reason,
                         "survives_reboot": False,
                         "undo_id": None,
+                        "excused": refusal.excused,
                     }
                 )
     return rows

@@ -22,6 +22,16 @@ def banned(text: str, key: str) -> set[int]:
     }
 
 
+def describe_bans(text: str) -> str:
+    """Describe the IRQs that the file bans, such as `bans IRQs 24-31, 40`."""
+    irqs = {int(number) for line in text.splitlines() for number in _BANNED.findall(line.partition("#")[0])}
+    firsts, lasts = (sorted(irq for irq in irqs if irq + step not in irqs) for step in (-1, 1))
+    ranges = [
+        str(first) if first == last else f"{first}-{last}" for first, last in zip(firsts, lasts, strict=True)
+    ]
+    return f"bans IRQs {', '.join(ranges)}" if irqs else "bans no IRQs"
+
+
 def banned_cpus(text: str) -> int:
     """Return the mask of the CPUs that either variable bans. The last assignment counts; an invalid one bans none."""
     mask = 0

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 CPU_MAX = 8191
 _GROUP_BITS = 32
+_STRIDED_CPUS_MIN = 4
 
 
 def parse_mask(text: str) -> int:
@@ -60,6 +61,27 @@ def format_list(mask: int) -> str:
             run = []
         run.append(cpu)
     return ",".join(parts)
+
+
+def strided_ranges(mask: int) -> list[str]:
+    """Return a mask as ranges for display, with the stride notation of taskset(1): `0-6:2` is 0, 2, 4 and 6."""
+    numbers = list(cpus(mask))
+    ranges = []
+    first = 0
+    while first < len(numbers):
+        last = min(first + 1, len(numbers) - 1)
+        stride = numbers[last] - numbers[first]
+        while last + 1 < len(numbers) and numbers[last + 1] - numbers[last] == stride:
+            last += 1
+        if stride == 1:
+            ranges.append(f"{numbers[first]}-{numbers[last]}")
+        elif last - first + 1 >= _STRIDED_CPUS_MIN:
+            ranges.append(f"{numbers[first]}-{numbers[last]}:{stride}")
+        else:
+            last = first
+            ranges.append(str(numbers[first]))
+        first = last + 1
+    return ranges
 
 
 def cpus(mask: int) -> Iterator[int]:

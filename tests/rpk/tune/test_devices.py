@@ -209,6 +209,7 @@ def test_reasons_and_checks_follow_the_engine(machine, invoke, engine, reason):
     fake_host = machine("arm_box")
     enable(fake_host, "aio_events", more=f"  engine: {engine}\n")
     assert reason in invoke("redpanda", "tune", "all", "--dry-run", "--root", fake_host.root).stdout
+    enable(fake_host, more=f"  engine: {engine}\n")
     fixes = invoke("redpanda", "check", "--root", fake_host.root).stdout
     assert ("I/O config file is missing" in fixes) == ("tune aio_events" in fixes) == (engine == "redpanda")
 
@@ -229,4 +230,5 @@ def test_a_large_plan_fits_a_screen_and_verbose_lists_every_value(machine, invok
     assert len(brief.splitlines()) <= 26 and "policy*/scaling_governor (64)" in brief
     applied = invoke(*command).stdout
     assert "8 IRQs: managed by the kernel" in applied
+    assert not any("smp_affinity" in line and "refused" in line for line in applied.splitlines())
     assert "ERROR" not in applied and "GCP" not in brief + applied

@@ -1,0 +1,194 @@
+"""The planned CPU layout as JSON, and as a table for a terminal."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, TypedDict
+
+from engine.node.shards.cpus import shard_order
+from rpk.out.tables import Column, Table, Text, View
+from rpk.out.wording import counted
+from rpk.tune import summary
+from rpk.tune.irq.masks import cpus, format_list, parse_list, parse_mask, strided_ranges, union
+from rpk.tune.irq.modes import PlacementError
+from rpk.tune.layout import confines_broker, cpu_layout
+from rpk.tune.tuners import disk_irq, net
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from rpk.config.run import Run
+    from rpk.tune.facts.cpu import CpuFacts
+    from rpk.tune.facts.host import HostFacts
+    from rpk.tune.irq.modes import Placement
+    from rpk.tune.parameters import Parameters
+    from rpk.tune.plan import Setting
+
+OUTPUT = (
+    "{mode, shards, broker_cpus, isolated_cpus, banned_cpus, nodes: list of {node, cpus, shard_cpus, interrupts: "
+    "list of {device, kind, cpus}}, kernel_managed: {irqs, devices}}, or null if the mode or CPU set is impossible"
+)
+COLUMNS = (Column("NUMA-NODE", "node"), Column("USE", "use"), Column("CPUS", "cpus"))
+DEVICES_MAX = 4
+"""The most devices that a row names, and the most rows for a node's NICs or disks, without -v."""
+
+
+class DeviceCpus(TypedDict):
+    """The CPUs of one NUMA node that handle a device's interrupts. `kind` is `nic` or `disk`."""
+
+    device: str
+    kind: str
+    cpus: str
+
+
+class NodeLayout(TypedDict):
+    node: int
+    cpus: str
+    shard_cpus: str
+    interrupts: list[DeviceCpus]
+
+
+class ManagedIrqs(TypedDict):
+    irqs: int
+    devices: list[str]
+
+
+class Layout(TypedDict):
+    """The `layout` field of JSON output. CPU sets are lists such as `0-3,7`."""
+
+    mode: str
+    shards: int
+    broker_cpus: str
+    isolated_cpus: str
+    banned_cpus: str
+    nodes: list[NodeLayout]
+    kernel_managed: ManagedIrqs
+
+
+def describe(facts: HostFacts, parameters: Parameters) -> Layout | None:
+    """Return the layout that the enabled tuners plan, or None if the mode or CPU set is impossible."""
+    cpu = facts.cpu
+    try:
+        placement = cpu_layout(cpu, parameters)
+    except PlacementError:
+        return None
+    count = parameters.smp or 1
+    is_confined = (
+        not parameters.enabled.isdisjoint(("net", "disk_irq"))
+        and confines_broker(placement, parameters)
+        and count <= placement.compute.bit_count()
+    )
+    broker = placement.compute if is_confined else cpu.online & ~cpu.isolated or cpu.online
+    shards = _shard_cpus(cpu, broker, count)
+    placed: list[tuple[str, str, int]] = []
+    managed: dict[str, set[str]] = {}
+    for kind, name, settings in _device_settings(facts, placement, parameters):
+        placed.append((kind, name, union(parse_mask(each.desired) for each in settings if each.changeable)))
+        if paths := {each.path for each in settings if not each.changeable}:
+            managed[name] = paths
+    return Layout(
+        mode=placement.mode,
+        shards=count,
+        broker_cpus=format_list(broker),
+        isolated_cpus=format_list(cpu.isolated & cpu.online),
+        banned_cpus=format_list(cpu.irq_banned),
+        nodes=[
+            NodeLayout(
+                node=number,
+                cpus=format_list(node),
+                shard_cpus=format_list(shards & node),
+                interrupts=[
+                    DeviceCpus(device=name, kind=kind, cpus=format_list(mask & node))
+                    for kind, name, mask in placed
+                    if mask & node
+                ],
+            )
+            for number, node in sorted(cpu.nodes.items())
+        ],
+        kernel_managed=ManagedIrqs(irqs=len(set().union(*managed.values())), devices=list(managed)),
+    )
+
+
+def _shard_cpus(cpu: CpuFacts, broker: int, count: int) -> int:
+    """Return the CPUs that run shards. A single shard is pinned only if the set has isolated CPUs."""
+    if count == 1 and not broker & cpu.isolated:
+        return broker
+    order = shard_order(
+        cpus(broker),
+        cores=map(cpus, cpu.cores),
+        nodes=map(cpus, cpu.nodes.values()),
+        isolated=cpus(cpu.isolated),
+    )
+    return union(1 << number for number in order[:count])
+
+
+def _device_settings(
+    facts: HostFacts, placement: Placement, parameters: Parameters
+) -> Iterator[tuple[str, str, list[Setting]]]:
+    """Yield the kind and name of each device, with the planned affinities of its active queues."""
+    planned = {
+        setting.path: setting
+        for tuner in (net.TUNER, disk_irq.TUNER)
+        if tuner.name in parameters.enabled
+        for setting in tuner.plan(facts, parameters).settings
+    }
+
+    def settings(irqs: Sequence[int]) -> list[Setting]:
+        return [planned[path] for irq in irqs if (path := facts.interrupts[irq].path) in planned]
+
+    for name in facts.nic_targets:
+        queues = net.queue_irqs(facts, facts.nics[name], placement, parameters)
+        yield "nic", name, settings(queues.receive + queues.transmit)
+    for name in facts.irq_disks:
+        yield "disk", name, settings(facts.disks[name].irqs)
+
+
+def views(run: Run, layout: Layout | None) -> list[View]:
+    """Return the layout's table for a terminal. A pipe gets none, because scripts parse the first table."""
+    if layout is None or not summary.is_text_on_terminal(run):
+        return []
+    brief = summary.is_brief(run)
+    rows = []
+    for node in layout["nodes"]:
+        uses = [("shards", parse_list(node["shard_cpus"]))]
+        for kind, noun in (("nic", "NIC"), ("disk", "disk")):
+            devices = [each for each in node["interrupts"] if each["kind"] == kind]
+            uses += [
+                (f"IRQs of {_names(names, noun, brief=brief)}", mask)
+                for mask, names in _grouped(devices, brief=brief)
+            ]
+        rows += [{"node": node["node"], "use": use, "cpus": _cpu_list(mask)} for use, mask in uses]
+    lines = [
+        f"{label}: {_cpu_list(parse_list(text))}"
+        for label, text in (
+            ("Isolated CPUs", layout["isolated_cpus"]),
+            ("CPUs banned in irqbalance", layout["banned_cpus"]),
+        )
+        if text
+    ]
+    if (managed := layout["kernel_managed"])["irqs"]:
+        lines.append(
+            f"The kernel places {counted(managed['irqs'], 'IRQ')} of {_names(managed['devices'], 'device', brief=brief)}."
+        )
+    caption = f"Planned CPU layout: {counted(layout['shards'], 'shard')}, IRQ mode {layout['mode']}"
+    if any(":" in str(row["cpus"]) for row in rows):
+        caption += " (0-6:2 means 0, 2, 4, 6)"
+    return [Table(COLUMNS, rows, caption=caption), *([Text(*lines)] if lines else [])]
+
+
+def _grouped(devices: Sequence[DeviceCpus], *, brief: bool) -> list[tuple[int, list[str]]]:
+    """Group devices by their CPUs. If `brief`, too many groups become one."""
+    groups: dict[int, list[str]] = {}
+    for each in devices:
+        groups.setdefault(parse_list(each["cpus"]), []).append(each["device"])
+    if brief and len(groups) > DEVICES_MAX:
+        return [(union(groups), [each["device"] for each in devices])]
+    return list(groups.items())
+
+
+def _names(names: Sequence[str], noun: str, *, brief: bool) -> str:
+    return counted(len(names), noun) if brief and len(names) > DEVICES_MAX else ", ".join(names)
+
+
+def _cpu_list(mask: int) -> str:
+    """Format CPUs with spaces, at which a table can wrap."""
+    return ", ".join(strided_ranges(mask)) or "none"
