@@ -249,10 +249,12 @@ def device_property(subsystem: str, name: str, key: str) -> str:
     """Return a udev property (such as `block`, `nvme0n1`, `ID_SERIAL`), or an empty string if it is unavailable."""
     try:
         import pyudev
-    except ImportError:  # no libudev on this host
+
+        context = pyudev.Context()
+    except (ImportError, OSError):  # Context() loads libudev, which a minimal host lacks
         return ""
     try:
-        device = pyudev.Devices.from_name(pyudev.Context(), subsystem, name)
+        device = pyudev.Devices.from_name(context, subsystem, name)
     except (pyudev.DeviceNotFoundError, OSError):
         return ""
     return str(device.properties.get(key, ""))

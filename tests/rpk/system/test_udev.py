@@ -21,3 +21,11 @@ def test_unknown_device_has_empty_properties(tmp_path):
     assert device_property("block", "no-such-disk", "ID_SERIAL") == ""
     assert device_property("no-such-subsystem", "x", "ID_SERIAL") == ""
     assert HostReader(str(tmp_path)).device_property("block", "sda", "ID_SERIAL") == ""
+
+
+def test_properties_are_empty_without_libudev(monkeypatch):
+    def context():
+        raise ImportError("No library named udev")
+
+    monkeypatch.setattr(pytest.importorskip("pyudev"), "Context", context)
+    assert device_property("block", "sda", "ID_SERIAL") == ""
