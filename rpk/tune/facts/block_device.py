@@ -14,6 +14,8 @@ from rpk.system.mounts import Mount, mount_of
 
 DEPTH_MAX = 16
 BLOCK = "/sys/class/block"
+PARITY_LEVELS = ("raid4", "raid5", "raid6")
+_LVM_RAID_IMAGE = re.compile(r"_rimage_\d+$")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -116,6 +118,20 @@ def resolve_disks(
             below = resolve_disks(host, device, mounts, depth + 1)
             return [path, *below[0]], below[1]
     return [path], [path]
+
+
+def parity_raid_members(host: HostReader, mounts: Sequence[Mount]) -> frozenset[str]:
+    """Return the names of the disks beneath any parity RAID of the host.
+
+    Every LVM RAID counts: its level is only in the device mapper's table, which requires root to read.
+    """
+    return frozenset(
+        disk.rpartition("/")[2]
+        for name in host.names(BLOCK)
+        if host.read(f"{BLOCK}/{name}/md/level") in PARITY_LEVELS
+        or _LVM_RAID_IMAGE.search(host.read(f"{BLOCK}/{name}/dm/name") or "")
+        for disk in resolve_disks(host, host.resolve(f"{BLOCK}/{name}"), mounts)[0]
+    )
 
 
 def _nvme_paths(host: HostReader, head: str) -> list[str]:

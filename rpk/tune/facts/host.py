@@ -13,6 +13,7 @@ from rpk.tune.facts.block_device import (
     controllers_of,
     device_of_directory,
     device_of_name,
+    parity_raid_members,
     probe_disk,
     resolve_disks,
 )
@@ -83,6 +84,7 @@ class HostFacts:
     """The targets' underlying disks, by name."""
     queue_disks: tuple[str, ...] = ()
     irq_disks: tuple[str, ...] = ()
+    parity_raid_members: frozenset[str] = frozenset()
     nics: Mapping[str, Nic] = field(default_factory=dict)
     nic_targets: tuple[str, ...] = ()
     """Hardware interfaces to tune."""
@@ -124,6 +126,7 @@ def probe_host(host: HostReader, request: ProbeRequest) -> HostFacts:
         disks=disks,
         queue_disks=queues,
         irq_disks=irq_devices,
+        parity_raid_members=parity_raid_members(host, mounts),
         nics=nics,
         nic_targets=nic_targets,
         nic_problems=problems,
