@@ -22,6 +22,7 @@ RPK_KEYS = (
     "ballast_file_size",
     "enable_memory_locking",
     "engine",
+    "keep_cpu_boost",
     "overprovisioned",
     "smp",
 )

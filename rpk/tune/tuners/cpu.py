@@ -25,7 +25,7 @@ GRUB_CONFIGS = ("/boot/grub2/grub.cfg", "/boot/grub/grub.cfg", "/boot/efi/EFI/fe
 
 def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     """Propose boot options if a reboot is allowed and they are needed; otherwise the performance governor and
-    no turbo.
+    the configured boost state.
     """
     proposal = _boot_options(facts) if parameters.reboot_allowed else None
     if proposal is not None:
@@ -33,14 +33,15 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     cpu = facts.cpu
     settings: list[Setting] = []
     refused: list[Refusal] = []
-    for path, current, desired in ((BOOST, cpu.boost, "0"), (NO_TURBO, cpu.no_turbo, "1")):
+    if parameters.keep_boost:
+        boost, no_turbo, why = "1", "0", "rpk.keep_cpu_boost is true"
+    else:
+        boost, no_turbo, why = "0", "1", "steadier but slower shards; see rpk.keep_cpu_boost"
+    for path, current, desired in ((BOOST, cpu.boost, boost), (NO_TURBO, cpu.no_turbo, no_turbo)):
         if current is not None:
             settings.append(
-                Setting(
-                    path=path, comparison=Comparison.NUMBER, current=current, desired=desired,
-                    why="a constant CPU frequency reduces latency jitter",
-                )
-            )  # fmt: skip
+                Setting(path=path, comparison=Comparison.NUMBER, current=current, desired=desired, why=why)
+            )
     for path, text in cpu.governors.items():
         if cpu.governors_offered.get(path) and GOVERNOR not in cpu.governors_offered[path]:
             offers = ", ".join(cpu.governors_offered[path])
@@ -167,13 +168,14 @@ TUNER = Tuner(
     name="cpu",
     key="tune_cpu",
     summary="Run the CPUs at a constant, high frequency.",
-    what="Sets every cpufreq policy's governor to performance and turns boost off (no_turbo under intel_pstate). With "
-    "--reboot-allowed it also adds boot options to /etc/default/grub (or to a new file in /etc/default/grub.d, if a file "
+    what="Sets every cpufreq policy's governor to performance and turns boost off (no_turbo under intel_pstate), or on if "
+    "rpk.keep_cpu_boost is true. "
+    "With --reboot-allowed it also adds boot options to /etc/default/grub (or to a new file in /etc/default/grub.d, if a file "
     "there sets the command line) and, where GRUB boots from BLS entries (RHEL, Fedora, Amazon Linux 2023), "
     "to /boot/loader/entries and /etc/kernel/cmdline: intel_idle.max_cstate=0 and processor.max_cstate=1 when the "
     "intel_idle driver is in use, intel_pstate=disable when intel_pstate is. Hyper-threading is not touched.",
     why="Waking a CPU or raising its frequency adds tens of microseconds to a request.",
-    risk="More power use and heat, and lower single-core peak performance without boost. The cpu_latency tuner limits sleep "
+    risk="More power use and heat. Without boost, a CPU-bound shard runs slower. The cpu_latency tuner limits sleep "
     "states without boot options or a reboot.",
     undo="rpk redpanda tune revert restores the governors, boost and boot files; the boot options stay active until the next "
     "reboot. A kernel installed after tuning keeps them in its BLS entry: remove them with grubby --remove-args.",
