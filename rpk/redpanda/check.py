@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
@@ -78,21 +79,30 @@ def command(
 def check_rows(session: Session) -> list[Row]:
     """Run every check of this host."""
     from rpk.tune.checks.config_file import check_config
-    from rpk.tune.checks.interrupts import check_interrupts
     from rpk.tune.checks.kernel import check_kernel
     from rpk.tune.checks.memory import check_memory
+    from rpk.tune.checks.pending import Pending
     from rpk.tune.checks.storage import check_storage, probe_data_directory
+    from rpk.tune.checks.tuning import check_tuning
+    from rpk.tune.planner import make_plan
+    from rpk.tune.run import plan_for
+    from rpk.tune.tuners.table import TUNERS
 
     facts = session.facts()
     directory = session.request.directories[0] if session.request.directories else "/"
     io_config = os.path.join(os.path.dirname(os.path.abspath(session.config_path)), "io-config.yaml")
-    data = probe_data_directory(session.host, facts, directory, io_config, session.parameters.ballast_path)
+    data = probe_data_directory(session.host, facts, directory, io_config)
+    parameters = session.parameters
+    # Disabled tuners are planned separately, so that they cannot affect the plans of the enabled ones.
+    disabled = sorted(TUNERS.keys() - parameters.enabled)
+    advice = make_plan(facts, replace(parameters, enabled=frozenset(TUNERS)), disabled)
+    pending = Pending(plan_for(session, sorted(parameters.enabled)), advice)
     return [
         *check_config(session.config if session.has_config_file else None, session.config_path),
-        *check_storage(facts, data, bundled_engine=session.parameters.bundled_engine),
-        *check_memory(facts),
-        *check_kernel(facts, bundled_engine=session.parameters.bundled_engine),
-        *check_interrupts(facts, session.parameters),
+        *check_storage(facts, data, bundled_engine=parameters.bundled_engine),
+        *check_memory(facts, parameters),
+        *check_kernel(facts),
+        *check_tuning(facts, pending, bundled_engine=parameters.bundled_engine),
     ]
 
 

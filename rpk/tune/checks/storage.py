@@ -1,4 +1,4 @@
-"""Checks of the data directory: permissions, file system, free space and disk tuning."""
+"""Checks of the data directory: permissions, file system and free space."""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ from dataclasses import dataclass
 
 from rpk.system.host import HostReader
 from rpk.system.mounts import mount_of
-from rpk.tune.actions import Comparison, canonical
-from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown, tuner_fix
+from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.parameters import BROKER_UNIT
-from rpk.tune.tuners.disk_write_cache import needs_no_flush
 
 FREE_GIB_MIN = 10
 FILE_SYSTEM = "xfs"
@@ -30,13 +28,9 @@ class DataDirectory:
     free_bytes: int | None
     filesystem: str
     io_config: bool
-    ballast: bool
-    ballast_path: str
 
 
-def probe_data_directory(
-    host: HostReader, facts: HostFacts, path: str, io_config: str, ballast_path: str
-) -> DataDirectory:
+def probe_data_directory(host: HostReader, facts: HostFacts, path: str, io_config: str) -> DataDirectory:
     """Inspect the data directory without writing to it."""
     at = host.resolve(path)
     while at != "/" and not host.exists(at):
@@ -57,8 +51,6 @@ def probe_data_directory(
         free_bytes=space.free_bytes if space else None,
         filesystem=mount.filesystem if mount else "unknown",
         io_config=_exists(host, io_config),
-        ballast=host.exists(ballast_path),
-        ballast_path=ballast_path,
     )
 
 
@@ -79,7 +71,7 @@ def _exists(host: HostReader, path: str) -> bool:
 
 
 def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool = False) -> list[Row]:
-    """Check the data directory and each of its disks."""
+    """Check the data directory and that its disks can be found."""
     free = None if data.free_bytes is None else data.free_bytes / GIB
     rows = [
         boolean(
@@ -115,75 +107,16 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
             fix="run rpk iotune to benchmark the disk and write the file",
             failure="I/O config file is missing",
         ),
-        boolean(
-            "ballast_file",
-            "Ballast file present",
-            None if data.filesystem == "zfs" else data.ballast,
-            tuner_fix("ballast_file"),
-            failure="Ballast file is missing",
-        ),
     ]
-    return rows + [row for target in facts.targets for row in _target(facts, target.source, target.problem)]
-
-
-def _target(facts: HostFacts, source: str, problem: str | None) -> list[Row]:
-    if problem:
-        return [
-            boolean(
-                "disk",
-                f"Dir '{source}' disks known",
-                False,
-                f"{problem}",
-                current=problem,
-                failure=f"Dir '{source}' has no known disk",
-            ),
-        ]
-    disks = [
-        facts.disks[name] for target in facts.targets if target.source == source for name in target.disks
-    ]
-    schedulers = {
-        disk.name: canonical(Comparison.WORD, disk.scheduler) for disk in disks if disk.scheduler is not None
-    }
-    merges = {disk.name: disk.nomerges for disk in disks if disk.nomerges is not None}
-    rows = [
+    return rows + [
         boolean(
-            "scheduler",
-            f"Dir '{source}' I/O scheduler tuned",
-            all(text in ("none", "noop") for text in schedulers.values()) if schedulers else None,
-            tuner_fix("disk_scheduler"),
-            failure=f"Dir '{source}' I/O scheduler is not tuned",
-            current=_mismatches(schedulers, "scheduler", "none", "noop"),
-        ),
-        boolean(
-            "nomerges",
-            f"Dir '{source}' nomerges tuned",
-            all(text == "2" for text in merges.values()) if merges else None,
-            tuner_fix("disk_nomerges"),
-            failure=f"Dir '{source}' nomerges is not tuned",
-            current=_mismatches(merges, "nomerges", "2"),
-        ),
-    ]
-    if facts.machine.cloud == "gcp":
-        caches = {
-            disk.name: disk.write_cache for disk in disks if disk.write_cache and needs_no_flush(facts, disk)
-        }
-        rows.append(
-            boolean(
-                "write_cache",
-                f"Dir '{source}' write cache tuned",
-                all(text == "write through" for text in caches.values()),
-                tuner_fix("disk_write_cache"),
-                failure=f"Dir '{source}' write cache is not tuned",
-                current=_mismatches(caches, "write_cache", "write through"),
-            )
+            "disk",
+            f"Dir '{target.source}' disks known",
+            False,
+            target.problem,
+            current=target.problem,
+            failure=f"Dir '{target.source}' has no known disk",
         )
-    return rows
-
-
-def _mismatches(values: dict[str, str], attribute: str, *good: str) -> str:
-    bad = [
-        f"{disk}: {attribute} is {text}, expected {good[0]}"
-        for disk, text in values.items()
-        if text not in good
+        for target in facts.targets
+        if target.problem
     ]
-    return ("; ".join(bad) or "true") if values else "unknown"
