@@ -84,8 +84,8 @@ def check_rows(session: Session) -> list[Row]:
     from rpk.tune.checks.pending import Pending
     from rpk.tune.checks.storage import check_storage, probe_data_directory
     from rpk.tune.checks.tuning import check_tuning
+    from rpk.tune.host_plan import plan_for
     from rpk.tune.planner import make_plan
-    from rpk.tune.run import plan_for
     from rpk.tune.tuners.table import TUNERS
 
     facts = session.facts()

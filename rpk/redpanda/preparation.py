@@ -47,7 +47,9 @@ def check_host(run: Run, session: Session) -> None:
 
 def tune_host(run: Run, session: Session) -> None:
     """Apply the enabled tuners. Raises OperationFailed if one fails."""
-    from rpk.tune.run import cannot_tune_here, execute, plan_for
+    from rpk.tune.execution import execute
+    from rpk.tune.host_plan import plan_for
+    from rpk.tune.run import cannot_tune_here
     from rpk.tune.tuners.table import TUNERS
 
     names = [name for name in TUNERS if name in session.parameters.enabled]

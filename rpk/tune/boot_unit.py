@@ -6,10 +6,12 @@ import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
+from rpk.tune.intent import IRQ_TUNERS
 from rpk.tune.tuners.table import TUNERS
 
 HEAD = "# Made by rpk redpanda tune --persist; rpk redpanda tune revert removes it.\n"
 _EXEC = "ExecStart="
+_LAYOUT_FLAGS = ("--mode", "--cpu-set")
 _TEMPLATE = f"""\
 {HEAD}[Unit]
 Description=Tune this host for the broker
@@ -90,8 +92,14 @@ def with_command(unit: str, new: BootCommand) -> str:
             for name in command.tuners
             if name not in new.tuners or command.devices(name) != new.devices(name)
         ):
-            commands.append(replace(command, program=new.program, tuners=kept))
-    if commands and isinstance(last := commands[-1], BootCommand) and last.flags == new.flags:
+            flags = command.flags
+            if IRQ_TUNERS.intersection(kept) and IRQ_TUNERS.intersection(new.tuners):  # one layout per host
+                flags = (
+                    *(pair for pair in flags if pair[0] not in _LAYOUT_FLAGS),
+                    *(pair for pair in new.flags if pair[0] in _LAYOUT_FLAGS),
+                )
+            commands.append(BootCommand(program=new.program, tuners=kept, flags=flags))
+    if commands and isinstance(last := commands[-1], BootCommand) and set(last.flags) == set(new.flags):
         commands.pop()
         new = replace(new, tuners=(*last.tuners, *new.tuners))
     return _render([*commands, new])

@@ -18,12 +18,13 @@ from dataclasses import dataclass, replace
 from types import TracebackType
 from typing import Any
 
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import AuthError, OperationFailed
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune.actions import Action, WriteValue
 from rpk.tune.facts.interrupts import MANAGED_FILE, managed_line, probe_interrupts
+from rpk.tune.parameters import INTENT_FILE
 from rpk.tune.plan import Step
 from rpk.tune.records import RecordError, from_record, to_record
 
@@ -142,7 +143,7 @@ class Journal:
     def _remove_if_empty(self) -> None:
         """Remove the journal, and the directories created for it, if nothing is left to revert or remember."""
         lines = _parse(self._data())[0]
-        if entries_of(lines) or self._host.exists(MANAGED_FILE):
+        if entries_of(lines) or any(map(self._host.exists, (MANAGED_FILE, INTENT_FILE))):
             return
         os.unlink(self._path)
         created = [path for line in lines if line["what"] == "start" for path in line["made"]]
@@ -216,9 +217,24 @@ class Journal:
 
 
 def read_entries(host: HostReader) -> list[Entry]:
-    """Read the entries without locking or creating the journal."""
-    data = host.read_bytes(FILE)
-    return entries_of(_parse(data)[0]) if data else []
+    """Read the entries without locking or creating the journal. Raises AuthError if this user may not."""
+    entries = readable_entries(host)
+    if entries is None:
+        raise AuthError(f"cannot read {FILE}", cause="Permission denied", hint="run the command with sudo")
+    return entries
+
+
+def readable_entries(host: HostReader) -> list[Entry] | None:
+    """Return the journal's entries, or None if this user may not read them."""
+    try:
+        with open(host.at(FILE), "rb") as file:
+            return entries_of(_parse(file.read())[0])
+    except (FileNotFoundError, NotADirectoryError):
+        return []
+    except PermissionError:
+        return None
+    except OSError as error:
+        raise files.refused("read", FILE, error) from error
 
 
 def _line(data: dict[str, Any]) -> bytes:
@@ -330,6 +346,7 @@ def _make_directories(path: str) -> list[str]:
         missing.insert(0, path)
         path = os.path.dirname(path)
     for each in missing:
-        os.mkdir(each, 0o755)
+        os.mkdir(each)
+        os.chmod(each, 0o755)  # whatever the umask, because every user reads the intent
         _sync_directory(os.path.dirname(each))
     return missing

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from typer import Option
+from typer import Context, Option
 
 from rpk.config.run import current
 from rpk.out.tables import Column
-from rpk.tune.session import TuneFlags, open_session, split
+from rpk.tune.host_plan import plan_for
+from rpk.tune.session import TuneFlags, given_cpu_set, open_session, split
 from rpk.tune.tuners.table import TUNERS
 
 LINUX_ONLY = True
@@ -35,6 +36,7 @@ COLUMNS = (
 
 
 def command(
+    context: Context,
     mode: Annotated[str, Option("--mode", "-m", metavar="MODE", help="Same as for rpk redpanda tune.")] = "",
     disks: Annotated[
         list[str] | None, Option("--disks", "-d", metavar="LIST", help="Same as for rpk redpanda tune.")
@@ -62,14 +64,14 @@ def command(
     session = open_session(
         run,
         TuneFlags(
-            mode=mode, disks=split(disks), nics=split(nic), directories=split(dirs), cpu_set=cpu_set,
-            reboot_allowed=reboot_allowed, root=root,
+            mode=mode, disks=split(disks), nics=split(nic), directories=split(dirs),
+            cpu_set=given_cpu_set(context, cpu_set), reboot_allowed=reboot_allowed, root=root,
         ),
     )  # fmt: skip
-    facts = session.facts()
+    reasons = {each.name: each.unsupported for each in plan_for(session, list(TUNERS))}
     rows = []
     for name, tuner in TUNERS.items():
-        reason = tuner.plan(facts, session.parameters).unsupported
+        reason = reasons[name]
         rows.append(
             {
                 "name": name,

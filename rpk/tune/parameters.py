@@ -11,6 +11,7 @@ BALLAST_BYTES = 1 << 30
 CONFIG_FILE = "/etc/redpanda/redpanda.yaml"
 COREDUMP_DIRECTORY = "/var/lib/redpanda/coredump"
 DATA_DIRECTORY = "/var/lib/redpanda/data"
+INTENT_FILE = "/var/lib/rpk/tune/intent.json"
 STATE_FILE = "/var/run/redpanda_node_tuner_state.yaml"
 DEDICATED_RATIO = 16
 

@@ -13,7 +13,6 @@ from rpk.tune.actions import Action, Directory, Link, WriteFile, canonical
 from rpk.tune.boot_unit import HEAD, BootCommand, unit_line, unit_word, with_command, without_tuners
 from rpk.tune.facts.files import FileText
 from rpk.tune.plan import Refusal, Setting, Step, TunerPlan
-from rpk.tune.planner import order
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, Sequence
@@ -52,15 +51,13 @@ _ATTRIBUTE = re.compile(r', ATTR\{queue/(\w+)\}="([^"]*)"')
 
 
 def plan_persistence(
-    facts: HostFacts, parameters: Parameters, command: BootCommand, serials: Mapping[str, str]
+    facts: HostFacts,
+    parameters: Parameters,
+    command: BootCommand,
+    serials: Mapping[str, str],
+    settings: Sequence[Setting],
 ) -> TunerPlan:
-    """Plan to add `command` and its values to the boot files. `serials` maps disk names to udev's ID_SERIAL."""
-    settings: list[Setting] = []
-    for tuner in order(command.tuners):
-        if tuner.name in parameters.enabled:
-            proposal = tuner.plan(facts, parameters)
-            if proposal.unsupported is None:
-                settings += proposal.settings
+    """Plan to add `command` and its settings to the boot files. `serials` maps disk names to udev's ID_SERIAL."""
     disabled = set(command.tuners) - parameters.enabled
     old = {path: file.text if (file := facts.files.get(path)) else "" for path in FILES}
     texts = {
@@ -83,6 +80,22 @@ def plan_persistence(
     if UNIT in texts and facts.links.get(LINK) != UNIT:
         actions.append(Link(path=LINK, old=facts.links.get(LINK), new=UNIT, why="reapplies tuning at boot"))
     return TunerPlan(name=NAME, enabled=True, steps=steps_of(actions), refused=tuple(refused))
+
+
+def plan_correction(facts: HostFacts, serials: Mapping[str, str], settings: Sequence[Setting]) -> TunerPlan:
+    """Plan to correct the udev rules that contradict `settings`: udev would undo those at a disk's next event."""
+    old = file.text if (file := facts.files.get(UDEV)) else ""
+    rules = _rules(old)
+    outdated = []
+    for setting in settings:
+        disk, attribute = queue_attribute(setting.path)
+        value = rules.get(_match(disk, serials.get(disk, "")), {}).get(attribute)
+        # The cache mode comes from a flag, which only --persist may make permanent.
+        if attribute != "write_cache" and value not in (None, canonical(setting.comparison, setting.desired)):
+            outdated.append(setting)
+    texts = {UDEV: udev_text(old, outdated, serials, ())} if outdated else {}
+    writes = _writes(facts.files, texts, "the rules would undo the tuning", systemd=facts.machine.systemd)
+    return TunerPlan(name=NAME, enabled=True, steps=steps_of(writes))
 
 
 def plan_removal(files: Mapping[str, FileText], names: Collection[str], *, systemd: bool) -> list[WriteFile]:

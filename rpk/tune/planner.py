@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, WriteFile
 from rpk.tune.facts.files import FileText
-from rpk.tune.facts.state_file import parse_state, render_state
+from rpk.tune.facts.state_file import in_force, parse_state, render_state
 from rpk.tune.irq.irqbalance_file import AmbiguousOptions, ban, unban
 from rpk.tune.plan import Plan, Proposal, Refusal, Setting, Step, TunerPlan
 from rpk.tune.tuners.table import ORDER
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from rpk.tune.facts.host import HostFacts
     from rpk.tune.parameters import Parameters
@@ -25,9 +25,39 @@ def order(names: Sequence[str]) -> list[Tuner]:
     return [tuner for tuner in ORDER if tuner.name in names]
 
 
-def make_plan(facts: HostFacts, parameters: Parameters, names: Sequence[str]) -> Plan:
-    """Build the plan for these tuners. Disabled tuners are included without steps."""
-    proposals = [(tuner, tuner.plan(facts, parameters)) for tuner in order(names)]
+def combine(tuner: Tuner, proposals: Sequence[Proposal]) -> Proposal:
+    """Merge one tuner's proposals for several selections of devices. For a shared target, the last one counts."""
+    working = [each for each in proposals if each.unsupported is None]
+    failed = [each for each in proposals if each.unsupported and not (each.excused or tuner.is_optional)]
+    if not working:
+        return (failed or proposals)[-1]
+    missing = (
+        Refusal(target=tuner.name, now="unsupported", desired="applied", reason=each.unsupported or "")
+        for each in failed
+    )
+    return replace(
+        working[-1],
+        settings=tuple({setting.path: setting for each in working for setting in each.settings}.values()),
+        actions=tuple({action.target: action for each in working for action in each.actions}.values()),
+        refused=(*dict.fromkeys(refusal for each in working for refusal in each.refused), *missing),
+        ban_irqs=tuple(sorted({irq for each in working for irq in each.ban_irqs})),
+        notes=tuple(dict.fromkeys(note for each in working for note in each.notes)),
+    )
+
+
+def make_plan(
+    facts: HostFacts,
+    parameters: Parameters,
+    names: Sequence[str],
+    proposed: Mapping[str, Proposal] | None = None,
+) -> Plan:
+    """Build the plan for these tuners. Disabled tuners are included without steps.
+
+    `proposed` holds their proposals, which by default cover the devices of `facts`.
+    """
+    proposals = [
+        (tuner, proposed[tuner.name] if proposed else tuner.plan(facts, parameters)) for tuner in order(names)
+    ]
     working = [
         (tuner.name, proposal)
         for tuner, proposal in proposals
@@ -170,10 +200,9 @@ def _shared_file_steps(
     old = facts.files.get(parameters.state_file)
     state = parse_state(old.text if old else None)
     before = dict(state)
-    # If both provide a placement, the network tuner's overrides the disk tuner's, because it is later in ORDER.
     for _, part in state_updates:
         state.update(part or {})
-    if state != before and any(state.values()) | any(before.values()):
+    if in_force(state) != in_force(before):
         action = WriteFile(
             path=parameters.state_file,
             old=old,

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from typing import Annotated
 
 from typer import Argument, Option
 
-from rpk.config.run import current
+from rpk.config.run import Run, current
 from rpk.out.errors import AuthError, OperationFailed, UsageError
 from rpk.out.output import ItemResult, items_failed
 from rpk.out.tables import ADDED, REMOVED, Column, Text
 from rpk.system.host_writer import HostWriter
-from rpk.tune import summary
+from rpk.tune import persist, summary
 from rpk.tune.executors import revert as undo
 from rpk.tune.executors.boot import in_this_boot
+from rpk.tune.intent import Intent, Tuning
+from rpk.tune.intent_file import boot_id_of, read_intent, write_intent
 from rpk.tune.journal import Journal, read_entries
+from rpk.tune.parameters import INTENT_FILE
 from rpk.tune.session import broker_service_tunes, split
 from rpk.tune.tuners.table import TUNERS
 from rpk.tune.verify import read_back
@@ -75,11 +79,12 @@ def command(
             )
     requested = None if not names or "all" in names else frozenset(names)
     host = HostWriter(root or "/")
-    boot_id = host.read("/proc/sys/kernel/random/boot_id") or ""
+    boot_id = boot_id_of(host)
     journaled = in_this_boot(host, read_entries(host), boot_id)
-    reverted, edits = undo.boot_file_edits(host, journaled, requested)
-    entries = [*edits, *undo.selected(journaled, reverted)]
-    if not entries:
+    intent = _stored_intent(run, host)
+    edits, selected = undo.plan_revert(host, journaled, requested, intent or Intent())
+    entries = [*edits, *selected]
+    if not entries and (dry_run or intent is None):
         run.out.document({"changes": []}, Text("Nothing to revert."))
         return
     if dry_run:
@@ -103,16 +108,27 @@ def command(
     if host.is_machine and os.geteuid() != 0:
         raise AuthError("reverting requires root; nothing was changed", hint="sudo rpk redpanda tune revert")
     with Journal(host) as journal:
+        intent = intent and read_intent(host)  # again, under the journal's lock
+        timeout_s = run.timeout_s(COMMAND_S)
         undone = undo.revert(
-            host, journal, boot_id, names=requested, forced=force, timeout_s=run.timeout_s(COMMAND_S)
+            host, journal, boot_id, names=requested, forced=force, timeout_s=timeout_s, intent=intent
         )
+        if intent is not None:
+            intent = intent.without(requested or TUNERS)
+            if persist.NAME in names:
+                intent = replace(intent, persisted=Tuning())
+            write_intent(host, intent, journal.entries())
         if not journal.entries():
             journal.forget_managed()
     results = [_item(each) for each in undone]
     rows = [{**item.fields, "name": item.name} for item in results]
     run.out.document(
         {"changes": [item.as_json() for item in results]},
-        *summary.tables(run, COLUMNS, rows, change=("found", "after")),
+        *(
+            summary.tables(run, COLUMNS, rows, change=("found", "after"))
+            if rows
+            else [Text("Nothing to revert.")]
+        ),
     )
     if broker_service_tunes(host):
         run.out.notice(
@@ -121,6 +137,15 @@ def command(
     failed = [item for item in results if not item.ok]
     if failed:
         raise items_failed("change", failed, len(results))
+
+
+def _stored_intent(run: Run, host: HostWriter) -> Intent | None:
+    """Return the stored intent, if there is a valid one. The journal suffices to restore the host."""
+    try:
+        return read_intent(host) if host.exists(INTENT_FILE) else None
+    except OperationFailed as error:
+        run.out.warning(f"{error.message}, and is left unchanged")
+        return None
 
 
 def _item(each: undo.RevertResult) -> ItemResult:

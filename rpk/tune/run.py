@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Annotated
 
-from typer import Argument, Option
+from typer import Argument, Context, Option
 
 from rpk.config.run import Run, current
 from rpk.out.errors import AuthError, ConfigError, UsageError
@@ -17,27 +17,24 @@ from rpk.out.tables import Text, View
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.program import program
+from rpk.tune import layout_view, summary, view
 from rpk.tune import parameters as defaults
-from rpk.tune import summary, view
-from rpk.tune.actions import SetChannels, WriteFile, is_irq_affinity
 from rpk.tune.boot_unit import BootCommand
-from rpk.tune.executors.boot import stale_bans
+from rpk.tune.execution import execute
 from rpk.tune.executors.results import TunerResult
+from rpk.tune.host_plan import plan_for
+from rpk.tune.intent import IRQ_TUNERS, with_devices_of
 from rpk.tune.irq.modes import MODES
-from rpk.tune.journal import Journal, read_entries
-from rpk.tune.persist import SYSCTL, plan_persistence, sets_at_boot
-from rpk.tune.plan import Plan, Step
-from rpk.tune.planner import make_plan
+from rpk.tune.plan import Plan
 from rpk.tune.session import (
     ALL,
     Session,
     TuneFlags,
-    broker_service_tunes,
+    given_cpu_set,
     open_session,
     parse_tuner_names,
     split,
 )
-from rpk.tune.tuned_conflicts import conflicts
 from rpk.tune.tuners.table import TUNERS
 
 LINUX_ONLY = True
@@ -57,8 +54,9 @@ OUTPUT = {
     "schema_version": "integer",
     "dry_run": "boolean",
     "tuners": "list of {name, ok, error, state, enabled, supported, applied, reason, notes}",
-    "changes": "list of {tuner, path, before, wanted, after, verified, state, reason, survives_reboot, undo_id}",
+    "changes": "list of {tuner, path, before, wanted, after, verified, state, reason, excused, survives_reboot, undo_id}",
     "plan": "list of {tuner, path, now, wanted, why, survives_reboot, side_effects} (--dry-run)",
+    "layout": f"{layout_view.OUTPUT} (--dry-run)",
     "assumed_mode": "production if there is no redpanda.yaml, otherwise null (--dry-run)",
     "reboot_needed": "boolean",
     "host_script": "string, if the host cannot be tuned from this process",
@@ -68,13 +66,11 @@ COMPLETIONS = {
     "mode": lambda: MODES,
     "nic": lambda: HostReader().names("/sys/class/net"),
 }
-COMMAND_TIMEOUT_S = 60.0
-"""The default timeout of external commands; long enough for grub-mkconfig, which probes every disk."""
-ROUNDS_MAX = 2
 PRODUCTION_TUNERS = frozenset(name for name, tuner in TUNERS.items() if tuner.prod == "on")
 
 
 def command(
+    context: Context,
     tuners: Annotated[list[str], Argument(metavar="TUNER", help="Tuner names, or all.")],
     mode: Annotated[
         str,
@@ -82,7 +78,7 @@ def command(
             "--mode",
             "-m",
             metavar="MODE",
-            help="IRQ mode: mq, sq, sq-split or dedicated (default: per device).",
+            help="IRQ mode: mq, sq, sq-split, dedicated or auto (default: the stored mode).",
         ),
     ] = "",
     disks: Annotated[
@@ -154,6 +150,9 @@ def command(
     values are saved to a journal in /var/lib/rpk/tune, then each new value is written and verified. rpk redpanda tune
     revert restores the saved values. Without redpanda.yaml, --dry-run shows the plan of production mode.
 
+    The mode, CPU set and devices are stored until the next reboot, or beyond it with --persist. A run without these
+    flags keeps them; --mode auto and --cpu-set all restore the defaults.
+
     Each tuner's state is applied, already-ok, refused (by the kernel, or for lack of permission), unsupported, failed or
     reboot-needed. Exits 1 if an enabled tuner failed or is unsupported. If this user or container cannot tune the host,
     prints a script to run on the host and exits 4.
@@ -166,7 +165,8 @@ def command(
     if interactive:
         run.out.warning("--interactive is deprecated and has no effect")
     choices = TuneFlags(
-        mode=mode, disks=split(disks), nics=split(nic), directories=split(dirs), cpu_set=cpu_set,
+        mode=mode, disks=split(disks), nics=split(nic), directories=split(dirs),
+        cpu_set=given_cpu_set(context, cpu_set),
         reboot_allowed=reboot_allowed, write_back_cache=write_back_cache, root=root,
         state_file=node_tuner_state_path,
     )  # fmt: skip
@@ -181,12 +181,8 @@ def command(
     if dry_run and not session.has_config_file:
         session = replace(session, parameters=replace(session.parameters, enabled=PRODUCTION_TUNERS))
         preview = _production_advice(session, names, choices, persist=persist)
-    boot_command = _boot_command(run, session, names, choices) if persist else None
-    if persist and (mode or cpu_set != ALL) and broker_service_tunes(session.host):
-        run.out.warning(
-            "redpanda.service tunes again without --mode and --cpu-set when it starts; "
-            "to keep them, clear its ExecStartPre with systemctl edit redpanda.service"
-        )
+    boot_command = _boot_command(run, session, names) if persist else None
+    _announce_stored_flags(run, session, names, choices)
     plan = plan_for(session, names, boot_command)
     if preview is None and not any(tuner.enabled for tuner in plan.tuners if tuner.name != "persist"):
         run.out.notice(
@@ -196,7 +192,7 @@ def command(
         for warning in tuner.warnings:
             run.out.warning(f"{tuner.name}: {warning}")
     if dry_run:
-        show_plan(run, plan, named=len(names) < len(TUNERS), preview=preview)
+        show_plan(run, session, plan, named=len(names) < len(TUNERS), preview=preview)
     elif output_script:
         write_scripts(run, plan, output_script)
     elif cannot_tune_here(session, plan):
@@ -205,33 +201,18 @@ def command(
         apply(run, session, plan, names, boot_command)
 
 
-def plan_for(session: Session, names: Sequence[str], boot_command: BootCommand | None = None) -> Plan:
-    """Probe the host and build the plan. The optional `BootCommand` is the command that --persist runs at boot."""
-    facts = session.facts()
-    if facts.irqbalance.running:
-        stale = stale_bans(read_entries(session.host), facts.irqbalance, facts.machine.boot_id)
-        facts = replace(facts, irqbalance=replace(facts.irqbalance, stale_bans=stale))
-    plan = make_plan(facts, session.parameters, names)
-    if facts.tuned is not None:
-        sysctl = session.host.read(SYSCTL) or ""
-        persisted = [
-            path
-            for path in facts.sysctls
-            if boot_command or sets_at_boot(path, sysctl=sysctl, udev="", serial="")
-        ]
-        tuners = (
-            replace(tuner, warnings=conflicts(facts.tuned, tuner, persisted)) if tuner.enabled else tuner
-            for tuner in plan.tuners
-        )
-        plan = replace(plan, tuners=tuple(tuners))
-    if boot_command is not None:
-        serials = {name: session.host.device_property("block", name, "ID_SERIAL") for name in facts.disks}
-        extra = plan_persistence(facts, session.parameters, boot_command, serials)
-        plan = replace(plan, tuners=(*plan.tuners, extra))
-    return plan
+def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], given: TuneFlags) -> None:
+    """Report the flags that this run takes from the intent."""
+    selections = [each for each in session.selections(names) if each.tuner in session.parameters.enabled]
+    flags = with_devices_of(session.flags, selections)
+    if not any(each.tuner in IRQ_TUNERS for each in selections):
+        flags = replace(flags, mode="", cpu_set="")
+    explicit = dict(_plan_flags(given))
+    if words := [word for pair in _plan_flags(flags) if pair[0] not in explicit for word in pair]:
+        run.out.notice(f"keeping {shlex.join(words)} from the stored tuning")
 
 
-def show_plan(run: Run, plan: Plan, *, named: bool, preview: Text | None = None) -> None:
+def show_plan(run: Run, session: Session, plan: Plan, *, named: bool, preview: Text | None = None) -> None:
     """Print the plan of a dry run. If the tuners were `named` explicitly, also print notes for disabled ones.
 
     `preview` follows a plan that assumes production mode, and says how to apply it.
@@ -250,11 +231,17 @@ def show_plan(run: Run, plan: Plan, *, named: bool, preview: Text | None = None)
     views += [Text(*notes, title="NOTES")] if notes else []
     reboot = any(row["reboot_needed"] for row in tuners if row["enabled"])
     views += [preview] if preview is not None and steps else []
+    # Enabled tuners that have not run and are not requested place nothing.
+    running = session.intent.applied.tuners.union(tuner.name for tuner in plan) & session.parameters.enabled
+    layout = layout_view.describe(session.facts(), replace(session.parameters, enabled=running))
+    if any(tuner.enabled and tuner.name in IRQ_TUNERS for tuner in plan):
+        views = [*layout_view.views(run, layout), *views]
     run.out.document(
         {
             "dry_run": True,
             "tuners": tuners,
             "plan": steps,
+            "layout": layout,
             "assumed_mode": None if preview is None else "production",
             "reboot_needed": reboot,
         },
@@ -266,7 +253,7 @@ def _production_advice(session: Session, names: Sequence[str], choices: TuneFlag
     """Return the commands that create redpanda.yaml in production mode and repeat this run without --dry-run."""
     mode = ["mode", "prod"]
     tune = ["tune", ALL if len(names) == len(TUNERS) else ",".join(names)]
-    tune += [word for flag in _plan_flags(session, choices) for word in flag]
+    tune += [word for flag in _plan_flags(session.flags) for word in flag]
     tune += ["--reboot-allowed"] if choices.reboot_allowed else []
     tune += ["--persist"] if persist else []
     if choices.root:
@@ -378,84 +365,26 @@ def apply(
         raise items_failed("tuner", failed, len(items))
 
 
-def execute(
-    run: Run, session: Session, plan: Plan, names: Sequence[str], boot_command: BootCommand | None = None
-) -> list[TunerResult]:
-    """Apply the plan. If it changed NIC queue counts or irqbalance's bans, probe the host again and tune what moved."""
-    from rpk.tune.executors.apply import apply_plan
-
-    timeout_s = run.timeout_s(COMMAND_TIMEOUT_S)
-    with Journal(session.host) as journal:
-        results = apply_plan(session.host, plan, journal, timeout_s=timeout_s, note=run.debug)
-        for _ in range(1, ROUNDS_MAX):
-            reshaped = any(
-                each.verified and isinstance(each.step.action, SetChannels)
-                for result in results
-                for each in result.steps
-            )
-            if not reshaped:
-                break
-            run.debug("NIC queues changed; probing the host again")
-            later = apply_plan(
-                session.host,
-                plan_for(session, names, boot_command),
-                journal,
-                timeout_s=timeout_s,
-                note=run.debug,
-            )
-            results = _merge_rounds(results, later)
-        if _restarted_irqbalance(results):
-            # Until its restart, irqbalance could move an IRQ that was in place when the host was probed.
-            moved = _unplanned_irq_moves(plan_for(session, names), results)
-            later = apply_plan(session.host, moved, journal, timeout_s=timeout_s, note=run.debug)
-            steps = {result.plan.name: result.steps for result in later}
-            results = [replace(each, steps=each.steps + steps.get(each.plan.name, ())) for each in results]
-    return results
-
-
-def _restarted_irqbalance(results: list[TunerResult]) -> bool:
-    actions = (each.step.action for result in results for each in result.steps if each.verified)
-    return any(isinstance(action, WriteFile) and action.path.endswith("/irqbalance") for action in actions)
-
-
-def _unplanned_irq_moves(plan: Plan, results: list[TunerResult]) -> Plan:
-    """Reduce the plan to the IRQ affinities for which `results` has no step."""
-    planned = {each.step.action.target for result in results for each in result.steps}
-
-    def is_unplanned_move(step: Step) -> bool:
-        return is_irq_affinity(step.action.target) and step.action.target not in planned
-
-    tuners = (replace(tuner, steps=tuple(filter(is_unplanned_move, tuner.steps))) for tuner in plan.tuners)
-    return replace(plan, tuners=tuple(tuners))
-
-
-def _merge_rounds(first: list[TunerResult], second: list[TunerResult]) -> list[TunerResult]:
-    """Return the second round's results with the steps of both rounds."""
-    earlier = {result.plan.name: result.steps for result in first}
-    return [replace(result, steps=earlier.get(result.plan.name, ()) + result.steps) for result in second]
-
-
-def _boot_command(run: Run, session: Session, names: Sequence[str], choices: TuneFlags) -> BootCommand:
+def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootCommand:
     """Return the command that repeats this run at boot, when the working directory is different."""
-    config = os.path.abspath(session.config_path)
-    if config.startswith(f"{session.host.root}/"):
-        config = config.removeprefix(session.host.root)
+    config = session.stored_config_path
     config_flag = [] if config == defaults.CONFIG_FILE else [("--config", config)]
+    flags = session.flags if IRQ_TUNERS.intersection(names) else replace(session.flags, mode="", cpu_set="")
     return BootCommand(
         program=tuple(program(run.environment)),
         tuners=tuple(names),
-        flags=(*config_flag, *_plan_flags(session, choices)),
+        flags=(*config_flag, *_plan_flags(flags)),
     )
 
 
-def _plan_flags(session: Session, choices: TuneFlags) -> list[tuple[str, str]]:
+def _plan_flags(choices: TuneFlags) -> list[tuple[str, str]]:
     """Return the flags and values that select this run's devices and settings, without the defaults."""
     flags = (
         ("--mode", choices.mode),
         ("--disks", ",".join(choices.disks)),
         ("--nic", ",".join(choices.nics)),
-        ("--dirs", ",".join(session.request.directories) if choices.directories else ""),
-        ("--cpu-set", "" if choices.cpu_set == ALL else choices.cpu_set),
+        ("--dirs", ",".join(choices.directories)),
+        ("--cpu-set", choices.cpu_set),
         ("--write-back-cache", choices.write_back_cache),
         ("--node-tuner-state-path", "" if choices.state_file == defaults.STATE_FILE else choices.state_file),
     )

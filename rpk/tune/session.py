@@ -1,11 +1,11 @@
-"""Builds the `Session` of a tune command from its flags and redpanda.yaml."""
+"""Builds the `Session` of a tune command from its flags, the stored intent and redpanda.yaml."""
 
 from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
 
 from rpk.config.keys import suggestion
 from rpk.config.lists import comma_separated
@@ -14,7 +14,7 @@ from rpk.config.run import Run
 from rpk.config.scalars import as_bool, as_int
 from rpk.config.sizes import size_bytes
 from rpk.config.yaml_file import read_mapping
-from rpk.out.errors import ConfigError, UsageError
+from rpk.out.errors import ConfigError, OperationFailed, UsageError
 from rpk.system import paths
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
@@ -23,6 +23,8 @@ from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
 from rpk.tune.facts.state_file import parse_state
 from rpk.tune.grub import BLS_ENTRIES, DROP_INS
+from rpk.tune.intent import IRQ_TUNERS, Intent, Selection, TuneFlags, with_devices_of
+from rpk.tune.intent_file import intent_of_boot_unit, read_intent
 from rpk.tune.irq.masks import parse_list
 from rpk.tune.irq.modes import parse_mode
 from rpk.tune.parameters import Parameters
@@ -31,22 +33,18 @@ from rpk.tune.persist import FILES as PERSIST_FILES
 from rpk.tune.tuners import coredump, cpu, cpu_latency, fstrim
 from rpk.tune.tuners.table import TUNERS
 
+if TYPE_CHECKING:
+    from typer import Context
+
+__all__ = ["TuneFlags"]
+
 ALL = "all"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class TuneFlags:
-    """The flags as given. An empty value defers to redpanda.yaml."""
-
-    mode: str = ""
-    disks: tuple[str, ...] = ()
-    nics: tuple[str, ...] = ()
-    directories: tuple[str, ...] = ()
-    cpu_set: str = ALL
-    reboot_allowed: bool = False
-    write_back_cache: str = ""
-    root: str = ""
-    state_file: str = defaults.STATE_FILE
+WRITE_BACK_CACHE = {"": None, "on": True, "off": False}
+PARAMETER_KEYS = (
+    "allow_dedicated_interrupt_mode", "allow_rps_rfs_tuner", "ballast_file_path", "ballast_file_size", "coredump_dir",
+    "cores_per_dedicated_interrupt_core", "engine", "keep_cpu_boost", "smp", *(each.key for each in TUNERS.values()),
+)  # fmt: skip
+"""The keys of the `rpk` section that tuning reads. The intent publishes them, so none may hold a secret."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,6 +58,57 @@ class Session:
     has_config_file: bool
     parameters: Parameters
     request: ProbeRequest
+    """Covers the devices of all tuners."""
+    intent: Intent
+    flags: TuneFlags
+    """The flags, with the mode and CPU set that are in effect; empty for their defaults."""
+
+    @property
+    def stored_config_path(self) -> str:
+        """The absolute path of redpanda.yaml within the host's tree."""
+        path = os.path.abspath(self.config_path)
+        return path.removeprefix(self.host.root) if path.startswith(f"{self.host.root}/") else path
+
+    @property
+    def data_directory(self) -> str:
+        return _data_directory(_section(self.config, "redpanda", self.config_path))
+
+    @property
+    def changes_layout(self) -> bool:
+        applied = self.intent.applied
+        return (self.flags.mode, self.flags.cpu_set) != (applied.mode, applied.cpu_set)
+
+    def selections(self, names: Sequence[str]) -> list[Selection]:
+        """Return what a run of these tuners covers. A new CPU layout also moves the interrupts placed earlier."""
+        config = self.stored_config_path
+        named = [each for name in names for each in self.intent.select(name, self.flags, config)]
+        placing = IRQ_TUNERS & self.parameters.enabled
+        if not (self.changes_layout and placing.intersection(names)):
+            return named
+        placed = (replace(each, config=config) for each in self.intent.in_effect() if each.tuner in placing)
+        return [*(each for each in placed if each not in named), *named]
+
+    def request_for(self, selection: Selection) -> ProbeRequest:
+        """Return the probe request, reduced to the devices of one selection."""
+        if selection.tuner == "net":
+            return replace(self.request, nics=selection.nics or None)
+        if not selection.tuner.startswith("disk_"):
+            return self.request
+        return replace(
+            self.request,
+            disks=selection.disks,
+            directories=selection.directories if selection.names_devices else (self.data_directory,),
+            use_existing_ancestor=not selection.names_devices,
+        )
+
+    def public_config(self) -> dict[str, Any]:
+        """Return the part of redpanda.yaml that plans depend on."""
+        tuned = _section(self.config, "rpk", self.config_path)
+        listeners = [{"address": address} for address in self.request.listen]
+        return {
+            "redpanda": {"data_directory": self.data_directory, "kafka_api": listeners},
+            "rpk": {key: tuned[key] for key in PARAMETER_KEYS if key in tuned},
+        }
 
     def facts(self) -> HostFacts:
         """Probe the host. The result is not cached."""
@@ -71,8 +120,14 @@ def split(args: Sequence[str] | None) -> tuple[str, ...]:
     return tuple(comma_separated(args))
 
 
+def given_cpu_set(context: Context, value: str) -> str:
+    """Return the value of --cpu-set, or an empty string if the flag is absent: only an explicit `all` resets it."""
+    source = context.get_parameter_source("cpu_set")
+    return "" if source is None or source.name == "DEFAULT" else value
+
+
 def open_session(run: Run, choices: TuneFlags) -> Session:
-    """Read redpanda.yaml and the flags. Raises ConfigError or UsageError if they are invalid."""
+    """Read redpanda.yaml, the intent and the flags. Raises ConfigError or UsageError for invalid input."""
     if choices.root and not os.path.isdir(choices.root):
         raise UsageError(f"--root {choices.root} is not a directory")
     host = HostWriter(choices.root or "/")
@@ -82,23 +137,59 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
     config = read_mapping(path)
     if config is None and run.options.config:
         raise ConfigError(f"file {path} does not exist", hint=MISSING_HINT)
+    try:
+        intent = read_intent(host)
+    except OperationFailed as error:
+        # This must not keep a broker from starting. Applying tuners reads the intent again, and fails.
+        run.out.warning(f"{error.message}; the stored tuning flags are ignored")
+        intent = intent_of_boot_unit(host)
+    return _session(host, intent, choices, path, config)
+
+
+def stored_sessions(host: HostWriter, intent: Intent) -> list[Session]:
+    """Return a session for each redpanda.yaml of the intent, latest last. Its stored settings replace a file that
+    is missing or unreadable.
+    """
+    sessions = []
+    for path in dict.fromkeys(each.config for each in reversed(intent.applied.selections)):
+        readable = os.access(host.at(path), os.R_OK)
+        config = (
+            read_mapping(host.at(path)) if readable or path not in intent.configs else intent.configs[path]
+        )
+        sessions.append(
+            _session(host, intent, TuneFlags(state_file=intent.state_file), host.root + path, config)
+        )
+    return sessions[::-1]
+
+
+def _session(
+    host: HostWriter, intent: Intent, choices: TuneFlags, path: str, config: Mapping[str, Any] | None
+) -> Session:
     has_config_file = config is not None
     config = config or {}
     tuned = _section(config, "rpk", path)
     node = _section(config, "redpanda", path)
-    data = str(node.get("data_directory") or defaults.DATA_DIRECTORY)
+    data = _data_directory(node)
+    choices = replace(
+        choices,
+        mode=choices.mode or intent.applied.mode,
+        cpu_set=choices.cpu_set or intent.applied.cpu_set,
+        directories=tuple(os.path.abspath(each) if host.is_machine else each for each in choices.directories),
+    )
     parameters = read_parameters(tuned, choices, path, data)
     named = bool(choices.disks or choices.directories)
-    directories = tuple(os.path.abspath(each) if host.is_machine else each for each in choices.directories)
+    selections = intent.in_effect()
+    stored = with_devices_of(choices, selections)
+    default_nics = any(each.tuner == "net" and not each.nics for each in selections)
     request = ProbeRequest(
-        directories=directories if named else (data,),
-        disks=choices.disks,
+        directories=choices.directories if named else tuple(dict.fromkeys((data, *stored.directories))),
+        disks=choices.disks if named else stored.disks,
         use_existing_ancestor=not named,
-        nics=choices.nics or None,
+        nics=choices.nics or (() if default_nics else stored.nics) or None,
         listen=tuple(listen_addresses(node)),
         files=(
             cpu.GRUB, cpu.KERNEL_CMDLINE, coredump.HANDLER, fstrim.SERVICE, fstrim.TIMER, choices.state_file,
-            *PERSIST_FILES, *cpu.GRUB_CONFIGS,
+            *PERSIST_FILES, *cpu.GRUB_CONFIGS, *cpu_latency.probed_files(host),
         ),
         conf_directories=(BLS_ENTRIES, DROP_INS),
         present=(
@@ -115,7 +206,15 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
         has_config_file=has_config_file,
         parameters=parameters,
         request=request,
+        intent=intent,
+        flags=replace(
+            choices, mode=parameters.mode or "", cpu_set="" if parameters.cpu_set is None else choices.cpu_set
+        ),
     )
+
+
+def _data_directory(node: Mapping[str, Any]) -> str:
+    return str(node.get("data_directory") or defaults.DATA_DIRECTORY)
 
 
 def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, data: str) -> Parameters:
@@ -128,7 +227,7 @@ def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, dat
         cpu_set = None if choices.cpu_set in (ALL, "") else parse_list(choices.cpu_set)
     except ValueError as error:
         raise UsageError(f"--cpu-set {error}", hint="use OS CPU numbers, such as 0-3,7, or all") from error
-    if choices.write_back_cache not in ("", "on", "off"):
+    if choices.write_back_cache not in WRITE_BACK_CACHE:
         raise UsageError(f"--write-back-cache must be on or off, not {choices.write_back_cache}")
     ratio = as_int(tuned.get("cores_per_dedicated_interrupt_core"))
     smp = as_int(tuned.get("smp"))
@@ -143,7 +242,7 @@ def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, dat
         dedicated_ratio=ratio if isinstance(ratio, int) and ratio > 0 else defaults.DEDICATED_RATIO,
         rps_rfs_allowed=_flag(tuned, "allow_rps_rfs_tuner", path, default=True),
         keep_boost=_flag(tuned, "keep_cpu_boost", path, default=False),
-        write_back_cache={"": None, "on": True, "off": False}[choices.write_back_cache],
+        write_back_cache=WRITE_BACK_CACHE[choices.write_back_cache],
         smp=smp if isinstance(smp, int) and smp > 0 else None,
         bundled_engine=tuned.get("engine") != "redpanda",
         state_file=choices.state_file,
@@ -200,7 +299,7 @@ def state_of(host: HostReader, path: str = defaults.STATE_FILE) -> dict[str, obj
 
 
 def broker_service_tunes(host: HostReader) -> bool:
-    """Return whether redpanda.service runs the enabled tuners, with default flags, before it starts the broker."""
+    """Return whether redpanda.service runs the enabled tuners before it starts the broker."""
     return " redpanda tune " in (host.read(defaults.BROKER_UNIT) or "")
 
 

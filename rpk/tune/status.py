@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+import os
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from typing import Annotated
 
 from typer import Option
 
 from rpk.config.run import current
-from rpk.out.errors import DifferencesFound
+from rpk.out.errors import AuthError, DifferencesFound, UsageError
 from rpk.out.tables import Column, Text
 from rpk.system.host_writer import HostWriter
-from rpk.tune import summary
-from rpk.tune.boot_unit import BootCommand, commands_of
+from rpk.tune import drift, layout_view, summary
 from rpk.tune.executors.boot import in_this_boot, set_by_boot_files
-from rpk.tune.executors.revert import externally_changed_value
-from rpk.tune.journal import Entry, read_entries
-from rpk.tune.persist import FILES, UNIT
+from rpk.tune.intent import IRQ_TUNERS
+from rpk.tune.intent_file import intent_of_boot_unit, read_intent
+from rpk.tune.journal import read_entries, readable_entries
+from rpk.tune.parameters import INTENT_FILE
+from rpk.tune.persist import FILES
 from rpk.tune.persist import NAME as PERSIST
-from rpk.tune.session import TuneFlags, broker_service_tunes, open_session
-from rpk.tune.verify import read_back
+from rpk.tune.session import Session, TuneFlags, broker_service_tunes, open_session, stored_sessions
 
 LINUX_ONLY = True
 EXAMPLES = (
@@ -31,8 +35,12 @@ OUTPUT = {
     "persistent": "boolean",
     "drifted": "integer",
     "lost": "integer",
-    "changes": "list of {tuner, path, before, wanted, now, state, survives_reboot, undo_ids}",
+    "failed": "integer, the values in drifted that cannot be tuned",
+    "unknown": "integer",
+    "layout": f"{layout_view.OUTPUT} or no IRQ tuner is applied",
+    "changes": "list of {tuner, path, before, wanted, now, state, reason, survives_reboot, undo_ids}",
 }
+PRIVILEGED = "with sudo, or as a member of the group that may read that path"
 COLUMNS = (
     Column("TUNER", "tuner"),
     Column("PATH", "path"),
@@ -52,63 +60,111 @@ def command(
 ) -> None:
     """Show the applied tuning and any drift.
 
-    States: in-force (the tuned value), drifted (changed by something else), reverted (the value from before tuning), lost
-    (reset by a reboot). SURVIVES-REBOOT is true for files and for values covered by --persist or by the broker's service.
+    Plans the stored tuning again, and reports every difference. It needs no root, except to show BEFORE.
+
+    States: in-force (the tuned value), drifted (another value), reverted (the value from before tuning), lost (reset by a
+    reboot), failed (the tuner cannot run), unknown (not readable by this user; --exit-code then exits 4). SURVIVES-REBOOT
+    is true for files and for values covered by --persist or by the broker's service.
     """
     run = current()
+    if root and not os.path.isdir(root):
+        raise UsageError(f"--root {root} is not a directory")
     host = HostWriter(root or "/")
-    boot_id = host.read("/proc/sys/kernel/random/boot_id") or ""
-    entries = in_this_boot(host, read_entries(host), boot_id)
-    commands = commands_of(host.read(UNIT) or "")
-    covered = {name for each in commands if isinstance(each, BootCommand) for name in each.tuners}
-    at_start = (
-        open_session(run, TuneFlags(root=root or "")).parameters.enabled
-        if broker_service_tunes(host)
-        else frozenset()
+    intent = read_intent(host)
+    # Until its next run, a host that an earlier release tuned has only the journal.
+    sessions = stored_sessions(host, intent) if host.exists(INTENT_FILE) else []
+    entries = readable_entries(host) if sessions else read_entries(host)
+    values = drift.compare(host, intent, sessions, entries and in_this_boot(host, entries, intent.boot_id))
+    enabled = frozenset(name for each in sessions for name in each.parameters.enabled)
+    at_start: frozenset[str] = frozenset()
+    if broker_service_tunes(host):
+        at_start = enabled if sessions else open_session(run, TuneFlags(root=root)).parameters.enabled
+    covered = at_start | intent_of_boot_unit(host).persisted.tuners
+    rows = [_row(host, value, covered) for value in values]
+    states = Counter(value.state for value in values)
+    drifted, lost = states[drift.DRIFTED] + states[drift.REVERTED] + states[drift.FAILED], states[drift.LOST]
+    # Values that the kernel has by default do not make a rebooted host tuned.
+    in_effect = {each.tuner for each in intent.in_effect()} & enabled
+    tuned = (bool(in_effect) and not values) or any(
+        each.state == drift.IN_FORCE
+        and each.tuner != PERSIST
+        and (each.entry or each.tuner in in_effect or not lost)
+        for each in values
     )
-    covered |= at_start
-    rows = [_row(host, entry, boot_id, covered) for entry in entries]
-    drifted = sum(1 for row in rows if row["state"] in ("drifted", "reverted"))
-    lost = sum(1 for row in rows if row["state"] == "lost")
-    tuned = any(row["state"] == "in-force" and row["tuner"] != PERSIST for row in rows)
-    persistent = any(entry.tuner in at_start for entry in entries) or any(host.exists(path) for path in FILES)
-    lines = ["Tuning is active." if tuned else "Tuning is not active."]
-    if lost and not tuned:
-        lines.append(
-            "A reboot reset it: run rpk redpanda tune all, with --persist to reapply it at every boot."
-        )
-    if drifted:
-        lines.append(
-            f"{drifted} of {len(rows)} values have changed since tuning: run rpk redpanda tune all to reapply them."
-        )
-    if tuned and not persistent:
-        lines.append("To keep it after a reboot, run rpk redpanda tune all --persist.")
+    persistent = any(value.tuner in at_start for value in values) or any(host.exists(path) for path in FILES)
+    layout = _layout(sessions)
     run.out.document(
-        {"tuned": tuned, "persistent": persistent, "drifted": drifted, "lost": lost, "changes": rows},
-        Text(*lines),
-        *(summary.tables(run, COLUMNS, rows, change=("before", "now")) if rows else []),
+        {
+            "tuned": tuned,
+            "persistent": persistent,
+            "drifted": drifted,
+            "lost": lost,
+            "failed": states[drift.FAILED],
+            "unknown": states[drift.UNKNOWN],
+            "layout": layout,
+            "changes": rows,
+        },
+        *layout_view.views(run, layout),
+        _verdict(values, tuned=tuned, persistent=persistent),
+        *(summary.tables(run, COLUMNS, rows, change=("now", "wanted")) if rows else []),
     )
     if exit_code and (drifted or lost):
         raise DifferencesFound(f"{drifted + lost} of {len(rows)} tuned values drifted or were reset")
+    if exit_code and (unknown := next((each for each in values if each.state == drift.UNKNOWN), None)):
+        raise AuthError(
+            f"cannot verify tuner {unknown.tuner}", cause=unknown.reason, hint=f"run the command {PRIVILEGED}"
+        )
 
 
-def _row(host: HostWriter, entry: Entry, boot_id: str, covered: set[str]) -> dict[str, object]:
-    action = entry.action
-    reading = read_back(host, action)
-    if entry.lost(boot_id):
-        state = "lost"
-    elif reading.is_new:
-        state = "in-force"
-    else:
-        state = "drifted" if externally_changed_value(host, entry) is not None else "reverted"
-    survives = action.survives_reboot or entry.tuner in covered or set_by_boot_files(host, entry)
+def _layout(sessions: Sequence[Session]) -> layout_view.Layout | None:
+    """Return the CPU layout of the IRQ tuners that are in effect, if there are any."""
+    for session in reversed(sessions):
+        applied = session.parameters.enabled & {each.tuner for each in session.intent.in_effect()}
+        if applied & IRQ_TUNERS:
+            return layout_view.describe(session.facts(), replace(session.parameters, enabled=applied))
+    return None
+
+
+def _verdict(values: Sequence[drift.Value], *, tuned: bool, persistent: bool) -> Text:
+    """Return the summary of the values, with the next step for each kind of problem."""
+    states = Counter(value.state for value in values)
+    lines = ["Tuning is active." if tuned else "Tuning is not active."]
+    if states[drift.UNKNOWN] and not tuned:
+        lines = ["Tuning cannot be verified."]
+    if lost := states[drift.LOST]:
+        subject = f"{lost} of {len(values)} values" if tuned else "it"
+        lines.append(
+            f"A reboot reset {subject}: run rpk redpanda tune all, with --persist to reapply it at every boot."
+        )
+    if changed := [value.tuner for value in values if value.state in (drift.DRIFTED, drift.REVERTED)]:
+        fix = "rpk redpanda tune all" + (" --persist" if PERSIST in changed else "")
+        lines.append(
+            f"{len(changed)} of {len(values)} values have changed since tuning: run {fix} to reapply them."
+        )
+    for value in values:
+        if value.state == drift.FAILED:
+            lines.append(
+                f"{value.tuner} failed: {value.reason}. Correct that, or run rpk redpanda tune revert {value.tuner}."
+            )
+        elif value.state == drift.UNKNOWN:
+            lines.append(f"{value.tuner} is not verified: {value.reason}. Run the command {PRIVILEGED}.")
+    if tuned and not persistent:
+        lines.append("To keep it after a reboot, run rpk redpanda tune all --persist.")
+    return Text(*dict.fromkeys(lines))
+
+
+def _row(host: HostWriter, value: drift.Value, covered: Collection[str]) -> dict[str, object]:
+    entry = value.entry
     return {
-        "tuner": entry.tuner,
-        "path": action.target,
-        "before": action.before,
-        "wanted": action.desired,
-        "now": reading.shown,
-        "state": state,
-        "survives_reboot": survives,
-        "undo_ids": list(entry.ids),
+        "tuner": value.tuner,
+        "path": value.path,
+        "before": entry.action.before if entry else "unrecorded",
+        "wanted": value.wanted,
+        "now": value.now,
+        "state": value.state,
+        "reason": value.reason,
+        "survives_reboot": value.is_durable
+        or value.tuner in covered
+        or bool(entry and set_by_boot_files(host, entry)),
+        "undo_ids": list(entry.ids) if entry else [],
     }

@@ -65,8 +65,9 @@ class TunerResult:
         if any(each.state is State.APPLIED for each in self.steps):
             return State.APPLIED
         # Only excused refusals remain. Report them if no setting is satisfied either.
-        excused = bool(plan.refused) or any(each.state is State.REFUSED for each in self.steps)
-        if excused and not plan.satisfied:
+        # The kernel spreads its managed IRQs by itself, so they need no tuning.
+        excused = [*(each.target for each in plan.refused), *(each.step.action.target for each in self.steps)]
+        if not plan.satisfied and not all(map(is_irq_affinity, excused)):
             return State.REFUSED
         return State.ALREADY_OK
 

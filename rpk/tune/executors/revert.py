@@ -12,9 +12,13 @@ from rpk.tune.actions import Action, Directory, WriteFile, WriteValue, canonical
 from rpk.tune.executors.apply import apply_step
 from rpk.tune.executors.boot import move_to_this_boot
 from rpk.tune.executors.perform import ReloadFailed, perform
+from rpk.tune.facts import state_file
 from rpk.tune.facts.files import snapshot
 from rpk.tune.grub import BLS_ENTRIES
+from rpk.tune.intent import IRQ_TUNERS, Intent
 from rpk.tune.journal import Entry, Journal
+from rpk.tune.parameters import STATE_FILE
+from rpk.tune.plan import Step
 from rpk.tune.verify import read_back
 
 REVERTED, ALREADY_REVERTED, LOST, REFUSED, FAILED = (
@@ -39,20 +43,43 @@ class RevertResult:
     reason: str = ""
 
 
-def selected(entries: list[Entry], names: Collection[str] | None) -> list[Entry]:
-    """Return the entries of these tuners (None for all), newest first.
+def plan_revert(
+    host: HostWriter, entries: list[Entry], names: Collection[str] | None, intent: Intent
+) -> tuple[list[Entry], list[Entry]]:
+    """Return the edits of shared files and the entries to undo, newest first, for these tuners (None for all).
 
-    An entry shared by several tuners is selected only if none of its owners keeps changes of its own.
+    An entry that several tuners share is undone with the last of them.
     """
+    names, edits = boot_file_edits(host, entries, names)
     if names is None:
-        return list(reversed(entries))
-    remaining = {entry.tuner for entry in entries if len(entry.owners) <= 1} - set(names)
-    return [
-        entry
-        for entry in reversed(entries)
-        if any(owner in names for owner in entry.owners)
-        and not any(owner in remaining for owner in entry.owners)
-    ]
+        return [], entries[::-1]
+    remaining = intent.applied.tuners.union(each.tuner for each in entries if len(each.owners) <= 1) - set(
+        names
+    )
+    undone = []
+    for entry in reversed(entries):
+        action, owners = entry.action, set(entry.owners)
+        if owners & IRQ_TUNERS and isinstance(action, WriteFile):
+            # The other IRQ tuner is not recorded as an owner if it found the file as it needs it.
+            owners |= IRQ_TUNERS & intent.applied.tuners
+        if owners.isdisjoint(names):
+            continue
+        if action.target in (STATE_FILE, intent.state_file) and (file := snapshot(host, action.target)):
+            state = state_file.in_force(state_file.parse_state(file.text))
+            users = remaining | owners.difference(names, IRQ_TUNERS)
+            kept = {
+                key: value
+                for key, value in state.items()
+                if users.intersection(state_file.OWNERS.get(key, ()))
+            }
+            if not kept:
+                undone.append(entry)
+            elif kept != state:
+                edited = replace(file, text=state_file.render_state(kept))
+                edits.append(replace(entry, action=WriteFile(path=action.target, old=edited, new=file)))
+        elif owners.isdisjoint(remaining):
+            undone.append(entry)
+    return edits, undone
 
 
 def boot_file_edits(
@@ -81,12 +108,13 @@ def revert(
     names: Collection[str] | None,
     forced: bool,
     timeout_s: float,
+    intent: Intent | None = None,
 ) -> list[RevertResult]:
     """Revert the entries of these tuners. With `forced`, also revert values that were changed after tuning."""
     move_to_this_boot(host, journal, boot_id)
-    names, edits = boot_file_edits(host, journal.entries(), names)
+    edits, entries = plan_revert(host, journal.entries(), names, intent or Intent())
     results = [_edit(host, journal, edit, boot_id, forced=forced, timeout_s=timeout_s) for edit in edits]
-    for entry in selected(journal.entries(), names):
+    for entry in entries:
         undone = _undo(host, entry, boot_id, forced=forced, timeout_s=timeout_s)
         if undone.state in (REVERTED, ALREADY_REVERTED, LOST):
             journal.dropped(entry.ids)
@@ -97,12 +125,12 @@ def revert(
 def _edit(
     host: HostWriter, journal: Journal, edit: Entry, boot_id: str, *, forced: bool, timeout_s: float
 ) -> RevertResult:
-    """Apply one edit of `boot_file_edits`. It is journaled, so that a later revert still recognizes the file."""
+    """Apply one edit of a shared file. It is journaled, so that a later revert still recognizes the file."""
     now = edit.action.desired
     if externally_changed_value(host, edit) is not None and not forced:
         reason = "edited after tuning; use --force to remove the tuner from it"
         return RevertResult(entry=edit, state=REFUSED, now=now, after=now, reason=reason)
-    (step,) = persist.steps_of([edit.action.inverse()])
+    step = Step(tuner=edit.tuner, action=edit.action.inverse(), owners=edit.owners)
     (step_id,) = journal.intend(boot_id, [step])
     result = apply_step(host, step, step_id, journal, timeout_s=timeout_s)
     state = REVERTED if result.verified else FAILED

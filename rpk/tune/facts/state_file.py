@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 HEAD = "# Made by rpk redpanda tune for this boot; rpk redpanda start reads it.\n"
+OWNERS = {"cpusets": ("net", "disk_irq"), "cpu_dma_latency_us": ("cpu_latency",)}
+"""The tuners that need each key."""
 
 
 def parse_state(text: str | None) -> dict[str, object]:
@@ -18,6 +20,11 @@ def parse_state(text: str | None) -> dict[str, object]:
     except yaml.YAMLError:
         return {}
     return {str(name): value for name, value in data.items()} if isinstance(data, dict) else {}
+
+
+def in_force(state: Mapping[str, object]) -> dict[str, object]:
+    """Return the state without its empty sections, which mean the same as missing ones."""
+    return {name: value for name, value in state.items() if value != {}}
 
 
 def render_state(state: Mapping[str, object]) -> str:

@@ -9,6 +9,7 @@ from rpk.tune.parameters import Parameters
 from rpk.tune.planner import make_plan
 from rpk.tune.session import TuneFlags, open_session
 from rpk.tune.tuners.table import TUNERS
+from tests.support.fakes.kernel import FakeKernel
 from tests.support.fakes.machines import MACHINES
 
 
@@ -30,6 +31,13 @@ def machine(tmp_path):
         return MACHINES[name](root, **options)
 
     return make
+
+
+@pytest.fixture
+def emulated_kernel(monkeypatch):
+    """Make the commands write to a --root tree as to a kernel, which pads masks and brackets the active choice."""
+    for module in ("session", "revert"):
+        monkeypatch.setattr(f"rpk.tune.{module}.HostWriter", FakeKernel)
 
 
 def request(**more):

@@ -51,7 +51,7 @@ def test_persist_keeps_earlier_tuners_with_their_flags(host):
     for name in ("swappiness", "aio_events"):
         host.tune(name, "--persist", "--config", f"{host.root}/srv/my 100%.yaml")
     assert commands(host) == [
-        ({"net"}, {"--nic": "eth1"}),
+        ({"net"}, {"--nic": "eth1", "--mode": "mq"}),
         ({"net"}, {"--nic": "eth0", "--mode": "mq"}),
         ({"swappiness", "aio_events"}, {"--config": "/srv/my 100%.yaml"}),
     ]
@@ -124,7 +124,8 @@ def test_a_unit_of_an_earlier_release_is_extended_and_reduced():
     unit = "[Service]\nType=oneshot\nExecStart=/usr/bin/python3 -m rpk.cli.main redpanda tune all --mode sq\n"
     (command,) = boot_unit.commands_of(boot_unit.without_tuners(unit, {"net"}))
     assert (set(TUNERS) - set(command.tuners), command.flags) == ({"net"}, (("--mode", "sq"),))
-    extended = boot_unit.with_command(unit, boot_unit.BootCommand(program=("/bin/rpk",), tuners=("net",)))
+    net = boot_unit.BootCommand(program=("/bin/rpk",), tuners=("net",), flags=(("--config", "/a.yaml"),))
+    extended = boot_unit.with_command(unit, net)
     assert [each.tuners for each in boot_unit.commands_of(extended)] == [command.tuners, ("net",)]
 
 
@@ -204,5 +205,5 @@ def test_an_edited_file_is_shown_by_its_difference(machine):
 
 def test_a_broker_service_that_would_tune_again_is_reported(host, invoke):
     host.file("/etc/systemd/system/redpanda.service", "ExecStartPre=-+/bin/rpk redpanda tune all")
-    for args in (("net", "--mode", "sq", "--persist"), ("revert", "net")):
-        assert "redpanda.service" in invoke("redpanda", "tune", *args, "--root", host.root).stderr
+    host.tune("net", "--persist")
+    assert "redpanda.service" in invoke("redpanda", "tune", "revert", "net", "--root", host.root).stderr

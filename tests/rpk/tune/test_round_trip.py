@@ -144,6 +144,7 @@ def test_a_failed_step_stops_its_tuner_only(machine):
 
 def test_shared_bans_stay_until_both_tuners_are_undone(machine):
     kernel = machine("nvme_server").kernel()
+    os.chmod(kernel.root + "/proc/irq/26/smp_affinity", 0o644)
     before = snapshot_tree(kernel.root)
     apply(kernel, plan_of(kernel, ["disk_irq", "net"]))
     revert(kernel, {"net"})

@@ -1,0 +1,78 @@
+"""Probes the host and plans its intent. `tune`, `check`, `status` and doctor all get their plans here."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cache, partial
+
+from rpk.tune import persist
+from rpk.tune.boot_unit import BootCommand
+from rpk.tune.executors.boot import stale_bans
+from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
+from rpk.tune.intent import Selection
+from rpk.tune.journal import readable_entries
+from rpk.tune.plan import Plan, Proposal
+from rpk.tune.planner import combine, make_plan
+from rpk.tune.session import WRITE_BACK_CACHE, Session
+from rpk.tune.tuned_conflicts import conflicts
+from rpk.tune.tuners.table import TUNERS
+
+
+def plan_for(session: Session, names: Sequence[str], boot_command: BootCommand | None = None) -> Plan:
+    """Plan a run of these tuners. The optional `BootCommand` is the command that --persist runs at boot."""
+    return plan_selections(session, session.selections(names), boot_command)
+
+
+def plan_selections(
+    session: Session, selections: Sequence[Selection], boot_command: BootCommand | None = None
+) -> Plan:
+    """Plan each tuner for its selected devices, followed by any changes of the boot files."""
+    host, parameters = session.host, session.parameters
+    probe = cache(partial(probe_host, host))
+    facts = probe(session.request)
+    proposals = _proposals(session, selections, probe)
+    if facts.irqbalance.running and (
+        stale := stale_bans(readable_entries(host) or [], facts.irqbalance, facts.machine.boot_id)
+    ):
+        others = [each for each in session.intent.in_effect() if each.tuner in parameters.enabled]
+        stale = stale.difference(*(each.ban_irqs for each in _proposals(session, others, probe).values()))
+        facts = replace(facts, irqbalance=replace(facts.irqbalance, stale_bans=stale))
+    plan = make_plan(facts, parameters, list(proposals), proposals)
+    tuners = list(plan.tuners)
+    if facts.tuned is not None:
+        sysctl = host.read(persist.SYSCTL) or ""
+        persisted = [
+            path
+            for path in facts.sysctls
+            if boot_command or persist.sets_at_boot(path, sysctl=sysctl, udev="", serial="")
+        ]
+        tuners = [
+            replace(tuner, warnings=conflicts(facts.tuned, tuner, persisted)) if tuner.enabled else tuner
+            for tuner in tuners
+        ]
+    if boot_command is not None or facts.files.get(persist.UDEV) is not None:
+        settings = [
+            setting
+            for tuner in tuners
+            if tuner.enabled and (boot_command is None or tuner.name in boot_command.tuners)
+            for setting in proposals[tuner.name].settings
+        ]
+        disks = {persist.queue_attribute(each.path)[0] for each in settings if each.persist == "queue"}
+        serials = {name: host.device_property("block", name, "ID_SERIAL") for name in disks}
+        if boot_command is not None:
+            tuners.append(persist.plan_persistence(facts, parameters, boot_command, serials, settings))
+        elif (correction := persist.plan_correction(facts, serials, settings)).steps:
+            tuners.append(correction)
+    return replace(plan, tuners=tuple(tuners))
+
+
+def _proposals(
+    session: Session, selections: Sequence[Selection], probe: Callable[[ProbeRequest], HostFacts]
+) -> dict[str, Proposal]:
+    parts: dict[str, list[Proposal]] = {}
+    for each in selections:
+        parameters = replace(session.parameters, write_back_cache=WRITE_BACK_CACHE[each.write_back_cache])
+        proposal = TUNERS[each.tuner].plan(probe(session.request_for(each)), parameters)
+        parts.setdefault(each.tuner, []).append(proposal)
+    return {name: combine(TUNERS[name], proposals) for name, proposals in parts.items()}

@@ -1,0 +1,229 @@
+"""The stored intent: what later runs keep, and what status reports."""
+
+import builtins
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from rpk.tune import journal, persist, session
+from rpk.tune.parameters import CONFIG_FILE, INTENT_FILE, STATE_FILE
+from rpk.tune.tuners.table import TUNERS
+from tests.support.fakes.kernel import snapshot_tree
+
+ENABLED = (
+    "swappiness",
+    "net",
+    "disk_irq",
+    "disk_nomerges",
+    "disk_write_cache",
+    "cpu_latency",
+    "ballast_file",
+)
+CONFIG = "rpk:\n  ballast_file_size: 4KiB\n" + "".join(f"  {TUNERS[name].key}: true\n" for name in ENABLED)
+SWAPPINESS = "/proc/sys/vm/swappiness"
+
+
+@pytest.fixture
+def host(machine, invoke, emulated_kernel):
+    """A machine with `tune(*args)`, which returns the JSON output, `path(name)` and `reboot()`."""
+    fake = machine("bonded_mlx5")
+    fake.file(CONFIG_FILE, CONFIG)
+    fake.path = lambda name: Path(fake.root + name)
+    files = (each for top in ("/proc", "/sys/devices") for each in fake.path(top).rglob("*"))
+    kernel = {each: each.read_text() for each in files if each.is_file()}
+
+    def tune(*args, status=0):
+        done = invoke("redpanda", "tune", *args, "--root", fake.root, "--format", "json")
+        assert done.status == status, done.stderr
+        return json.loads(done.stdout or "null")
+
+    def reboot():
+        for path, text in kernel.items():
+            path.write_text(text)
+        fake.path(STATE_FILE).unlink(missing_ok=True)
+        fake.file("/proc/sys/kernel/random/boot_id", "next")
+
+    fake.tune, fake.reboot = tune, reboot
+    return fake
+
+
+@pytest.fixture
+def deny(host, monkeypatch):
+    """A function that hides paths from this process, as permissions would from an ordinary user."""
+    denied = set()
+
+    def guarded(call):
+        def guard(path, *args, **options):
+            if path in denied:
+                raise PermissionError(13, "Permission denied")
+            return call(path, *args, **options)
+
+        return guard
+
+    access = os.access
+    monkeypatch.setattr(builtins, "open", guarded(open))
+    monkeypatch.setattr(os, "stat", guarded(os.stat))
+    monkeypatch.setattr(os, "access", lambda path, mode: path not in denied and access(path, mode))
+    return lambda *paths: denied.update(host.root + path for path in paths)
+
+
+def layout(host):
+    shown = host.tune("status", "--exit-code")["layout"]
+    return shown["mode"], shown["broker_cpus"]
+
+
+def problems(host, status=11):
+    rows = host.tune("status", "--exit-code", status=status)["changes"]
+    return {(row["tuner"], row["state"]) for row in rows if row["state"] != "in-force"}
+
+
+def test_a_plain_run_keeps_the_flags_until_they_are_reset(host):
+    host.tune("net,disk_irq", "--mode", "sq", "--cpu-set", "2-7", "--nic", "eth0")
+    assert host.tune("net,disk_irq")["changes"] == []
+    assert layout(host) == ("sq", "3-7")
+    host.tune("disk_irq", "--cpu-set", "all")
+    assert layout(host) == ("sq", "1-7")
+    host.tune("net", "--mode", "auto")
+    assert layout(host) == ("mq", "0-7")
+
+
+def test_a_reboot_keeps_only_persisted_flags_and_reports_other_tuners_as_lost(host):
+    host.tune("net", "--mode", "sq", "--persist")
+    host.tune("net,swappiness", "--cpu-set", "4-7")
+    host.reboot()
+    assert problems(host) == {("net", "lost"), ("swappiness", "lost")}
+    host.tune("net")
+    assert problems(host) == {("swappiness", "lost")}
+    host.tune("revert", "swappiness")
+    assert layout(host) == ("sq", "1-7")
+
+
+def test_a_tuner_that_fails_at_boot_is_reported_until_it_succeeds(host):
+    host.tune("net", "--nic", "eth0", "--persist")
+    host.reboot()
+    host.path("/sys/class/net/eth0").rename(host.path("/eth0"))
+    host.tune("net", "--nic", "eth0", status=1)
+    assert problems(host) == {("net", "failed")}
+    host.path("/eth0").rename(host.path("/sys/class/net/eth0"))
+    assert problems(host) == {("net", "lost")}
+    host.tune("net")
+    assert problems(host, 0) == set()
+
+
+@pytest.mark.parametrize("flag", [("--nic", "eht0"), ("--cpu-set", "99")])
+def test_a_flag_that_cannot_work_is_not_stored(host, flag):
+    host.tune("net", "--mode", "sq")
+    host.tune("net", *flag, status=1)
+    assert host.tune("net")["changes"] == []
+
+
+def test_named_disks_do_not_replace_those_of_the_data_directory(host):
+    host.tune("disk_nomerges", "--disks", "nvme0n1")
+    host.tune("disk_nomerges")
+    assert host.path("/sys/block/nvme1n1/queue/nomerges").read_text().strip() == "2"
+
+
+@pytest.mark.parametrize(("flags", "mode"), [((), "write back"), (("--persist",), "write through")])
+def test_disabled_flushes_are_repeated_only_if_persisted_and_only_on_their_disk(host, flags, mode):
+    host.tune("disk_write_cache", "--write-back-cache", "off", "--disks", "nvme0n1", *flags)
+    host.tune("all", "--persist")
+    host.reboot()
+    host.tune("all")
+    modes = [host.path(f"/sys/block/nvme{n}n1/queue/write_cache").read_text().strip() for n in (0, 1)]
+    assert modes == [mode, "write back"]
+    assert host.path(persist.UDEV).read_text().count("write through") == len(flags)
+
+
+@pytest.mark.parametrize("order", [("net", "cpu_latency"), ("cpu_latency", "net")])
+def test_revert_removes_only_its_tuner_from_the_state_file(host, order):
+    before = snapshot_tree(host.root)
+    host.tune(*order, "--mode", "sq")
+    host.tune("revert", order[0])
+    assert problems(host, 0) == set()
+    assert len(session.state_of(host.kernel())) == 1
+    host.tune("revert", order[1])
+    assert snapshot_tree(host.root) == before
+
+
+def test_a_value_that_was_already_right_is_monitored_until_it_is_reverted(host):
+    host.file(SWAPPINESS, "1")
+    host.tune("swappiness")
+    host.file(SWAPPINESS, "30")
+    assert problems(host) == {("swappiness", "drifted")}
+    host.tune("revert")
+    assert not host.path("/var/lib/rpk").exists()
+
+
+def test_a_plain_run_corrects_a_udev_rule_that_would_undo_it(host):
+    host.tune("disk_nomerges", "--persist")
+    host.file("/sys/devices/virtual/block/md0/md/level", "raid5")
+    host.tune("disk_nomerges")
+    assert 'nvme0n1", ATTR{queue/nomerges}="2"' not in host.path(persist.UDEV).read_text()
+    assert problems(host, 0) == set()
+
+
+def test_an_ordinary_user_sees_drift_without_the_journal_and_the_configuration(host, deny):
+    host.file(CONFIG_FILE, CONFIG + "  kafka_api: {sasl: {password: hunter2}}")
+    umask = os.umask(0o077)
+    try:
+        host.tune("all", "--persist")
+    finally:
+        os.umask(umask)
+    stored = host.path(INTENT_FILE)
+    assert [each.stat().st_mode & 0o7 for each in (stored, *stored.parents[:2])] == [4, 5, 5]
+    assert "hunter2" not in stored.read_text()
+    deny(journal.FILE, CONFIG_FILE)
+    assert problems(host, 0) == set()
+    deny("/var/lib/redpanda/data/ballast")
+    assert problems(host, 4) == {("ballast_file", "unknown")}
+    host.file(SWAPPINESS, "30")
+    host.path(persist.LINK).unlink()
+    assert problems(host) == {("ballast_file", "unknown"), ("swappiness", "drifted"), ("persist", "drifted")}
+
+
+def test_an_unreadable_journal_is_not_an_empty_one(host, deny):
+    host.tune("swappiness")
+    host.path(INTENT_FILE).unlink()
+    host.tune("net")
+    deny(journal.FILE)
+    assert problems(host, 4) == {("swappiness", "unknown")}
+    host.path(INTENT_FILE).unlink()
+    host.tune("status", status=4)
+    host.tune("revert", "--dry-run", status=4)
+
+
+def test_a_host_without_an_intent_keeps_the_flags_of_its_boot_service(host):
+    before = snapshot_tree(host.root)
+    host.tune("all", "--mode", "sq", "--nic", "eth1", "--persist")
+    host.path(INTENT_FILE).unlink()
+    assert problems(host, 0) == set()
+    assert host.tune("all")["changes"] == []
+    assert layout(host) == ("sq", "1-7")
+    host.tune("revert")
+    assert snapshot_tree(host.root) == before
+
+
+@pytest.mark.parametrize("text", ["", "[]", '{"version": 2}', '{"version": 1, "applied": {"mode": "x"}}'])
+def test_an_invalid_intent_is_kept_and_blocks_neither_check_nor_revert(host, invoke, text):
+    host.tune("swappiness")
+    host.path(INTENT_FILE).write_text(text)
+    tuned = snapshot_tree(host.root)
+    host.tune("status", status=1)
+    host.tune("all", status=1)
+    assert snapshot_tree(host.root) == tuned
+    assert "CONDITION" in invoke("redpanda", "check", "--root", host.root).stdout
+    host.tune("revert")
+    assert (host.path(SWAPPINESS).read_text(), host.path(INTENT_FILE).read_text()) == ("60\n", text)
+
+
+def test_the_intent_copies_every_key_that_the_parameters_read():
+    keys = set()
+
+    class Section(dict):
+        def get(self, key):
+            keys.add(key)
+
+    session.read_parameters(Section(), session.TuneFlags(), CONFIG_FILE, "/data")
+    assert keys == set(session.PARAMETER_KEYS)
