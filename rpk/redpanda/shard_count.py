@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from engine.config.host_limits import available_bytes, cpu_quota
+from engine.node.shards.cpus import permitted_cpus
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.scalars import as_int
 from rpk.config.yaml_file import parse_mapping
@@ -15,8 +15,10 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.redpanda.preparation import tuned_settings
 from rpk.system.host import HostReader
 from rpk.tune.facts.cpu import probe_cpu
-from rpk.tune.irq.masks import parse_list
-from rpk.tune.irq.modes import compute_placement, nic_mode
+from rpk.tune.intent_file import read_intent
+from rpk.tune.irq.masks import cpus, parse_list
+from rpk.tune.irq.modes import PlacementError
+from rpk.tune.layout import confines_broker, cpu_layout
 from rpk.tune.session import TuneFlags, read_parameters, state_of
 
 if TYPE_CHECKING:
@@ -39,8 +41,12 @@ class Resources:
     cpu: CpuFacts
     allowed: int
     """Mask of the CPUs in the affinity of this process, which includes its cgroup's cpuset."""
+    cgroup: int = 0
+    """Mask of the CPUs that a broker with a CPU set may use, including isolated ones; 0 if it equals `allowed`."""
     tuned: int = 0
-    """Mask of the CPUs that tuning has assigned to the broker since boot; 0 if it reserved none for interrupts."""
+    """Mask of the CPUs that tuning has assigned to the broker since boot; 0 if it assigned none."""
+    flags: TuneFlags = field(default_factory=TuneFlags)
+    """The mode and CPU set of the stored tuning intent."""
     quota: float | None = None
     memory_bytes: int
 
@@ -48,10 +54,12 @@ class Resources:
 def host_resources() -> Resources:
     host = HostReader()
     cpu = probe_cpu(host)
-    has_affinity = hasattr(os, "sched_getaffinity")
+    tuning = read_intent(host).applied
     return Resources(
         cpu=cpu,
-        allowed=sum(1 << each for each in os.sched_getaffinity(0)) if has_affinity else cpu.online,
+        allowed=sum(1 << each for each in permitted_cpus(None)),
+        cgroup=sum(1 << each for each in permitted_cpus(set(cpus(cpu.online)))),
+        flags=TuneFlags(mode=tuning.mode, cpu_set=tuning.cpu_set),
         tuned=parse_list(tuned_settings(state_of(host)).cpuset),
         quota=cpu_quota(),
         memory_bytes=available_bytes(),
@@ -72,7 +80,15 @@ def shard_count(file: NodeFile, requested: str) -> int:
         if stored := stored_shards(Path(directory)):
             return stored
         section = parse_mapping(file.text(), file.path).get("rpk") or {}
-        return automatic_count(host_resources(), read_parameters(section, TuneFlags(), file.path, directory))
+        resources = host_resources()
+        try:
+            return automatic_count(resources, read_parameters(section, resources.flags, file.path, directory))
+        except PlacementError as error:
+            raise UsageError(
+                "--smp auto: the tuned CPU layout does not fit this host",
+                cause=str(error),
+                hint="give a number, or run rpk redpanda tune all with another --mode or --cpu-set",
+            ) from error
     if not (requested.isascii() and requested.isdigit() and len(requested) < 6) or not (
         1 <= int(requested) <= SHARDS_MAX
     ):
@@ -107,10 +123,16 @@ def automatic_count(resources: Resources, parameters: Parameters) -> int:
     limit = min(AUTO_MAX, resources.memory_bytes // SHARD_MEMORY_BYTES, int(resources.quota or AUTO_MAX))
 
     def count_with(smp: int | None) -> int:
-        compute = resources.tuned or cpu.online
-        if not resources.tuned and "net" in parameters.enabled:
-            compute = compute_placement(nic_mode(cpu, replace(parameters, smp=smp)), cpu, parameters).compute
-        cores = sum(1 for core in cpu.cores if core & resources.allowed and not core & ~compute)
+        compute, is_confined = resources.tuned or cpu.online, bool(resources.tuned)
+        if not is_confined and parameters.enabled & {"net", "disk_irq"}:
+            layout = cpu_layout(cpu, replace(parameters, smp=smp))
+            is_confined = confines_broker(layout, parameters)
+            if is_confined or "net" in parameters.enabled:
+                compute = layout.compute
+        allowed = (resources.cgroup if is_confined else 0) or resources.allowed
+        # A sibling thread outside --cpu-set serves no interrupts, so its core still counts.
+        reserved = (parameters.cpu_set or cpu.online) & ~compute
+        cores = sum(1 for core in cpu.cores if core & compute & allowed and not core & reserved)
         return max(1, min(cores, limit))
 
     # The network tuner reserves CPUs only if rpk.smp is close to the CPU count, so the count affects the reservation.

@@ -75,6 +75,21 @@ def test_the_count_is_saved_only_on_request_and_auto_keeps_it(mode):
     assert mode("production", "--smp", "auto") == (0, 3)
 
 
+@pytest.mark.parametrize(
+    ("flags", "count"),
+    [
+        (TuneFlags(), 2),
+        (TuneFlags(cpu_set="0-15"), 6),
+        (TuneFlags(cpu_set="0-3"), 4),
+        (TuneFlags(cpu_set="0-15", mode="sq-split"), 5),
+    ],
+)
+def test_auto_follows_the_stored_layout_beyond_the_inherited_affinity(mode, monkeypatch, flags, count):
+    host = machine(8, 2, allowed=0x0303, cgroup=0x3F3F, flags=flags)
+    monkeypatch.setattr(shard_count, "host_resources", lambda: host)
+    assert mode("production", "--smp", "auto") == (0, count)
+
+
 @pytest.mark.parametrize("shards", [1, 3])
 def test_a_host_with_data_keeps_its_shards(mode, tmp_path, shards):
     for name in ["data", *(f"data/shards/{index}" for index in range(1, shards))]:
