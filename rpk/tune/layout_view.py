@@ -14,7 +14,7 @@ from rpk.tune.layout import confines_broker, cpu_layout
 from rpk.tune.tuners import disk_irq, net
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator, Sequence
 
     from rpk.config.run import Run
     from rpk.tune.facts.cpu import CpuFacts
@@ -28,6 +28,7 @@ OUTPUT = (
     "list of {device, kind, cpus}}, kernel_managed: {irqs, devices}}, or null if the mode or CPU set is impossible"
 )
 COLUMNS = (Column("NUMA-NODE", "node"), Column("USE", "use"), Column("CPUS", "cpus"))
+IRQ_TUNERS = ("net", "disk_irq")
 DEVICES_MAX = 4
 """The most devices that a row names, and the most rows for a node's NICs or disks, without -v."""
 
@@ -64,8 +65,9 @@ class Layout(TypedDict):
     kernel_managed: ManagedIrqs
 
 
-def describe(facts: HostFacts, parameters: Parameters) -> Layout | None:
-    """Return the layout that the enabled tuners plan, or None if the mode or CPU set is impossible."""
+def describe(facts: HostFacts, parameters: Parameters, names: Collection[str] = IRQ_TUNERS) -> Layout | None:
+    """Return the layout that the enabled tuners of `names` plan, or None if the mode or CPU set is impossible."""
+    running = parameters.enabled.intersection(names, IRQ_TUNERS)
     cpu = facts.cpu
     try:
         placement = cpu_layout(cpu, parameters)
@@ -73,15 +75,13 @@ def describe(facts: HostFacts, parameters: Parameters) -> Layout | None:
         return None
     count = parameters.smp or 1
     is_confined = (
-        not parameters.enabled.isdisjoint(("net", "disk_irq"))
-        and confines_broker(placement, parameters)
-        and count <= placement.compute.bit_count()
+        running and confines_broker(placement, parameters) and count <= placement.compute.bit_count()
     )
     broker = placement.compute if is_confined else cpu.online & ~cpu.isolated or cpu.online
     shards = _shard_cpus(cpu, broker, count)
     placed: list[tuple[str, str, int]] = []
     managed: dict[str, set[str]] = {}
-    for kind, name, settings in _device_settings(facts, placement, parameters):
+    for kind, name, settings in _device_settings(facts, placement, parameters, running):
         placed.append((kind, name, union(parse_mask(each.desired) for each in settings if each.changeable)))
         if paths := {each.path for each in settings if not each.changeable}:
             managed[name] = paths
@@ -122,13 +122,13 @@ def _shard_cpus(cpu: CpuFacts, broker: int, count: int) -> int:
 
 
 def _device_settings(
-    facts: HostFacts, placement: Placement, parameters: Parameters
+    facts: HostFacts, placement: Placement, parameters: Parameters, running: Collection[str]
 ) -> Iterator[tuple[str, str, list[Setting]]]:
     """Yield the kind and name of each device, with the planned affinities of its active queues."""
     planned = {
         setting.path: setting
         for tuner in (net.TUNER, disk_irq.TUNER)
-        if tuner.name in parameters.enabled
+        if tuner.name in running
         for setting in tuner.plan(facts, parameters).settings
     }
 

@@ -227,7 +227,9 @@ def test_a_large_plan_fits_a_screen_and_verbose_lists_every_value(machine, invok
     assert len(steps) > 100 and all(step["path"] in verbose for step in steps)
     monkeypatch.setattr(summary, "is_terminal", lambda stream: True)
     brief = invoke(*command, "--dry-run").stdout
-    assert len(brief.splitlines()) <= 26 and "policy*/scaling_governor (64)" in brief
+    layout, _, changes = brief.partition("TUNER")
+    assert layout.startswith("Planned CPU layout") and len(layout.splitlines()) <= 8
+    assert len(changes.splitlines()) <= 26 and "policy*/scaling_governor (64)" in changes
     applied = invoke(*command).stdout
     assert "8 IRQs: managed by the kernel" in applied
     assert not any("smp_affinity" in line and "refused" in line for line in applied.splitlines())

@@ -130,6 +130,13 @@ def test_the_disk_tuner_alone_takes_no_cpu_from_the_broker_by_default(small_host
     assert disk_irq.plan(facts, parameters).broker_settings == {"cpusets": {}}
 
 
+def test_the_layout_of_one_tuner_has_the_hosts_shards_and_its_own_devices(small_host):
+    facts = with_cpus(small_host, nodes=1, cores_per_node=16, threads=1, interleaved=False)
+    (node,) = layout_view.describe(facts, everything(dedicated_allowed=True), ["disk_irq"])["nodes"]
+    assert node["shard_cpus"] == "0-14"
+    assert node["interrupts"] == [{"device": "sda", "kind": "disk", "cpus": "15"}]
+
+
 def test_the_nvme_admin_queue_is_not_placed_and_does_not_shift_the_others(machine):
     planned = values(plan_of(machine("ec2_ena").kernel(), ["disk_irq"]))
     assert planned == {"/proc/irq/30/smp_affinity": "4", "/proc/irq/31/smp_affinity": "2"}
