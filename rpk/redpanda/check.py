@@ -96,7 +96,7 @@ def check_rows(session: Session) -> list[Row]:
     # Disabled tuners are planned separately, so that they cannot affect the plans of the enabled ones.
     disabled = sorted(TUNERS.keys() - parameters.enabled)
     advice = make_plan(facts, replace(parameters, enabled=frozenset(TUNERS)), disabled)
-    pending = Pending(plan_for(session, sorted(parameters.enabled)), advice)
+    pending = Pending(plan_for(session, sorted(parameters.enabled)), advice, session.intent.applied.tuners)
     return [
         *check_config(session.config if session.has_config_file else None, session.config_path),
         *check_storage(facts, data, bundled_engine=parameters.bundled_engine),

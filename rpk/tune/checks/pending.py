@@ -24,9 +24,15 @@ class Difference:
 
 
 class Pending:
-    """The plans of the `enabled` tuners, and the plans that the `disabled` ones would have."""
+    """The plans of the `enabled` tuners, and the plans that the `disabled` ones would have.
 
-    def __init__(self, enabled: Iterable[TunerPlan], disabled: Iterable[TunerPlan]) -> None:
+    `applied` names the tuners of the stored intent, which fail if they cannot run.
+    """
+
+    def __init__(
+        self, enabled: Iterable[TunerPlan], disabled: Iterable[TunerPlan], applied: Collection[str] = ()
+    ) -> None:
+        self._applied = applied
         enforced = {plan.name: plan for plan in enabled}
         self.enabled = frozenset(enforced)
         self.plans = {plan.name: plan for plan in disabled} | enforced
@@ -77,6 +83,13 @@ class Pending:
             for tuner in sorted(self.enabled)
             for each in self.differences(tuner)
             if each.target not in self._reported
+        ]
+        wrong += [
+            Difference(
+                tuner=name, target=name, desired="applied", description=f"{name}: {reason}", is_refused=True
+            )
+            for name in sorted(self.enabled.intersection(self._applied))
+            if (reason := self.plans[name].unsupported) and not self.plans[name].is_optional
         ]
         return _row("other_tuning", "Other tuned values set", wrong, "Other tuned values are not set")
 

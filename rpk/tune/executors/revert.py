@@ -6,6 +6,7 @@ import errno
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 
+from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import persist
 from rpk.tune.actions import Action, Directory, WriteFile, WriteValue, canonical
@@ -137,7 +138,7 @@ def _edit(
     return RevertResult(entry=edit, state=state, now=now, after=result.after, reason=result.reason)
 
 
-def externally_changed_value(host: HostWriter, entry: Entry) -> str | None:
+def externally_changed_value(host: HostReader, entry: Entry) -> str | None:
     """Return the current value if something else changed the target or its companions after tuning, else None."""
     reading = read_back(host, entry.action)
     if reading.is_old:

@@ -100,12 +100,13 @@ def test_a_reboot_keeps_only_persisted_flags_and_reports_other_tuners_as_lost(ho
     assert layout(host) == ("sq", "1-7")
 
 
-def test_a_tuner_that_fails_at_boot_is_reported_until_it_succeeds(host):
+def test_a_tuner_that_fails_at_boot_is_reported_until_it_succeeds(host, invoke):
     host.tune("net", "--nic", "eth0", "--persist")
     host.reboot()
     host.path("/sys/class/net/eth0").rename(host.path("/eth0"))
     host.tune("net", "--nic", "eth0", status=1)
     assert problems(host) == {("net", "failed")}
+    assert "net: network interface eth0 not found" in invoke("redpanda", "check", "--root", host.root).stdout
     host.path("/eth0").rename(host.path("/sys/class/net/eth0"))
     assert problems(host) == {("net", "lost")}
     host.tune("net")
