@@ -233,7 +233,7 @@ def show_plan(run: Run, session: Session, plan: Plan, *, named: bool, preview: T
     views += [preview] if preview is not None and steps else []
     # Enabled tuners that have not run and are not requested place nothing.
     running = session.intent.applied.tuners.union(tuner.name for tuner in plan) & session.parameters.enabled
-    layout = layout_view.describe(session.facts(), replace(session.parameters, enabled=running))
+    layout = layout_view.describe(session.facts(), session.parameters, running)
     if any(tuner.enabled and tuner.name in IRQ_TUNERS for tuner in plan):
         views = [*layout_view.views(run, layout), *views]
     run.out.document(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 from typing import Annotated
 
 from typer import Option
@@ -121,7 +120,7 @@ def _layout(sessions: Sequence[Session]) -> layout_view.Layout | None:
     for session in reversed(sessions):
         applied = session.parameters.enabled & {each.tuner for each in session.intent.in_effect()}
         if applied & IRQ_TUNERS:
-            return layout_view.describe(session.facts(), replace(session.parameters, enabled=applied))
+            return layout_view.describe(session.facts(), session.parameters, applied)
     return None
 
 
