@@ -84,14 +84,16 @@ class Pending:
             for each in self.differences(tuner)
             if each.target not in self._reported
         ]
-        wrong += [
+        failed = [
             Difference(
                 tuner=name, target=name, desired="applied", description=f"{name}: {reason}", is_refused=True
             )
             for name in sorted(self.enabled.intersection(self._applied))
             if (reason := self.plans[name].unsupported) and not self.plans[name].is_optional
         ]
-        return _row("other_tuning", "Other tuned values set", wrong, "Other tuned values are not set")
+        return _row(
+            "other_tuning", "Other tuned values set", failed + wrong, "Other tuned values are not set"
+        )
 
 
 def _row(name: str, condition: str, wrong: list[Difference], failure: str) -> Row:

@@ -296,6 +296,7 @@ def test_check_passes_after_tuning(invoke, tree):
     root = tree("ec2_ena")
     tuned = invoke("redpanda", "tune", "all", "--root", root)
     assert (tuned.status, "fstrim unsupported: systemd is not running" in tuned.stderr) == (1, True)
+    assert invoke("redpanda", "tune", "revert", "fstrim", "--root", root).status == 0
     rows = json.loads(invoke("redpanda", "check", "--root", root, "--format", "json").stdout)["checks"]
     failed = {row["name"] for row in rows if row["passed"] is False}
     assert failed <= {"io_config", "free_space"}
