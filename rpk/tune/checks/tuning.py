@@ -12,7 +12,7 @@ from rpk.tune.actions import Comparison, WriteFile, canonical
 from rpk.tune.checks.pending import Pending
 from rpk.tune.checks.row import Row, boolean, shown, tuner_fix
 from rpk.tune.facts.host import HostFacts
-from rpk.tune.irq.irqbalance_file import banned
+from rpk.tune.irq.irqbalance_file import banned, format_irqs
 from rpk.tune.tuners import aio_events, clocksource, cpu, net, swappiness
 
 _SYSCTLS = (
@@ -174,5 +174,5 @@ def _bans(
     if not missing:
         return boolean(name, condition, True, "")
     pending.mark_reported(target)
-    current = f"IRQ {','.join(map(str, sorted(missing)))}: managed by irqbalance, expected banned"
+    current = f"IRQ {format_irqs(missing)}: managed by irqbalance, expected banned"
     return boolean(name, condition, False, tuner_fix(tuner), failure=failure, current=current)

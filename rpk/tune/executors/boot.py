@@ -50,16 +50,20 @@ def move_to_this_boot(host: HostReader, journal: Journal, boot_id: str) -> None:
 
 def stale_bans(entries: Sequence[Entry], irqbalance: Irqbalance, boot_id: str) -> frozenset[int]:
     """Return the IRQs that rpk banned and has not moved in this boot. The operator's own bans are never included."""
-    ours: set[int] = set()
-    for entry in entries:
-        for action in reversed(entry.known):
-            if isinstance(action, WriteFile) and action.path == irqbalance.config:
-                old, new = (
-                    banned(file.text if file else "", irqbalance.key) for file in (action.old, action.new)
-                )
-                ours = ours & new | new - old
+    edits = (entry for entry in entries if entry.action.target == irqbalance.config)
+    ours = {irq for entry in edits for irq in own_bans(entry, irqbalance.key)}
     moved = {entry.action.target for entry in entries if entry.boot_id == boot_id}
     return frozenset(irq for irq in ours if f"/proc/irq/{irq}/smp_affinity" not in moved)
+
+
+def own_bans(entry: Entry, key: str) -> set[int]:
+    """Return the IRQs that the writes of a journal entry have banned in the variable `key`."""
+    ours: set[int] = set()
+    for action in reversed(entry.known):
+        if isinstance(action, WriteFile):
+            old, new = (banned(file.text if file else "", key) for file in (action.old, action.new))
+            ours = ours & new | new - old
+    return ours
 
 
 def _reapplied(host: HostReader, entry: Entry, boot_id: str) -> bool:

@@ -5,18 +5,20 @@ from __future__ import annotations
 import errno
 from collections.abc import Collection
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import persist
 from rpk.tune.actions import Action, Directory, WriteFile, WriteValue, canonical
 from rpk.tune.executors.apply import apply_step
-from rpk.tune.executors.boot import move_to_this_boot
+from rpk.tune.executors.boot import move_to_this_boot, own_bans
 from rpk.tune.executors.perform import ReloadFailed, perform
 from rpk.tune.facts import state_file
 from rpk.tune.facts.files import snapshot
 from rpk.tune.grub import BLS_ENTRIES
 from rpk.tune.intent import IRQ_TUNERS, Intent
+from rpk.tune.irq import irqbalance_file
 from rpk.tune.journal import Entry, Journal
 from rpk.tune.parameters import STATE_FILE
 from rpk.tune.plan import Step
@@ -51,6 +53,7 @@ def plan_revert(
 
     An entry that several tuners share is undone with the last of them.
     """
+    entries = [_only_own_bans(host, entry) for entry in entries]
     names, edits = boot_file_edits(host, entries, names)
     if names is None:
         return [], entries[::-1]
@@ -81,6 +84,22 @@ def plan_revert(
         elif owners.isdisjoint(remaining):
             undone.append(entry)
     return edits, undone
+
+
+def _only_own_bans(host: HostReader, entry: Entry) -> Entry:
+    """If someone else has edited irqbalance's options, reduce their revert to the removal of rpk's bans."""
+    action = entry.action
+    bans = {key: own_bans(entry, key) for key in irqbalance_file.KEYS}
+    if not (isinstance(action, WriteFile) and any(bans.values()) and (file := snapshot(host, action.path))):
+        return entry
+    is_known = any(file == each.new for each in entry.known)
+    if is_known and all(later.old == earlier.new for later, earlier in pairwise(entry.known)):
+        return entry
+    text = file.text
+    for key, irqs in bans.items():
+        text = irqbalance_file.unban(text, key, irqs)
+    action = replace(action, old=replace(file, text=text), new=file)
+    return replace(entry, action=action, known=(action,))
 
 
 def boot_file_edits(

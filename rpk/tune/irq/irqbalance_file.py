@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable
 
 from rpk.tune.irq.masks import parse_list, parse_mask
 
+KEYS = ("OPTIONS", "IRQBALANCE_ARGS")
+"""The variables that hold the options, in different versions."""
 _BANNED = re.compile(r"--banirq=(\d+)")
 
 
@@ -25,11 +27,16 @@ def banned(text: str, key: str) -> set[int]:
 def describe_bans(text: str) -> str:
     """Describe the IRQs that the file bans, such as `bans IRQs 24-31, 40`."""
     irqs = {int(number) for line in text.splitlines() for number in _BANNED.findall(line.partition("#")[0])}
+    return f"bans IRQs {format_irqs(irqs)}" if irqs else "bans no IRQs"
+
+
+def format_irqs(irqs: Collection[int]) -> str:
+    """Format IRQ numbers as ranges, such as `24-31, 40`."""
     firsts, lasts = (sorted(irq for irq in irqs if irq + step not in irqs) for step in (-1, 1))
     ranges = [
         str(first) if first == last else f"{first}-{last}" for first, last in zip(firsts, lasts, strict=True)
     ]
-    return f"bans IRQs {', '.join(ranges)}" if irqs else "bans no IRQs"
+    return ", ".join(ranges)
 
 
 def banned_cpus(text: str) -> int:
@@ -38,7 +45,7 @@ def banned_cpus(text: str) -> int:
     for key, parse in (("IRQBALANCE_BANNED_CPUS", parse_mask), ("IRQBALANCE_BANNED_CPULIST", parse_list)):
         if values := [line.partition("=")[2] for line in text.splitlines() if _assigns(line, key)]:
             with contextlib.suppress(ValueError):
-                mask |= parse(_unquoted(values[-1].strip(), key)[0])
+                mask |= parse(_unquoted(values[-1].strip(), key)[0].removeprefix("0x").rstrip(","))
     return mask
 
 
@@ -90,4 +97,4 @@ def _unquoted(text: str, key: str) -> tuple[str, str]:
 
 def _assigns(line: str, key: str) -> bool:
     statement = line.strip().removeprefix("export ").lstrip()
-    return statement.startswith(f"{key}=")
+    return re.match(rf"{key}\s*=", statement) is not None  # systemd allows the space

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from rpk.tune.grub import AmbiguousCmdline, with_options
-from rpk.tune.irq.irqbalance_file import AmbiguousOptions, ban, banned
+from rpk.tune.irq.irqbalance_file import AmbiguousOptions, ban, banned, banned_cpus
 
 WORDS = st.from_regex(r"[abcxyz.\-_0-9/][abcxyz=.\-_0-9/]{0,11}", fullmatch=True)
 
@@ -70,3 +70,8 @@ def test_values_with_equals_signs_and_repeats_stay():
 def test_ambiguous_grub_cmdline_is_rejected(text):
     with pytest.raises(AmbiguousCmdline):
         with_options(text, ["a=1"])
+
+
+@pytest.mark.parametrize("setting", ["CPULIST = 0-3", "CPULIST=0-3,", "CPUS=0xf"])
+def test_banned_cpus_are_read_in_loose_forms(setting):
+    assert banned_cpus(f"IRQBALANCE_BANNED_{setting}\n") == 0xF
