@@ -46,10 +46,13 @@ def compare(
         selections = [
             each
             for each in intent.applied.selections
-            if each.config == session.stored_config_path and each.tuner in session.parameters.enabled
+            if each.config == session.stored_config_path
+            and (each.boot_id is not None or each.tuner in session.parameters.enabled)
         ]
         planned.update(each.tuner for each in selections)
-        for tuner in plan_selections(session, selections):
+        # A tuner that was disabled after it ran is monitored until it is reverted.
+        parameters = replace(session.parameters, enabled=session.parameters.enabled | planned)
+        for tuner in plan_selections(replace(session, parameters=parameters), selections):
             own = [each for each in selections if each.tuner == tuner.name]
             values.update((value.path, value) for value in _planned(session, tuner, own))
     if sessions and intent.persisted.selections and host.is_directory("/etc/systemd/system"):

@@ -14,7 +14,9 @@ from rpk.tune.facts.state_file import OWNERS
 from rpk.tune.host_plan import plan_for
 from rpk.tune.intent import IRQ_TUNERS, Intent, Selection, Tuning
 from rpk.tune.intent_file import read_intent, write_intent
+from rpk.tune.irq.modes import PlacementError
 from rpk.tune.journal import Journal
+from rpk.tune.layout import cpu_layout
 from rpk.tune.plan import Plan, Step
 from rpk.tune.session import Session
 
@@ -30,7 +32,7 @@ def execute(
     timeout_s = run.timeout_s(COMMAND_TIMEOUT_S)
     with Journal(session.host) as journal:
         # Stored first, so that status reports a run that fails or is interrupted.
-        intent = _intent_after(session, plan, names, persisted=names if boot_command else ())
+        intent = _intent_after(session, plan, names, persisted=boot_command.tuners if boot_command else ())
         write_intent(session.host, intent, journal.entries())
         results = apply_plan(session.host, plan, journal, timeout_s=timeout_s, note=run.debug)
         for _ in range(1, ROUNDS_MAX):
@@ -59,18 +61,39 @@ def execute(
     return results
 
 
+def rejected_selections(session: Session, plan: Plan, names: Sequence[str]) -> list[Selection]:
+    """Return the selections whose new devices or layout cannot work. Storing them would make later runs fail."""
+    unsupported = {
+        tuner.name for tuner in plan if tuner.enabled and tuner.unsupported and not tuner.is_optional
+    }
+    # See `planner.combine`.
+    incomplete = {tuner.name for tuner in plan if any(each.target == tuner.name for each in tuner.refused)}
+    known = {each.key for each in session.intent.applied.selections}
+    has_layout = _has_layout(session) if session.changes_layout else True
+    return [
+        each
+        for each in session.selections(names)
+        if (each.names_devices and each.key not in known and each.tuner in unsupported | incomplete)
+        or (each.tuner in IRQ_TUNERS and not has_layout)
+    ]
+
+
+def _has_layout(session: Session) -> bool:
+    try:
+        cpu_layout(session.facts().cpu, session.parameters)
+    except PlacementError:
+        return False
+    return True
+
+
 def _intent_after(session: Session, plan: Plan, names: Sequence[str], *, persisted: Sequence[str]) -> Intent:
     intent = read_intent(session.host)  # again, under the journal's lock
-    unsupported = {tuner.name for tuner in plan if tuner.unsupported is not None}.difference(persisted)
-
-    def is_stored(selection: Selection) -> bool:
-        # A mistyped device or an impossible layout must not make later runs fail.
-        has_flags = selection.names_devices or (selection.tuner in IRQ_TUNERS and session.changes_layout)
-        return selection.tuner in session.parameters.enabled and not (
-            has_flags and selection.tuner in unsupported
-        )
-
-    selections = tuple(filter(is_stored, session.selections(names)))
+    rejected = rejected_selections(session, plan, names)
+    selections = tuple(
+        each
+        for each in session.selections(names)
+        if each.tuner in session.parameters.enabled and each not in rejected
+    )
     tuning = Tuning(mode=session.flags.mode, cpu_set=session.flags.cpu_set, selections=selections)
     writes_state = any(tuning.tuners.intersection(owners) for owners in OWNERS.values())
     return replace(

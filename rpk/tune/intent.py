@@ -42,8 +42,8 @@ class Selection:
     disks: tuple[str, ...] = ()
     directories: tuple[str, ...] = ()
     write_back_cache: str = ""
-    boot_id: str = field(default="", compare=False)
-    """The boot in which the tuner last ran."""
+    boot_id: str | None = field(default=None, compare=False)
+    """The boot in which the tuner last ran; None if it is known only from the boot service."""
 
     @classmethod
     def of(cls, tuner: str, flags: TuneFlags, config: str) -> Selection:
@@ -108,11 +108,14 @@ class Intent:
     journal_only: tuple[str, ...] = ()
 
     def in_boot(self, boot_id: str) -> Intent:
-        """Return the intent of this boot. Tuners that were not persisted remain, so that status reports their loss."""
+        """Return the intent of this boot. Unpersisted selections remain, so that status reports their loss."""
         if boot_id == self.boot_id:
             return self
-        lost = self.applied.without(self.persisted.tuners).selections
-        return replace(self, boot_id=boot_id, applied=Tuning(selections=lost).merged(self.persisted))
+        earlier = {each: each for each in self.applied.selections}
+        persisted = tuple(earlier.get(each, each) for each in self.persisted.selections)
+        return replace(
+            self, boot_id=boot_id, applied=replace(self.persisted, selections=_latest((*earlier, *persisted)))
+        )
 
     def in_effect(self) -> list[Selection]:
         """Return the selections that were applied in this boot or are persisted."""
@@ -125,7 +128,7 @@ class Intent:
     def select(self, tuner: str, flags: TuneFlags, config: str) -> tuple[Selection, ...]:
         """Return what a run of this tuner covers: the devices of the flags, or else the stored ones.
 
-        Stored NICs replace the default ones. Stored disks add to those of the data directory.
+        Stored NICs replace the default ones, unless a reboot lost some. Stored disks add to those of the data directory.
         """
         given = Selection.of(tuner, flags, config)
         if given.names_devices or given.write_back_cache:
@@ -138,13 +141,17 @@ class Intent:
             # Disabled flushes can lose data, so only an explicit --persist repeats them.
             and (each.write_back_cache != "off" or each in self.persisted.selections)
         ]
-        return _latest(stored if stored and tuner == "net" else (given, *stored))
+        has_lost = any(
+            each.tuner == tuner and each not in self.in_effect() for each in self.applied.selections
+        )
+        return _latest(stored if stored and tuner == "net" and not has_lost else (given, *stored))
 
     def after(self, run: Tuning, persisted: Collection[str]) -> Intent:
         """Return the intent after a run, in which the `persisted` tuners were given with --persist."""
         run = replace(run, selections=tuple(replace(each, boot_id=self.boot_id) for each in run.selections))
-        current = self.in_effect()
-        kept = (each for each in self.applied.selections if each.tuner not in run.tuners or each in current)
+        # A run on the default devices replaces the selections that a reboot lost.
+        current, renewed = self.in_effect(), {each.tuner for each in run.selections if not each.names_devices}
+        kept = (each for each in self.applied.selections if each.tuner not in renewed or each in current)
         return replace(
             self,
             applied=replace(self.applied, selections=tuple(kept)).merged(run),

@@ -20,7 +20,7 @@ from rpk.system.program import program
 from rpk.tune import layout_view, summary, view
 from rpk.tune import parameters as defaults
 from rpk.tune.boot_unit import BootCommand
-from rpk.tune.execution import execute
+from rpk.tune.execution import execute, rejected_selections
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.host_plan import plan_for
 from rpk.tune.intent import IRQ_TUNERS, with_devices_of
@@ -367,6 +367,12 @@ def apply(
 
 def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootCommand:
     """Return the command that repeats this run at boot, when the working directory is different."""
+    rejected = {each.tuner for each in rejected_selections(session, plan_for(session, names), names)}
+    if skipped := sorted(rejected.intersection(names)):
+        run.out.warning(
+            f"the boot files of {', '.join(skipped)} stay unchanged, because the flags do not fit this host"
+        )
+    names = [name for name in names if name not in rejected]
     config = session.stored_config_path
     config_flag = [] if config == defaults.CONFIG_FILE else [("--config", config)]
     flags = session.flags if IRQ_TUNERS.intersection(names) else replace(session.flags, mode="", cpu_set="")

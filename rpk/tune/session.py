@@ -141,7 +141,7 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
         intent = read_intent(host)
     except OperationFailed as error:
         # This must not keep a broker from starting. Applying tuners reads the intent again, and fails.
-        run.out.warning(f"{error.message}; the stored tuning flags are ignored")
+        run.out.warning(f"the stored tuning is unavailable: {error.message}")
         intent = intent_of_boot_unit(host)
     return _session(host, intent, choices, path, config)
 

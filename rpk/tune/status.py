@@ -104,8 +104,14 @@ def command(
             "changes": rows,
         },
         *layout_view.views(run, layout),
-        _verdict(values, tuned=tuned, persistent=persistent),
-        *(summary.tables(run, COLUMNS, rows, change=("now", "wanted")) if rows else []),
+        _verdict(
+            values, intent.applied.tuners - enabled if sessions else (), tuned=tuned, persistent=persistent
+        ),
+        *(
+            summary.tables(run, COLUMNS, rows, change=("now", "wanted"), heading="NOW -> WANTED")
+            if rows
+            else []
+        ),
     )
     if exit_code and (drifted or lost):
         raise DifferencesFound(f"{drifted + lost} of {len(rows)} tuned values drifted or were reset")
@@ -124,7 +130,9 @@ def _layout(sessions: Sequence[Session]) -> layout_view.Layout | None:
     return None
 
 
-def _verdict(values: Sequence[drift.Value], *, tuned: bool, persistent: bool) -> Text:
+def _verdict(
+    values: Sequence[drift.Value], disabled: Collection[str], *, tuned: bool, persistent: bool
+) -> Text:
     """Return the summary of the values, with the next step for each kind of problem."""
     states = Counter(value.state for value in values)
     lines = ["Tuning is active." if tuned else "Tuning is not active."]
@@ -147,6 +155,12 @@ def _verdict(values: Sequence[drift.Value], *, tuned: bool, persistent: bool) ->
             )
         elif value.state == drift.UNKNOWN:
             lines.append(f"{value.tuner} is not verified: {value.reason}. Run the command {PRIVILEGED}.")
+    if off := sorted(
+        {each.tuner for each in values if each.state != drift.IN_FORCE and each.tuner in disabled}
+    ):
+        lines.append(
+            f"redpanda.yaml no longer enables {', '.join(off)}: correct that, or run rpk redpanda tune revert {' '.join(off)}."
+        )
     if tuned and not persistent:
         lines.append("To keep it after a reboot, run rpk redpanda tune all --persist.")
     return Text(*dict.fromkeys(lines))

@@ -43,7 +43,12 @@ def on_terminal(run: Run) -> bool:
 
 
 def tables(
-    run: Run, columns: Sequence[Column], rows: Sequence[Row], *, change: tuple[str, str]
+    run: Run,
+    columns: Sequence[Column],
+    rows: Sequence[Row],
+    *,
+    change: tuple[str, str],
+    heading: str = "CHANGE",
 ) -> list[View]:
     """Return the views of rows whose second column is a path. `change` has the keys of the old and new value."""
     terminal = on_terminal(run)
@@ -60,7 +65,7 @@ def tables(
         if len(merged) < len(rows):
             run.out.notice(f"{len(rows)} values in {len(merged)} rows; -v lists each")
         return [Table(columns, merged)]
-    short = [Column("TUNER", "tuner"), Column("SETTING", path), Column("CHANGE", "change")]
+    short = [Column("TUNER", "tuner"), Column("SETTING", path), Column(heading, "change")]
     if any("state" in row for row in rows):
         short.append(Column("STATE", "state"))
     elif any(row.get("why") for row in rows):

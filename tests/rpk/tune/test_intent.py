@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from rpk.tune import journal, persist, session
+from rpk.tune import boot_unit, journal, persist, session
 from rpk.tune.parameters import CONFIG_FILE, INTENT_FILE, STATE_FILE
 from rpk.tune.tuners.table import TUNERS
 from tests.support.fakes.kernel import snapshot_tree
@@ -108,15 +108,17 @@ def test_a_tuner_that_fails_at_boot_is_reported_until_it_succeeds(host, invoke):
     assert problems(host) == {("net", "failed")}
     assert "net: network interface eth0 not found" in invoke("redpanda", "check", "--root", host.root).stdout
     host.path("/eth0").rename(host.path("/sys/class/net/eth0"))
-    assert problems(host) == {("net", "lost")}
+    assert problems(host) == {("net", "drifted")}
     host.tune("net")
     assert problems(host, 0) == set()
 
 
 @pytest.mark.parametrize("flag", [("--nic", "eht0"), ("--cpu-set", "99")])
 def test_a_flag_that_cannot_work_is_not_stored(host, flag):
-    host.tune("net", "--mode", "sq")
-    host.tune("net", *flag, status=1)
+    host.tune("net", "--mode", "sq", "--persist")
+    host.tune("all", *flag, "--persist", status=1)
+    commands = boot_unit.commands_of(host.path(persist.UNIT).read_text())
+    assert [each.flags for each in commands if "net" in each.tuners] == [(("--mode", "sq"),)]
     assert host.tune("net")["changes"] == []
 
 
@@ -228,3 +230,35 @@ def test_the_intent_copies_every_key_that_the_parameters_read():
 
     session.read_parameters(Section(), session.TuneFlags(), CONFIG_FILE, "/data")
     assert keys == set(session.PARAMETER_KEYS)
+
+
+def test_an_unpersisted_interface_is_lost_although_another_is_persisted(host):
+    host.tune("net", "--nic", "eth0")
+    host.tune("net", "--nic", "eth1", "--persist")
+    host.reboot()
+    host.tune("net", "--nic", "eth1")
+    assert problems(host) == {("net", "lost")}
+    assert any("eth0" in row["path"] for row in host.tune("net")["changes"])
+    assert problems(host, 0) == set()
+
+
+def test_a_tuner_is_still_monitored_after_it_was_disabled(host, invoke):
+    host.tune("net", "--persist")
+    host.file(CONFIG_FILE, "")
+    host.reboot()
+    host.tune("net")
+    assert problems(host) == {("net", "lost")}
+    assert "tune revert net" in invoke("redpanda", "tune", "status", "--root", host.root).stdout
+
+
+@pytest.mark.parametrize("tuned_again", [False, True])
+def test_revert_keeps_the_operators_edit_of_the_irqbalance_options(host, tuned_again):
+    options, edit = "/etc/default/irqbalance", "IRQBALANCE_BANNED_CPULIST=0"
+    host.file("/proc/700/comm", "irqbalance")
+    host.file(options, 'OPTIONS="--banirq=5"')
+    host.tune("disk_irq")
+    host.file(options, host.path(options).read_text() + edit)
+    if tuned_again:
+        host.tune("net")
+    host.tune("revert")
+    assert host.path(options).read_text() == f'OPTIONS="--banirq=5"\n{edit}\n'
