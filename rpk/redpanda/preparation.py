@@ -122,7 +122,7 @@ def cpuset_and_shards(
     if cpuset is not None:
         raise UsageError(
             f"--cpuset {cpuset} conflicts with tuning, which assigned CPUs {tuned.cpuset} to the broker",
-            hint="omit --cpuset, or run rpk redpanda tune revert net",
+            hint="omit --cpuset, or run rpk redpanda tune revert net disk_irq",
         )
     if smp is not None and smp.isdigit() and int(smp) > tuned.cpus:
         smp = str(tuned.cpus)
