@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from rpk.config.run import Run
 from rpk.out.colour import is_terminal
 from rpk.out.tables import Column, Table, Text, View, cell
+from rpk.out.wording import counted
 from rpk.tune.actions import FILE_SIZE, is_irq_affinity
 from rpk.tune.irq.masks import cpus, parse_mask, strided_ranges, union
 from rpk.tune.persist import NAME as PERSIST
@@ -63,7 +64,7 @@ def tables(
     merged = merge(rows, path)
     if not terminal:
         if len(merged) < len(rows):
-            run.out.notice(f"{len(rows)} values in {len(merged)} rows; -v lists each")
+            run.out.notice(f"{len(rows)} values in {counted(len(merged), 'row')}; -v lists each")
         return [Table(columns, merged)]
     short = [Column("TUNER", "tuner"), Column("SETTING", path), Column(heading, "change")]
     if any("state" in row for row in rows):
