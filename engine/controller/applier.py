@@ -18,6 +18,7 @@ from engine.base.tasks import BackgroundTask, end_tasks
 from engine.controller.effects import Effects
 from engine.controller.errors import ControllerUnavailable
 from engine.controller.record_log import RecordLog
+from engine.controller.tables import acls, roles, users
 from engine.controller.tables.cluster_config import ClusterConfigChanged
 from engine.controller.tables.records import Json, Record
 from engine.controller.tables.snapshot import SnapshotPart
@@ -41,6 +42,12 @@ REPAIR_S_MAX = 60.0
 """The broker stops if a corrupt log is not repaired within this time."""
 REPAIR_POLL_S = 0.2
 OPEN_RETRY_S = 1.0
+
+ACCESS_RECORDS = (
+    SnapshotPart,
+    ClusterConfigChanged,
+    *(kind.type for table in (acls, roles, users) for kind in table.KINDS),
+)
 
 _Entry = tuple[int, bytes | None, bytes | None]
 """Offset, key and value of a record."""
@@ -73,6 +80,10 @@ class Applier:
         self._announced_config_version = 0
         self.applied = log.start
         """Offset of the next record to apply."""
+        self.replayed = log.start
+        """Offset of the next record to replay into the state. It is ahead of `applied` while partitions are opened."""
+        self.access_changes = 0
+        """Counts the replayed records that may change who is allowed to do what."""
         self.records_in_log = 0
         """Records applied since the last snapshot, and those of the snapshot."""
         self.failures: dict[UUID | None, str] = {}
@@ -84,6 +95,11 @@ class Applier:
         self.on_topics_deleted: list[Callable[[Sequence[TopicMetadata]], None]] = []
         self.on_cluster_config: list[Callable[[Mapping[str, Json], int], None]] = []
         self.on_failure: Callable[[Exception], None] | None = None
+
+    @property
+    def replicas_changed(self) -> int:
+        """Counts the local replicas that were opened or deleted."""
+        return 0 if self._effects is None else self._effects.replicas_changed
 
     # ---- starting and stopping
 
@@ -205,6 +221,8 @@ class Applier:
 
     def _advance_to(self, offset: int) -> None:
         self.applied = offset
+        if not self._skipped_to_snapshot:
+            self.replayed = offset
         remaining = []
         for awaited, future in self._waiting:
             if not self._has_applied(awaited):
@@ -225,8 +243,11 @@ class Applier:
                 self._effects.announce(record)
             self._state.replay(record)
             self.records_in_log += 1
+            self.access_changes += isinstance(record, ACCESS_RECORDS)
             if isinstance(record, SnapshotPart):
                 snapshot_start = self._track_snapshot_part(record, offset) or snapshot_start
+        if snapshot_start is not None or not self._skipped_to_snapshot:
+            self.replayed = offsets[-1] + 1
         self._changed()
         is_started = self._task is not None
         if is_started and any(isinstance(record, (ClusterConfigChanged, SnapshotPart)) for record in records):

@@ -57,9 +57,10 @@ from engine.controller.errors import (
     ControllerUnavailable,
 )
 from engine.controller.freshness import Freshness
-from engine.controller.leader_route import TIMEOUT_MS_DEFAULT, LeaderRoute
+from engine.controller.leader_route import TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MIN, LeaderRoute
 from engine.controller.queries import ControllerQueries
 from engine.controller.record_log import RecordLog
+from engine.controller.standing import Standing
 from engine.controller.submissions import Submission, record_submission
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
@@ -99,19 +100,15 @@ class ControllerClient(ControllerQueries):
         """Why commands are rejected; None while they are accepted."""
         self.writer = Writer(log=log, state=self.state, applier=self._applier, limits=lambda: self.limits)
         self.route = LeaderRoute(log=log, state=self.state, writer=self.writer, applier=self._applier)
-        self.freshness = Freshness(self.route, self._applier)
+        self.freshness = Freshness(self.route, self._applier, lambda: self.reaches_majority(self.brokers))
         self._applier.on_failure = self.writer.failed
         self._ids = range(0)
         self._ids_lock = asyncio.Lock()
 
     @property
-    def is_isolated(self) -> bool:
-        """Whether this broker is connected to a majority of the brokers but not to a controller leader. Its
-        metadata may then be stale, and brokers that it cannot reach may still be serving clients.
-        """
-        if not self.route.is_leaderless:
-            return False
-        return 2 * sum(map(self.alive, self.brokers)) > len(self.brokers)
+    def standing(self) -> Standing:
+        """How far this broker's metadata can be trusted."""
+        return self.freshness.standing
 
     async def create_topics(
         self,
@@ -166,7 +163,11 @@ class ControllerClient(ControllerQueries):
         new = (partition for topic in topics for partition in topic.partitions)
         async for partition in paced(new, PARTITIONS_PER_ITERATION):
             while self.leader_of(partition).node_id < 0 and partition.log_id not in self.unready:
-                if self.is_isolated or asyncio.get_running_loop().time() > deadline:
+                if (
+                    self.route.is_leaderless
+                    or self.freshness.is_fenced
+                    or asyncio.get_running_loop().time() > deadline
+                ):
                     return
                 await asyncio.sleep(0.01)
 
@@ -369,6 +370,7 @@ class ControllerClient(ControllerQueries):
 
     async def _send(self, command: Command, timeout_ms: int) -> Decision:
         self._require_available()
+        await self.freshness.require_authorized(max(timeout_ms, TIMEOUT_MS_MIN))
         return await self.route.submit(command, timeout_ms)
 
     def _require_available(self) -> None:

@@ -106,6 +106,7 @@ class Effects:
         self._properties = properties
         self.unready: set[int] = set()
         """Log ids of partitions with a replica on this broker that are not open (yet)."""
+        self.replicas_changed = 0
         self.pending_opens: dict[int, LocalReplica] = {}
         """The replicas that a disk error kept from opening, by log id."""
 
@@ -180,6 +181,7 @@ class Effects:
                 logger.error("cannot open %s/%d: %s", replica.topic, replica.index, error)
             return f"partition {replica.index} could not be opened: {error}"
         self.unready.discard(replica.log_id)
+        self.replicas_changed += 1
         return None
 
     async def retry_opens(self) -> None:
@@ -285,6 +287,7 @@ class Effects:
             names = [f"{replica.topic}/{replica.index}" for replica in replicas]
             logger.error("cannot delete all logs of %s: %s", ", ".join(names), error)
             return f"not all logs could be deleted: {error}"
+        self.replicas_changed += len(replicas)
         return None
 
     async def reconcile(self) -> None:

@@ -44,6 +44,10 @@ class NotController(ControllerUnavailable):
     """The broker is not the controller leader; the command was not executed."""
 
 
+class MetadataOutdated(NotController):
+    """The request was authorized against outdated metadata; the command was not executed."""
+
+
 class LeadershipLost(ControllerUnavailable):
     """Controller leadership was lost before the commit was confirmed; the outcome is unknown."""
 

@@ -6,16 +6,15 @@ here.
 """
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Protocol
 
 from engine.controller.applier import Applier
-from engine.controller.decisions.commands import Command, RegisterBroker, SetMaintenance
+from engine.controller.decisions.commands import Command, RegisterBroker
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
 from engine.controller.record_log import RecordLog
 from engine.controller.retries import Retry, retry_for
-from engine.controller.tables.brokers import Broker
 from engine.controller.tables.state import ClusterState
 from engine.controller.writer import READ_INDEX, Writer
 from engine.model.ids import NO_NODE, NodeId
@@ -64,20 +63,8 @@ class LeaderRoute:
         self.is_unreachable: Callable[[int], bool] = lambda _node_id: False
         """Whether connections to a broker have failed for `LEADERLESS_S`."""
         self._leaderless_since: float | None = None
-        self.lags_behind: int | None = None
-        """The controller leader, while a slow or hung disk delays this broker's metadata."""
-        self.gossiped_maintenance: Collection[int] | None = None
-        """The brokers in maintenance mode according to the leader, while a hung disk keeps this one from applying records."""
-
-    @property
-    def is_stalled(self) -> bool:
-        """Whether a hung disk keeps this broker from applying the records of a leader on another broker."""
-        return self.gossiped_maintenance is not None
-
-    def in_maintenance(self, broker: Broker) -> bool:
-        """Return whether a broker is in maintenance mode, even if this broker's disk hangs."""
-        gossiped = self.gossiped_maintenance
-        return broker.maintenance if gossiped is None else broker.node_id in gossiped
+        self.is_visible_anyway: Callable[[Command], bool] = lambda _command: False
+        """Whether a command's response need not wait until this broker has applied its records."""
 
     @property
     def is_leaderless(self) -> bool:
@@ -97,6 +84,12 @@ class LeaderRoute:
         if self.remote is None:
             raise NotController("this broker is not the controller leader")
         return await self.remote.submit(self._log.leader, command, timeout_ms)
+
+    async def attempt(self, command: Command, timeout_ms: int) -> Decision:
+        """Like `forward`, but also around a broken link to the leader."""
+        if self.remote is not None and self.is_leaderless and not self._log.leading:
+            return await self.remote.relay(command, timeout_ms)
+        return await self.forward(command, timeout_ms)
 
     async def submit(self, command: Command, timeout_ms: int) -> Decision:
         """Execute the command on the controller leader, with retries up to the deadline (milliseconds, 1,000 to 300,000).
@@ -144,14 +137,11 @@ class LeaderRoute:
             await asyncio.sleep(RETRY_S)
 
     async def _until_visible(self, command: Command, offset: int) -> None:
-        """Wait until this broker shows the effect of a command, if its disk lets it. The caller sets the deadline."""
+        """Wait until this broker shows the effect of a command, unless it is fenced. The caller sets the deadline."""
         applied = asyncio.ensure_future(self._applier.wait(offset))
         try:
             while not applied.done():
-                if (gossiped := self.gossiped_maintenance) is not None and (
-                    not isinstance(command, SetMaintenance)
-                    or (command.node_id in gossiped) == command.enabled
-                ):
+                if self.is_visible_anyway(command):
                     return
                 await asyncio.wait((applied,), timeout=RETRY_S)
             applied.result()

@@ -3,7 +3,7 @@
 Queries run on the shard's event loop and never wait.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 from uuid import UUID
@@ -89,6 +89,15 @@ class ControllerQueries:
     def applied(self) -> int:
         """The offset after the last controller record that this broker has applied."""
         return self._applier.applied
+
+    @property
+    def replayed(self) -> int:
+        """The offset after the last controller record that `state` includes."""
+        return self._applier.replayed
+
+    def reaches_majority(self, nodes: Collection[int]) -> bool:
+        """Return whether this broker is in contact with more than half of these brokers."""
+        return 2 * sum(map(self.alive, nodes)) > len(nodes)
 
     def touch(self) -> None:
         """Invalidate cached Metadata responses."""

@@ -30,6 +30,18 @@ async def create_missing(
     services: "Services", permissions: "Permissions", names: Collection[str], session: "Session | None" = None
 ) -> Mapping[str, ErrorCode]:
     """Create the topics that the client may create, except internal ones; returns the errors by name."""
+    controller, user = services.controller, permissions.principal.removeprefix("User:")
+    had_password = user in controller.users.by_name
+    async with controller.freshness.authorizing():
+        was_deleted = had_password and user not in controller.users.by_name
+        if was_deleted or controller.freshness.is_fenced:
+            return dict.fromkeys(names, ErrorCode.LEADER_NOT_AVAILABLE)
+        return await _create_permitted(services, permissions, names, session)
+
+
+async def _create_permitted(
+    services: "Services", permissions: "Permissions", names: Collection[str], session: "Session | None"
+) -> Mapping[str, ErrorCode]:
     allowed = [
         name
         for name in names

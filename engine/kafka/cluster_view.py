@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.controller.leaders import NO_LEADER
+from engine.controller.standing import Standing
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ def live_brokers(services: "Services", listener: str) -> list[BrokerAddress]:
     all brokers.
     """
     all_brokers = brokers_of(services, listener)
-    if services.controller.is_isolated:
+    if services.controller.standing is Standing.ISOLATED:
         return all_brokers
     live = [broker for broker in all_brokers if services.controller.is_running(broker.node_id)]
     return live if 2 * len(live) > len(all_brokers) else all_brokers
@@ -61,7 +62,7 @@ def alive_nodes(controller: "Controller") -> frozenset[int]:
 
     An isolated broker includes all brokers, and so reports the last known leaders: clients may still reach them.
     """
-    if controller.is_isolated:
+    if controller.standing is Standing.ISOLATED:
         return frozenset(controller.brokers)
     return frozenset(filter(controller.is_running, controller.brokers))
 

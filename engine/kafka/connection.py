@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import engine.kafka.call as kafka_call
 import engine.net.connection as net_connection
 from engine.base.errors import InvariantError
-from engine.kafka import authorization, large_messages
+from engine.kafka import authorization, fence, large_messages
 from engine.kafka.certificate_login import identify
 from engine.kafka.conditions.features import UNSUPPORTED_API
 from engine.kafka.conditions.rejection import describe_client
@@ -48,6 +48,7 @@ _logger = logging.getLogger("engine.kafka")
 TASK_COST_S = 0.0001
 """The time charged for a handler before it runs in its task, which limits how many start in one iteration."""
 _SASL_HANDSHAKE = int(ApiKey.SASL_HANDSHAKE)
+_SCOPES = fence.SCOPES
 _PEER_CLOSED = State.PEER_CLOSED
 _codec, _REQUEST, _RESPONSE = cold.codec, cold.REQUEST, cold.RESPONSE
 
@@ -288,11 +289,13 @@ class KafkaConnection(net_connection.FrameConnection):
         self._busy_since = 0.0
 
     async def _serve_throttled(
-        self, throttle: Throttle, call: kafka_call.Call, handler_call: Awaitable[Mapping[str, Any]]
-    ) -> Mapping[str, Any]:
+        self, throttle: Throttle, call: kafka_call.Call, handler_call: Awaitable[Any]
+    ) -> Mapping[str, Any] | None:
         """Await a coroutine handler's response, charge its processing time, and add the throttle time."""
         timed_call = LoopTime(handler_call, self.services.clock.monotonic)
-        body: Mapping[str, Any] = await timed_call
+        body: Mapping[str, Any] | None = await timed_call
+        if body is None:
+            return None
         self.mute_for(body.get("throttle_time_ms", 0) / 1000)  # for the partitions it created or deleted
         meter = throttle.meters(self.session.principal.name, call.client_id).request
         if meter is not None:
@@ -363,15 +366,15 @@ class KafkaConnection(net_connection.FrameConnection):
         try:
             if request is None:
                 request = await large_messages.decode_request(call, context)
-            elif (
-                api.is_topic_lookup
-                and api.is_topic_lookup(request)
-                and await self.services.forward_lookup(call)
-            ):
-                return
-            response = (self.services.serve_cold or authorization.serve)(api, request, context)
+            response: Awaitable[Any]
+            if call.api_key in _SCOPES:
+                response = fence.serve(api, call, request, context)
+            else:
+                response = (self.services.serve_cold or authorization.serve)(api, request, context)
             throttle = self.services.throttle
             body = await (response if throttle is None else self._serve_throttled(throttle, call, response))
+            if body is None:
+                return
             encoded = _encode_if_small(call, body)
             if encoded is None:
                 await large_messages.respond(call, body, context)

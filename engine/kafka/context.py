@@ -96,8 +96,8 @@ class Services:
     """Given (broker, log ids), returns the log start offset and high watermark of each partition that the
     broker leads.
     """
-    forward_lookup: "Callable[[Call], Awaitable[bool]]" = _never_forward
-    """Has the controller leader respond to a topic lookup if this broker lags, and returns whether it did."""
+    forward_to_leader: "Callable[[Call], Awaitable[bool]]" = _never_forward
+    """Has the controller leader respond to a request, and returns whether it did."""
     limits: KafkaLimits = field(default_factory=KafkaLimits)
     """Limits from the cluster properties; replaced as a whole."""
     throttle: "Throttle | None" = None

@@ -84,8 +84,6 @@ class ColdApi(Api):
     """Whether the handler and its authorization rule keep the restrictions of `TaskPool.start_inline`. For
     frequent requests that rarely wait, or only for a coordinator.
     """
-    is_topic_lookup: "Callable[[Any], bool] | None" = None
-    """Selects the requests that a broker whose metadata lags sends to the controller leader; see `forwarding`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

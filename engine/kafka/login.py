@@ -207,11 +207,16 @@ class Logins:
         """Close the connections of deleted users."""
         access.LOGIN_FAILED.clear()
         for connection in connections:
-            login = connection.login
-            if login is None or not login.user or login.mechanism in EXTERNAL_USER_MECHANISMS:
-                continue
-            if not self.exists(login.user):
-                connection.close_for(f"user {login.user} was deleted")
+            if connection.login and (reason := self.revocation(connection.listener, connection.login)):
+                connection.close_for(reason)
+
+    def revocation(self, listener: str, login: "Login | None") -> str | None:
+        """Return why a connection's login, or its lack of one, is no longer accepted; None if it is."""
+        if login is None:
+            return "the listener requires authentication now" if listener in self.rules.listeners else None
+        if login.user and login.mechanism not in EXTERNAL_USER_MECHANISMS and not self.exists(login.user):
+            return f"user {login.user} was deleted"
+        return None
 
 
 class Login:
@@ -266,10 +271,16 @@ class Login:
             response = await exchange.step(message)
         except LoginFailed as error:
             self._audit(exchange, str(error))
-            self._report_failure(exchange, error)
+            was_lagging = self._connection.services.controller.freshness.is_lagging
+            if not was_lagging:
+                self._report_failure(exchange, error)
             name = f"user {exchange.user[:300]!r}" if exchange.user else "a user"
             name += self._logins.mechanism_mismatch_hint(exchange.user, exchange.mechanism)
             await asyncio.sleep(self._logins.failure_delay_s(self._connection.services.loop.time()))
+            if was_lagging:  # clients treat a rejection as fatal, and the password may be new
+                raise LoginPostponed(
+                    f"{name} cannot be verified, because this broker's metadata is outdated"
+                ) from None
             raise CredentialsRejected(
                 f"{name} failed to authenticate with {exchange.mechanism}: {error}"
             ) from None

@@ -13,7 +13,7 @@ LEADER = -1
 def preferred(services: "Services", partition: "Partition", rack_id: str, offset: int, listener: str) -> int:
     """Return the node id of the follower in `rack_id` that should serve `offset`, or `LEADER`.
 
-    The follower must have all records below `offset`, be in sync, not be draining or in maintenance, and be
+    The follower must have all records below `offset`, be in sync, not be fenced, draining or in maintenance, and be
     reachable on `listener`. If several qualify, the topic's partitions are spread among them.
     """
     group = partition.group
@@ -33,6 +33,7 @@ def preferred(services: "Services", partition: "Partition", rack_id: str, offset
             and not broker.draining
             and broker.endpoint(listener) is not None
             and controller.alive(node)
+            and not controller.freshness.is_peer_fenced(node)
             and group.followers.durable_offset_of(node) >= offset
         ):
             candidates.append(node)

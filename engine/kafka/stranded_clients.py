@@ -5,11 +5,12 @@ new leader, which this broker never learns. Clients of unreplicated partitions s
 report those partitions as leaderless.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING
 from uuid import UUID
 
+from engine.controller.standing import Standing
 from engine.kafka.metadata_builder import find_topic
 
 if TYPE_CHECKING:
@@ -25,20 +26,17 @@ LOOKUPS_WITH_SIBLINGS_MAX = 3
 CLOSE_REASON = "this broker is isolated from the cluster: request metadata from another broker"
 
 
-def is_cut_off(controller: "Controller") -> bool:
+def misses_leaders(controller: "Controller") -> bool:
     """Whether this broker probably misses leader changes.
 
     Contact with a majority does not rule that out: if only inbound connections fail, responses arrive but no
     announcements. Such a broker leads no replicated partition, and misses the controller leader or its own successors.
     """
-    if not _reaches_majority(controller, controller.brokers):
+    standing = controller.standing
+    if standing is Standing.MINORITY:
         return True
     leads, awaits_successor = _replicated_leadership(controller, controller.epoch)
-    return not leads and (awaits_successor or controller.is_isolated)
-
-
-def _reaches_majority(controller: "Controller", nodes: Collection[int]) -> bool:
-    return 2 * sum(map(controller.alive, nodes)) > len(nodes)
+    return not leads and (awaits_successor or standing is Standing.ISOLATED)
 
 
 @lru_cache(maxsize=1)
@@ -54,7 +52,7 @@ def _replicated_leadership(controller: "Controller", _epoch: int) -> tuple[bool,
                 if leader.node_id == controller.node_id:
                     return True, False
                 if leader.node_id < 0 <= leader.term and not awaits_successor:
-                    awaits_successor = _reaches_majority(controller, partition.replicas)
+                    awaits_successor = controller.reaches_majority(partition.replicas)
     return False, awaits_successor
 
 

@@ -466,6 +466,8 @@ class Cluster:
             sync_ms=monitor.sync_ms,
             clean_start_ms=monitor.clean_start_ms,
             maintenance=[each.node_id for each in brokers if each.maintenance],
+            controller_offset=self.controller.replayed if self.controller.leading else -1,
+            fenced=self.controller.freshness.is_fenced,
         )
 
     def _on_peer_health_changed(self) -> None:

@@ -11,6 +11,7 @@ from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
 from engine.controller.balancer.relapses import Relapses
 from engine.controller.members.gossip import OVERDUE_S, Gossip, Report
 from engine.controller.runtime import Controller
+from engine.controller.standing import LeaderReport
 from engine.controller.tables.brokers import count_hosts
 from engine.controller.tables.versions import LEADER_FITNESS
 from engine.model.ids import NodeId
@@ -71,13 +72,36 @@ class FitnessMonitor(BackgroundTask):
         self.sync_ms = 0
         self.clean_start_ms = storage.context.clock.wall_ms() if storage.report.clean else 0
 
+    def _leader_report(self) -> LeaderReport | None:
+        """Return the most advanced report of a peer that leads the controller. Raft may not know the leader here."""
+        leaders = (
+            LeaderReport(node, report.controller_offset, report.sync_ms, report.maintenance)
+            for node, report in self._current_reports().items()
+            if report.controller_offset >= 0
+        )
+        return max(leaders, key=lambda each: each.offset, default=None)
+
+    def _connect_freshness(self) -> None:
+        controller, gossip, freshness = self._controller, self._gossip, self._controller.freshness
+        freshness.leader_report = self._leader_report
+        freshness.is_disk_hung = lambda: self.cause is Unfit.SYNC_OVERDUE
+        freshness.is_peer_fenced = lambda node: (
+            (report := gossip.report_of(node)) is not None and report.fenced
+        )
+        gossip.on_controller_offset = freshness.compare
+        controller.on_records.append(lambda _records: gossip.send_soon() if controller.leading else None)
+        controller.on_leadership.append(lambda _is_leading: gossip.send_soon())
+
     async def _monitor(self) -> None:
         loop, syncs = asyncio.get_running_loop(), SyncMonitor(self._storage)
+        self._connect_freshness()
         try:
             while True:
                 before = loop.time()
                 await asyncio.sleep(TICK_MS / 1000)
                 now, reports = loop.time(), self._current_reports()
+                if any(each.controller_offset > self._controller.replayed for each in reports.values()):
+                    self._controller.freshness.compare()
                 peers_ms = self._latencies_of_other_hosts(reports)
                 # A comparison needs recent measurements on both sides.
                 self._judge(syncs.tick(is_urgent=self.sync_ms > 0 or any(peers_ms)), peers_ms)
@@ -113,10 +137,14 @@ class FitnessMonitor(BackgroundTask):
 
     def _judge(self, times: SyncTimes, peers_ms: Collection[int]) -> None:
         cause, sync_ms = judge(times, peers_ms, is_full=self._storage.full), rounded_ms(times.expected_ms)
-        if cause != self.cause:
-            self._clear_condition()
-        if (cause, sync_ms) != (self.cause, self.sync_ms):
-            self.cause, self.sync_ms = cause, sync_ms
+        for other, kind in _CONDITIONS.items():
+            if other is not cause:
+                kind.clear(str(self._controller.node_id))
+        # Peers must still learn of a hung disk, which cannot store a vote.
+        is_fenced = self._controller.freshness.is_fenced and cause is not Unfit.SYNC_OVERDUE
+        reported = Unfit.FENCED if is_fenced else cause
+        if (reported, sync_ms) != (self.cause, self.sync_ms):
+            self.cause, self.sync_ms = reported, sync_ms
             self._gossip.send_soon()
         if cause is not None and cause in _CONDITIONS:
             took_ms = times.waiting_ms if cause is Unfit.SYNC_OVERDUE else times.fastest_ms
@@ -143,7 +171,7 @@ class FitnessMonitor(BackgroundTask):
     def _observe(self, reports: Mapping[int, Report], now: float, *, was_paused: bool) -> None:
         """Count failures. A broker that was paused, or is out of contact with a majority, blames no other."""
         brokers, own = self._controller.state.brokers, self._controller.node_id
-        is_cut_off = was_paused or (
+        is_out_of_contact = was_paused or (
             len(reports) + 1 < len(brokers.by_id)
             and 2 * count_hosts(brokers.of([own, *reports])) <= count_hosts(brokers.by_id.values())
         )
@@ -156,7 +184,7 @@ class FitnessMonitor(BackgroundTask):
                 self._relapses[node].observe(
                     now,
                     is_healthy=node in reports and not report.unfit,
-                    is_excused=is_cut_off or broker.maintenance,
+                    is_excused=is_out_of_contact or broker.maintenance,
                     clean_start_ms=report.clean_start_ms,
                 )
         for removed in self._relapses.keys() - brokers.by_id.keys():
@@ -170,11 +198,3 @@ class FitnessMonitor(BackgroundTask):
         fitness.unfit = unfit
         fitness.sync_ms = {node: report.sync_ms for node, report in reports.items()} | {own: self.sync_ms}
         fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
-        route, leader_id = self._controller.route, self._controller.controller_id
-        leader = reports.get(leader_id)
-        route.gossiped_maintenance = (
-            leader.maintenance if leader and self.cause is Unfit.SYNC_OVERDUE else None
-        )
-        # Forwarding is cheap, so unlike a handover it starts with the first long wait.
-        is_delayed = self.cause in _CONDITIONS or self.sync_ms >= rounded_ms(TICK_MS)
-        route.lags_behind = leader_id if is_delayed and leader and leader.sync_ms < self.sync_ms else None

@@ -254,7 +254,7 @@ class Shard:
             stops.push("Schema Registry", partial(registry.stop, HTTP_STOP_SECONDS_MAX))
         # Only now, because the audit log must see forwarded requests.
         forwarder = Forwarder(kafka.services, cluster.network)
-        kafka.services.forward_lookup = forwarder.forward_lookup
+        kafka.services.forward_to_leader = forwarder.forward_to_leader
         metrics.proxy = serve_proxy(proxy, local, cluster, client, kafka, forwarder, audit, stops)
         if self._place is not None:
             await self._share_metrics(metrics, self._place)

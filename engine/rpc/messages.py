@@ -334,6 +334,10 @@ class ClientRequest(Struct, array_like=True):
     body: bytes
     listener: str = ""
     """The Kafka client's listener; empty for an HTTP client."""
+    credentials: str | None = None
+    """A digest of the user's passwords as the sender knows them; None from an earlier release or the HTTP Proxy."""
+    config_version: int = -1
+    """The version of the cluster properties under which the sender accepted the login."""
 
 
 class SelfTestRequest(Struct, frozen=True, array_like=True):

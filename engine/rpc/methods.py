@@ -205,7 +205,7 @@ class Method:
     """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
     """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`. Earlier releases reject it.
-    Topic lookups are sent from cluster version 25 on.
+    Version 25 accepts topic lookups; a leader that gossips its offset accepts all cluster requests.
     """
 
     APPEND_RECORDS = Call(

@@ -154,7 +154,7 @@ async def test_a_broker_with_a_hung_disk_forwards_commands_and_the_controller_re
     (outcome,) = await cluster.world.shards[2].process.run(cluster.world.loop.create_task, request)
     assert outcome.ok
     assert "new" not in controller.topics
-    assert controller.route.is_stalled
+    assert controller.freshness.is_fenced
     await cluster.until(lambda: any("broker 2 reports" in each.cause for each in TABLE.active()))
     cluster.resume(2)
 

@@ -198,7 +198,7 @@ class ClusterView:
             relayed=self.controller.is_relayed(node_id),
             recovery_mode=report.recovery_mode,
             leaving=broker.draining,
-            drain=replace(report.drain, draining=self.controller.route.in_maintenance(broker)),
+            drain=replace(report.drain, draining=self.controller.freshness.in_maintenance(broker)),
             version=report.version or None,
             disk=disk if report.disk_path else None,
             high_disk_usage=report.under_pressure,

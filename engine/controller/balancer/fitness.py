@@ -19,6 +19,7 @@ class Unfit(StrEnum):
     """The reason why a broker should not lead. The values are gossiped."""
 
     SYNC_OVERDUE = "sync_overdue"
+    FENCED = "fenced"
     DISK_FULL = "disk_full"
     SYNCS_SLOW = "syncs_slow"
 
@@ -59,7 +60,10 @@ class Fitness:
         cause, theirs = self.unfit[leader], self.unfit.get(successor)
         if theirs not in {None, Unfit.SYNCS_SLOW} or theirs == cause or successor not in self.sync_ms:
             return False
-        return cause == Unfit.DISK_FULL or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
+        return (
+            cause in (Unfit.DISK_FULL, Unfit.FENCED)
+            or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
+        )
 
     def can_vote(self, node: int) -> bool:
         """Return whether the broker's disk would store a vote."""

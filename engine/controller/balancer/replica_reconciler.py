@@ -152,7 +152,7 @@ class ReplicaReconciler:
 
     def _drain(self) -> None:
         broker = self._controller.brokers.get(self._controller.node_id)
-        in_maintenance = broker is not None and self._controller.route.in_maintenance(broker)
+        in_maintenance = broker is not None and self._controller.freshness.in_maintenance(broker)
         if broker is None or not (in_maintenance or broker.draining):
             if self.drain.draining:
                 self.drain = DrainReport()
@@ -200,7 +200,7 @@ class ReplicaReconciler:
         broker = self._controller.brokers.get(NodeId(node_id))
         return (
             broker is not None
-            and not self._controller.route.in_maintenance(broker)
+            and not self._controller.freshness.in_maintenance(broker)
             and not broker.draining
             and self._gossip.alive(node_id)
         )

@@ -140,7 +140,10 @@ class Report:
     clean_start_ms: int = 0
     """When the process started, if it followed a clean shutdown; otherwise 0."""
     maintenance: list[int] = field(default_factory=list)
-    """The brokers in maintenance mode, for those whose disks hang. Only the controller leader sets it."""
+    """The brokers in maintenance mode, for those that are fenced. Only the controller leader sets it."""
+    controller_offset: int = -1
+    """The offset after the last replayed controller record. Only the controller leader sets it."""
+    fenced: bool = False
 
 
 @dataclass(slots=True)
@@ -198,6 +201,8 @@ class Gossip:
         the addresses of others.
         """
         self.metrics = NodeStatusMetrics()
+        self.on_controller_offset: Callable[[], None] = lambda: None
+        """Called when a peer reports another `controller_offset`."""
         self._network = network
         self._clock = clock
         self._node_id = node_id
@@ -426,6 +431,10 @@ class Gossip:
                 self._forward_soon()
             elif (before.unfit, before.sync_ms) != (report.unfit, report.sync_ms):
                 self._forward_soon()
+            if report.controller_offset != (-1 if before is None else before.controller_offset):
+                self._forward_soon()
+                self._relay_soon(message.node)
+                self.on_controller_offset()
         self._changes += origin.forwarded_report.update(
             message.report, self._clock.monotonic(), is_direct=is_direct
         )

@@ -39,7 +39,7 @@ Until then an upgrade can be rolled back.
 | 24 | ACL hosts in CIDR notation | cidr_acls |
 | 24 | calls relayed around a broken link | relayed_calls |
 | 25 | brokers that report being unfit to lead, hand over their leaderships, and forward topic lookups | leader_fitness |
-| 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata | |
+| 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata; fencing | |
 """
 
 from collections.abc import Iterable

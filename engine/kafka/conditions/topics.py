@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.conditions import RECENT_S
 from engine.base.repeats import Repeats
+from engine.controller.standing import Standing
 from engine.kafka.conditions.rejection import rejection
 from engine.model.topic_name import OWN_TOPICS, topic_name_error
 from engine.wire.error_codes import ErrorCode
@@ -53,7 +54,11 @@ _creations = Repeats(3, RECENT_S, gap_s=0.2)  # the topics of one request count 
 
 def topic_unknown(services: "Services", name: str, client: str) -> None:
     """Count a request for a missing topic. Occasional ones are existence checks and are not reported."""
-    if name in OWN_TOPICS or services.controller.is_isolated or topic_name_error(name) is not None:
+    if (
+        name in OWN_TOPICS
+        or services.controller.standing is Standing.ISOLATED
+        or topic_name_error(name) is not None
+    ):
         return
     if _requests.add(name, services.clock.monotonic()):
         is_automatic = services.cluster_config.get("auto_create_topics_enabled") is True

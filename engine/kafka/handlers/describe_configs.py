@@ -103,9 +103,6 @@ API = ColdApi(
     versions=(1, 4),
     handle=handle,
     kips=(133, 226, 569),
-    is_topic_lookup=lambda request: all(
-        each.resource_type == config_entries.TOPIC for each in request.resources
-    ),
     deviations=(
         "a topic config's source is DYNAMIC_TOPIC_CONFIG or DEFAULT_CONFIG, even if a cluster property sets the default",
         "a request for the topic config on.write.transform gets the topic's on-write transform, which is otherwise not listed",

@@ -93,5 +93,4 @@ API = ColdApi(
     versions=(0, 0),
     handle=handle,
     kips=(966,),
-    is_topic_lookup=lambda _request: True,
 )

@@ -139,7 +139,11 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._min_bytes = request.min_bytes
         self._bytes_max = min(request.max_bytes, limits.fetch_bytes_max)
         self._is_timed_out = False
-        self._follower_fetching = bool(request.rack_id) and limits.follower_fetching
+        self._follower_fetching = (
+            bool(request.rack_id)
+            and limits.follower_fetching
+            and not call.services.controller.freshness.is_fenced
+        )
         """Whether followers may serve the request."""
         self._available_bytes: dict[partition_module.Partition, int] = {}
         """The readable bytes of each partition; tracked only if `min_bytes` is above 1."""

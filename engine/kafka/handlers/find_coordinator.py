@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from engine.controller.standing import Standing
 from engine.coordinator.errors import CoordinatorError
 from engine.kafka import stranded_clients
 from engine.kafka.cluster_view import BrokerAddress, brokers_of
@@ -97,7 +98,10 @@ async def _coordinator(
         return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
     while True:
         error, broker = await _current_leader(key, coordinator, topic.partitions[index], context)
-        if error is not ErrorCode.COORDINATOR_NOT_AVAILABLE or services.controller.is_isolated:
+        if (
+            error is not ErrorCode.COORDINATOR_NOT_AVAILABLE
+            or services.controller.standing is Standing.ISOLATED
+        ):
             return error, broker
         if asyncio.get_running_loop().time() > deadline:
             return error, broker
@@ -119,7 +123,7 @@ async def _current_leader(
             return error, None
     for broker in brokers_of(services, context.session.listener):
         if broker.node_id == leader and (
-            services.controller.is_running(leader) or services.controller.is_isolated
+            services.controller.is_running(leader) or services.controller.standing is Standing.ISOLATED
         ):
             return ErrorCode.NONE, broker
     return ErrorCode.COORDINATOR_NOT_AVAILABLE, None
@@ -130,7 +134,7 @@ def _close_if_stranded(context: RequestContext, results: list[dict[str, object]]
     connection, services = context.connection, context.services
     if connection is None:
         return
-    if not stranded_clients.is_cut_off(services.controller):
+    if not stranded_clients.misses_leaders(services.controller):
         connection.stale_coordinator_lookups = 0
     elif any(result["node_id"] != services.node_id for result in results):
         connection.stale_coordinator_lookups += 1

@@ -11,10 +11,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from engine.base.conditions import SUBJECTS_MAX
-from engine.kafka import auto_create, stranded_clients
+from engine.controller.standing import Standing
+from engine.kafka import auto_create, fence, stranded_clients
 from engine.kafka.conditions.rejection import describe_client
 from engine.kafka.conditions.topics import topic_unknown
-from engine.kafka.dispatch import HotApi
+from engine.kafka.dispatch import CloseConnection, HotApi
 from engine.kafka.encoded_topics import EncodedTopics, View
 from engine.kafka.metadata_builder import MetadataBuilder, missing_names, requested_topics
 from engine.kafka.permissions import UNRESTRICTED, Permissions
@@ -130,18 +131,12 @@ class ResponseCache:
 _responses = ResponseCache()
 
 
-def _misses_new_topics(call: "Call") -> bool:
-    """Return whether this broker applies no controller records, because it is isolated or its disk hangs."""
-    controller = call.services.controller
-    return controller.is_isolated or controller.route.is_stalled
-
-
 def _should_try_another_broker(call: "Call") -> bool:
     """Count the request if this broker is cut off and cannot serve it. Return whether to close the connection."""
     connection, controller = call.connection, call.services.controller
-    if connection.metadata_requests_while_isolated and not _misses_new_topics(call):
+    if connection.metadata_requests_while_isolated and controller.standing is not Standing.ISOLATED:
         connection.metadata_requests_while_isolated = 0
-    if not stranded_clients.is_cut_off(controller):
+    if not stranded_clients.misses_leaders(controller):
         connection.stale_metadata_lookups = 0
         return False
     request = cold.decode_request(ApiKey.METADATA, call.api_version, call.frame, call.body_at)
@@ -167,7 +162,7 @@ def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
     another. Return whether it was closed.
     """
     connection = call.connection
-    if not error_free and _misses_new_topics(call):
+    if not error_free and call.services.controller.standing is Standing.ISOLATED:
         connection.metadata_requests_while_isolated += 1
         if connection.metadata_requests_while_isolated > ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX:
             call.close(
@@ -186,7 +181,7 @@ def handle(call: "Call") -> None:
     """Respond with this broker's metadata, unless it is known to be stale."""
     if _should_try_another_broker(call):
         call.close(stranded_clients.CLOSE_REASON)
-    elif call.services.controller.route.lags_behind is None:
+    elif not call.services.controller.freshness.is_lagging:
         _serve_here(call)
     else:
         # An invalid request must close the connection here, not fail the task.
@@ -195,7 +190,7 @@ def handle(call: "Call") -> None:
 
 
 async def _forward(call: "Call") -> None:
-    if not await call.services.forward_lookup(call):
+    if not await fence.forward(call):
         _serve_here(call)
 
 
@@ -227,7 +222,9 @@ def _serve_here(call: "Call") -> None:
     listener = call.session.listener
     permissions = call.connection.permissions
     key = None
-    is_shareable = not services.controller.is_isolated and not call.connection.stale_metadata_lookups
+    is_shareable = (
+        services.controller.standing is not Standing.ISOLATED and not call.connection.stale_metadata_lookups
+    )
     if is_shareable and len(call.frame) - call.body_at <= REQUEST_BYTES_MAX:
         # A client that is subject to ACLs gets its own cache entry.
         cache_scope = f"{listener}\n{permissions.client}" if permissions.limited else listener
@@ -254,6 +251,8 @@ def _respond_in_task(call: "Call", responding: "Coroutine[Any, Any, None]") -> N
     async def respond() -> None:
         try:
             await responding
+        except CloseConnection as error:
+            call.close(str(error))
         except Exception:
             logger.exception("internal error in METADATA version %d", call.api_version)
             call.close("internal error in METADATA")

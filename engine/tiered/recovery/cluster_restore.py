@@ -17,6 +17,7 @@ from engine.client.client import Client
 from engine.controller.decisions.commands import BeginRestore
 from engine.controller.errors import CommandRefused, ControllerError, UnknownRecord
 from engine.controller.runtime import Controller
+from engine.controller.standing import Standing
 from engine.controller.tables.records import Record
 from engine.controller.tables.restore import CONFLICT, RestoreItem
 from engine.controller.tables.state import ClusterState
@@ -172,7 +173,11 @@ class ClusterRestore:
     async def report(self) -> RestoreReport:
         """Return the stored plan with its current results. Raises `ChangeRefused`."""
         controller = self._controller
-        if controller.state.restore.pending and controller.controller_id >= 0 and not controller.is_isolated:
+        if (
+            controller.state.restore.pending
+            and controller.controller_id >= 0
+            and controller.standing is not Standing.ISOLATED
+        ):
             return self._report()  # the controller may be busy, and a stale pending state claims no success
         try:
             # A broker that lags would report a plan that has just begun as inactive.

@@ -29,6 +29,7 @@ from engine.controller.errors import (
 )
 from engine.controller.leaders import Leader
 from engine.controller.runtime import Controller
+from engine.controller.standing import Standing
 from engine.controller.tables.brokers import Endpoint
 from engine.controller.tables.versions import SUPPORTED
 from engine.model.ids import TopicPartition
@@ -533,9 +534,9 @@ def test_broker_without_a_leader_relays_commands_through_peers(memory_log, backe
         memory_log.leading, memory_log.leader = False, -1
         assert await controller.next_producer_id() == 5000
         assert len(neighbour.relayed) == 1
-        assert controller.is_isolated
+        assert controller.standing is Standing.ISOLATED
         memory_log.leading = True
-        assert not controller.is_isolated
+        assert controller.standing is not Standing.ISOLATED
         await controller.close()
 
     run(scenario())
@@ -547,7 +548,7 @@ def test_broker_that_knows_the_leader_but_cannot_call_it_relays_commands(memory_
         controller.route.remote = RelayingRemote()
         controller.route.is_unreachable = lambda node_id: node_id == 1
         memory_log.leading, memory_log.leader = False, 1
-        assert controller.is_isolated
+        assert controller.standing is Standing.ISOLATED
         assert await controller.next_producer_id() == 5000
         await controller.close()
 

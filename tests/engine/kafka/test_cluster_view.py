@@ -6,6 +6,7 @@ from uuid import UUID
 import pytest
 
 from engine.controller.leaders import Leader, Leaders
+from engine.controller.standing import Standing
 from engine.controller.tables.brokers import Broker, Endpoint
 from engine.controller.tables.topics import PartitionMetadata
 from engine.kafka.cluster_view import controller_of, live_brokers, partition_entries
@@ -36,7 +37,7 @@ def view(*, brokers: int = 3, dead: tuple[int, ...] = (), node: int = 0):
         leaders=leaders,
         leader_of=leader_of,
         node_id=NodeId(node),
-        is_isolated=False,
+        standing=Standing.CURRENT,
     )
     return SimpleNamespace(controller=controller, node_id=NodeId(node), advertised={})
 
@@ -94,6 +95,6 @@ def test_isolated_broker_reports_leaders_it_cannot_reach():
     services = view(dead=(1,))
     services.controller.leaders.learn(7, Leader(NodeId(1), 3, (1,)))
     assert entry(services) == (-1, 3, ErrorCode.LEADER_NOT_AVAILABLE)
-    services.controller.is_isolated = True
+    services.controller.standing = Standing.ISOLATED
     assert entry(services) == (1, 3, ErrorCode.NONE)
     assert len(live_brokers(services, "out")) == 3

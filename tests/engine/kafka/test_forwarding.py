@@ -1,10 +1,11 @@
-"""The controller leader authorizes a forwarded topic lookup as the client that sent it (ADR 63)."""
+"""The controller leader authorizes a forwarded topic lookup as the client that sent it (ADR 69)."""
 
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from engine.controller.standing import LeaderReport
 from engine.kafka.dispatch import ColdApi, DispatchTable
 from engine.kafka.forwarding import Forwarder
 from engine.kafka.permissions import AuthorizationRules
@@ -34,7 +35,9 @@ def test_a_forwarded_lookup_has_the_permissions_of_its_user(with_engine, superus
     async def scenario(engine, _connect):
         hub, services, responses = MemoryHub(), engine.services, []
         services.authorizer.apply(AuthorizationRules(enforced=True, superusers=frozenset({superuser})))
-        services.controller.route = SimpleNamespace(lags_behind=LEADER)
+        controller = services.controller
+        controller.freshness.leader_report = lambda: LeaderReport(LEADER, 1)
+        controller.users, controller.cluster_config_version = controller.state.users, 0
         dispatch = DispatchTable([ColdApi(key=KEY, versions=(VERSION, VERSION), handle=describe)])
         Forwarder(replace(services, node_id=LEADER, dispatch=dispatch), hub.node(LEADER))
         request = {"resources": [{**TOPIC, "configuration_keys": None}], "include_synonyms": False}
@@ -47,7 +50,7 @@ def test_a_forwarded_lookup_has_the_permissions_of_its_user(with_engine, superus
             body_at=0,
             respond_body=responses.append,
         )
-        assert await Forwarder(services, hub.node(services.node_id)).forward_lookup(call)
+        assert await Forwarder(services, hub.node(services.node_id)).forward_to_leader(call)
         (result,) = cold.decode_response(KEY, VERSION, responses[0], 0).results
         assert result.error_code == expected
 

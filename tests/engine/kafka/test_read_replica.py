@@ -8,6 +8,7 @@ import pytest
 from engine.controller.tables.brokers import Broker, Endpoint
 from engine.kafka.read_replica import LEADER, preferred
 from engine.model.ids import NodeId, TopicPartition
+from tests.support.fakes.freshness import FakeFreshness
 
 ENDPOINT = (Endpoint(name="out", host="h", port=9),)
 
@@ -40,6 +41,7 @@ def selector(durable=None, *, lagging=(), dead=(), index=0, changes=None, no_fol
     services = SimpleNamespace(
         rack="a",
         controller=SimpleNamespace(
+            freshness=FakeFreshness(),
             brokers={node: broker(node, rack, **changes.get(node, {})) for node, rack in racks.items()},
             alive=lambda node: node not in dead,
         ),

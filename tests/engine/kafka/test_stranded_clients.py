@@ -8,6 +8,7 @@ from uuid import UUID
 import pytest
 
 from engine.controller.leaders import Leader, Leaders
+from engine.controller.standing import Standing
 from engine.controller.tables.brokers import Broker, Endpoint, ShardPlace
 from engine.controller.tables.topics import PartitionMetadata
 from engine.kafka.dispatch import load_handlers
@@ -15,6 +16,7 @@ from engine.kafka.handlers import find_coordinator
 from engine.model.topic_name import CONSUMER_OFFSETS, TRANSACTION_STATE
 from engine.wire.api_keys import ApiKey
 from tests.engine.kafka.data_path import fetch
+from tests.support.fakes.freshness import FakeFreshness
 
 NO_PEERS = {"alive": {1}, "is_isolated": False}
 NO_INBOUND_RPC = {"alive": {0, 1, 2}, "is_isolated": True}
@@ -80,7 +82,13 @@ def cluster(*, alive, is_isolated, orders_leader=-1, coordinator_id=-1):
         "leader_of": lambda partition: leaders.get(partition.log_id),
         "alive": alive.__contains__,
         "is_running": alive.__contains__,
-        "is_isolated": is_isolated,
+        "reaches_majority": lambda nodes: 2 * len(alive.intersection(nodes)) > len(nodes),
+        "standing": Standing.MINORITY
+        if len(alive) < 2
+        else Standing.ISOLATED
+        if is_isolated
+        else Standing.CURRENT,
+        "freshness": FakeFreshness(),
     }
 
 

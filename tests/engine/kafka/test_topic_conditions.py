@@ -2,6 +2,7 @@ from types import SimpleNamespace
 
 from engine.base.clock import ManualClock
 from engine.base.conditions import TABLE
+from engine.controller.standing import Standing
 from engine.kafka.conditions import topics
 from engine.wire.error_codes import ErrorCode
 from tests.support.active_conditions import active_conditions
@@ -10,7 +11,9 @@ from tests.support.active_conditions import active_conditions
 def test_missing_topic_is_reported_only_while_clients_keep_requesting_it(monkeypatch):
     clock = ManualClock()
     monkeypatch.setattr(TABLE, "_monotonic", clock.monotonic)
-    services = SimpleNamespace(clock=clock, controller=SimpleNamespace(is_isolated=False), cluster_config={})
+    services = SimpleNamespace(
+        clock=clock, controller=SimpleNamespace(standing=Standing.CURRENT), cluster_config={}
+    )
 
     def request(times, interval_s):
         for _ in range(times):

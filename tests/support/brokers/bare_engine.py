@@ -34,6 +34,7 @@ from engine.partition.manager import PartitionManager
 from engine.partition.timer_wheel import TimerWheel
 from engine.storage.storage import Storage
 from engine.wire.api_keys import ApiKey
+from tests.support.fakes.freshness import FakeFreshness
 from tests.support.storage_config import small_wal_config
 
 NAMESPACE = UUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")
@@ -120,7 +121,7 @@ class BareEngine:
             purgatory=FetchPurgatory(loop, timers),
             fetch_sessions=FetchSessionCache(clock.monotonic),
             metrics=KafkaMetrics(),
-            controller=SimpleNamespace(state=ClusterState(), topics={}),
+            controller=SimpleNamespace(state=ClusterState(), topics={}, freshness=FakeFreshness()),
             coordinator=None,
             transaction_coordinator=None,
             markers=None,

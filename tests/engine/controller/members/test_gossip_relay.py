@@ -9,6 +9,7 @@ import pytest
 from engine.controller.members import leadership_feed
 from engine.controller.members.gossip import ALIVE_S, INTERVAL_S, Gossip, Report
 from engine.controller.queries import ControllerQueries
+from engine.controller.standing import Standing
 from engine.controller.tables.topics import PartitionMetadata
 from engine.kafka.cluster_view import controller_of, live_brokers, partition_entries
 from engine.rpc.errors import CallTimeout
@@ -35,7 +36,7 @@ class Cluster:
         controller = self.controllers[node] = ControllerQueries(
             log=log, backend=MemoryBackend(), properties=dict
         )
-        controller.state, controller.node_id, controller.is_isolated = with_brokers(4), node, False
+        controller.state, controller.node_id, controller.standing = with_brokers(4), node, Standing.CURRENT
         network = self.networks[node] = SimpleNamespace(
             on_down=[],
             on_request=lambda _method, handler, **_: self.handlers.update({node: handler}),

@@ -8,6 +8,7 @@ import pytest
 
 from engine.base.clock import SystemClock
 from engine.controller.leaders import NO_LEADER, Leader
+from engine.controller.standing import Standing
 from engine.controller.tables.features import Features
 from engine.controller.tables.versions import FEATURES, STATIC_STREAMS_MEMBERS
 from engine.coordinator.groups.config import GroupConfig
@@ -167,7 +168,7 @@ def test_find_coordinator(version):
 
 def test_find_coordinator_waits_for_an_election(monkeypatch):
     async def scenario(world):
-        world.controller.is_isolated = False
+        world.controller.standing = Standing.CURRENT
         elected = [NO_LEADER, NO_LEADER, Leader(7, 1)]
         world.controller.leader_of = lambda _partition: elected.pop(0)
         response = await world.request(find_coordinator, 3, key="g", key_type=0)

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from engine.controller.standing import Standing
 from engine.kafka import metadata_builder
 from engine.kafka.handlers import metadata
 from engine.kafka.permissions import UNRESTRICTED, AuthorizationRules, Authorizer, Permissions
@@ -170,7 +171,7 @@ def test_isolation_limit_applies_to_each_waiting_connection(world, builds, monke
     async def scenario(broker):
         first, second = (MetadataCall(broker, names=["missing"]) for _ in range(2))
         first.connection.metadata_requests_while_isolated = metadata.ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX
-        monkeypatch.setattr(type(broker.controller), "is_isolated", True)
+        monkeypatch.setattr(type(broker.controller), "standing", Standing.ISOLATED)
         builds.resume.set()
         await completed(first, second)
         assert first.response is None
