@@ -7,7 +7,6 @@ syncs nothing under write caching. Waits are counted in ticks, so a pause of the
 import asyncio
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from statistics import median_high
 from typing import NamedTuple
 
@@ -39,7 +38,7 @@ class SyncMonitor:
         self._storage = storage
         self._probe = DiskProbe(storage.disk, storage.directory)
         self._executor = ThreadPoolExecutor(1, "storage-probe")
-        self._in_flight: asyncio.Future[int] | None = None
+        self._in_flight: asyncio.Future[int | None] | None = None
         self._latencies_ms = deque([0] * SAMPLES, SAMPLES)
         self._waits_ms = deque([0] * SAMPLES, SAMPLES)
         self._probe_age_ms = self._flush_age_ms = 0
@@ -53,7 +52,8 @@ class SyncMonitor:
         """Measure; call it every `TICK_MS`. With `is_urgent`, an idle shard probes as often as a busy one."""
         storage = self._storage
         if self._in_flight is not None and self._in_flight.done():
-            self._latencies_ms.append(self._in_flight.result())
+            if (latency_ms := self._in_flight.result()) is not None:
+                self._latencies_ms.append(latency_ms)
             self._waits_ms.append(self._probe_age_ms)
             self._in_flight = None
         self._probe_age_ms += TICK_MS
@@ -80,7 +80,9 @@ class SyncMonitor:
         expected_ms = max(median_high(self._latencies_ms), waiting_ms, *self._waits_ms)
         return SyncTimes(waiting_ms, min(self._latencies_ms), expected_ms)
 
-    def _measure_ms(self, began: float) -> int:
-        with suppress(OSError):  # a failing disk is reported by the logs that write to it
+    def _measure_ms(self, began: float) -> int | None:
+        try:
             self._probe.write()
+        except OSError:
+            return None  # a failing disk is reported by the logs that write to it
         return int((self._storage.context.clock.monotonic() - began) * 1000)
