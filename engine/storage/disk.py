@@ -172,7 +172,7 @@ class HostDisk:
 
     def open(self, path: str, *, create: bool = False) -> int:
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
-        return os.open(path, flags, 0o644)
+        return page_cache.without_access_time(os.open(path, flags, 0o644))
 
     def close(self, handle: int) -> None:
         if (synced := self._synced.pop(handle, None)) is not None:

@@ -5,10 +5,12 @@ Each facility is tried at its first use. Where one is missing the result is "not
 
 import ctypes
 import errno
+import fcntl
 import mmap
 import os
 import struct
 import sys
+from contextlib import suppress
 
 # A module, not names: its .pxd file binds the same names to C when compiled.
 import engine.storage.cache_calls as cache_calls
@@ -38,7 +40,15 @@ def open_cached(path: str) -> int | None:
     handle = -1
     if sys.platform == "linux":
         handle = _libc.syscall(_OPENAT2, _AT_FDCWD, os.fsencode(path), _OPEN_HOW, len(_OPEN_HOW))
-    return None if handle < 0 else handle
+    return None if handle < 0 else without_access_time(handle)
+
+
+def without_access_time(handle: int) -> int:
+    """Keep reads of a new descriptor from updating the access time, which waits for the file system's journal."""
+    if sys.platform == "linux":
+        with suppress(OSError):  # only the file's owner may
+            fcntl.fcntl(handle, fcntl.F_SETFL, os.O_NOATIME)
+    return handle
 
 
 class PageCache:

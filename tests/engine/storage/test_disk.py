@@ -110,3 +110,14 @@ def test_a_file_that_cannot_be_shrunk_is_still_deleted(large, monkeypatch):
     monkeypatch.setattr(os, "ftruncate", fail)
     HostDisk().unlink(str(large))
     assert not large.exists()
+
+
+@pytest.mark.parametrize("method", ["open", "open_cached"])
+def test_a_read_leaves_the_access_time_unchanged(tmp_path, method):
+    disk, path = HostDisk(), tmp_path / "segment"
+    path.write_bytes(b"record")
+    os.utime(path, (1, 2))
+    handle = getattr(disk, method)(str(path)) or disk.open(str(path))
+    assert disk.read(handle, 6, 0) == b"record"
+    disk.close(handle)
+    assert path.stat().st_atime == 1
