@@ -3,10 +3,11 @@
 import json
 import statistics
 import tempfile
+import threading
 import time
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import requests
@@ -72,6 +73,7 @@ def _longest_waits(cluster: clusters.Cluster, fault: str, seconds: float) -> Fig
         for client in clients:
             client.killed(time.monotonic())
             client.next_ack()
+        stack.enter_context(_consuming(cluster.bootstrap, topic.name))
         time.sleep(LEAD_IN_SECONDS)
         began = time.monotonic()
         if fault == "power_cut":
@@ -87,6 +89,30 @@ def _longest_waits(cluster: clusters.Cluster, fault: str, seconds: float) -> Fig
             wait, is_cut_off = longest_wait(client.ack_times.copy(), began, began + seconds)
             figures |= {f"{client.name} s": wait, f"{client.name} cut off": float(is_cut_off)}
         return figures
+
+
+@contextmanager
+def _consuming(bootstrap: str, topic: str) -> Iterator[None]:
+    """Tail every partition, because reads of a faulty disk can delay the writes."""
+    stopping = threading.Event()
+
+    def consume() -> int:
+        settings = {"bootstrap.servers": bootstrap, "group.id": "tail", "enable.auto.commit": "false"}
+        with closing(Consumer({**settings}, logger=SILENT)) as consumer:
+            consumer.assign([TopicPartition(topic, index, 0) for index in range(FAULT_PARTITIONS)])
+            records = 0
+            while not stopping.is_set():
+                records += sum(each.error() is None for each in consumer.consume(1000, timeout=0.1))
+            return records
+
+    with ThreadPoolExecutor(1) as pool:
+        consumed = pool.submit(consume)
+        try:
+            yield
+        finally:
+            stopping.set()
+        if not consumed.result():
+            raise RuntimeError(f"the consumer received no record of {topic}")
 
 
 def longest_wait(ack_times: Mapping[float, float], began: float, ended: float) -> tuple[float, bool]:
