@@ -1,4 +1,4 @@
-"""Tuners on a real kernel: tune with --persist, reboot, revert and reboot again.
+"""Tuners on a real kernel: tune with --persist, reboot into the broker's service, revert and reboot again.
 
 Booting is slow, so one fixture runs the whole sequence and records each stage; the tests examine the record.
 """
@@ -11,17 +11,23 @@ from subprocess import CompletedProcess
 
 import pytest
 
-from tests.support.machines.guest import CPUS, Guest, missing
+from tests.support.machines.guest import CPUS, RAID_DISKS, Guest, missing
 from tests.support.machines.guest_image import DATA_DIRECTORY
 from tests.support.machines.guest_state import State, read_state
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 
-CONFIG = "/root/node.yaml"
+CONFIG = "/srv/node.yaml"
 """Not the default path, so the boot service has to remember it."""
 SETUP = f"""
 update-grub
 systemctl disable --now fstrim.timer
+mdadm --create /dev/md0 --run --assume-clean --level 5 --raid-devices 3 /dev/disk/by-id/nvme-QEMU_NVMe_Ctrl_raid?
+mdadm --detail --scan >>/etc/mdadm/mdadm.conf
+useradd --system --user-group redpanda
+# If the broker never becomes ready, the boot times out and only the console is shown.
+mkdir /lib/systemd/system/redpanda.service.d
+printf '[Service]\\nStandardOutput=journal+console\\n' >/lib/systemd/system/redpanda.service.d/console.conf
 cat >{CONFIG} <<END
 redpanda:
   data_directory: {DATA_DIRECTORY}
@@ -29,12 +35,27 @@ redpanda:
   rpc_server: {{address: 10.79.0.1, port: 33145}}
 rpk:
   ballast_file_size: 8MiB
+  smp: 2
+  tune_cpu_latency: true
   tune_coredump: true
   tune_transparent_hugepages: true
 END
 rpk redpanda mode prod --config {CONFIG}
 sed -i '/^rpk:/a\\  tune_fstrim: true' {CONFIG}
 """
+SHARDS = """
+main=$(systemctl show --property MainPID --value redpanda)
+for shard in $(cat /proc/$main/task/*/children); do
+    cd /proc/$shard
+    echo $(stat -c %U .) $(grep Cpus_allowed_list status | cut -f2) $(head -1 numa_maps | cut -d' ' -f2)
+done
+"""
+REMOVE_SERVICE = f"""
+rpk redpanda service remove --yes
+find {DATA_DIRECTORY} -mindepth 1 ! -name ballast -delete
+"""
+AS_NOBODY = "setpriv --reuid nobody --regid nogroup --groups redpanda --reset-env"
+"""The group lets the user see the ballast file in the data directory."""
 # qemu emulates no CPU that intel_idle supports. Only the driver's two files are simulated, for one command.
 WITH_INTEL_IDLE = """
 mount -t tmpfs none /sys/devices/system/cpu/cpuidle
@@ -57,7 +78,10 @@ TUNED_VALUES = {
     "data-0/nomerges": "2",
     "data-1/nomerges": "2",
     "fstrim.timer": "active",
-    **{f"eth0/queues/rx-{queue}/rps_cpus": "e" for queue in range(CPUS)},
+    # CPUs 3 and 4: the kernel steers no packets to isolated ones.
+    **{f"eth0/queues/rx-{queue}/rps_cpus": "18" for queue in range(CPUS)},
+    **{f"cpu{cpu}/power/pm_qos_resume_latency_us": "1" for cpu in range(CPUS)},
+    **{f"{disk}-0/scheduler": "none" for disk in RAID_DISKS},
 }
 
 
@@ -99,24 +123,31 @@ def record(tmp_path_factory):
         # Mode sq differs from the kernel's defaults in every queue, and replaces the placement of mode mq.
         tune("mq", f"net --config {CONFIG}")
         record.states["mq"] = read_state(guest)
-        everything = f"all --config {CONFIG} --dirs {DATA_DIRECTORY},/srv --mode sq"
+        everything = f"all --config {CONFIG} --dirs {DATA_DIRECTORY},/srv --disks md0 --mode sq --cpu-set 0-5"
         tune("all", f"{everything} --persist")
         # A later, narrower run must not drop the other tuners from the boot files.
         tune("one", f"swappiness --config {CONFIG} --persist")
         record.states["tuned"] = read_state(guest)
 
+        guest.run(f"rpk redpanda service install --config {CONFIG}")
         guest.run(RENUMBER_IRQS)
         guest.reboot()
         record.states["rebooted"] = read_state(guest)
         record.results["service"] = guest.run(
             "journalctl --boot --unit rpk-tune; systemctl is-active rpk-tune", check=False
         )
-        tune("status", "status --exit-code")
+        record.results["broker"] = guest.run(
+            "journalctl --boot --unit redpanda; systemctl is-active redpanda", check=False
+        )
+        record.results["shards"] = guest.run(SHARDS, check=False)
+        tune("status", "status --exit-code", AS_NOBODY)
+        guest.run("systemctl stop redpanda")  # under emulation, even idle shards slow everything else
         tune("plan", f"{everything} --dry-run")
         guest.run("echo 30 >/proc/sys/vm/swappiness")
-        tune("drift", "status --exit-code")
+        tune("drift", "status --exit-code", AS_NOBODY)
         guest.run("echo 1 >/proc/sys/vm/swappiness")
 
+        guest.run(REMOVE_SERVICE)
         tune("revert", "revert --timeout 10m")
         record.states["reverted"] = read_state(guest)
         guest.reboot()
@@ -125,7 +156,7 @@ def record(tmp_path_factory):
     return record
 
 
-@pytest.mark.parametrize("command", ["boot options", "mq", "all", "one", "service", "revert"])
+@pytest.mark.parametrize("command", ["boot options", "mq", "all", "one", "service", "broker", "revert"])
 def test_command_succeeds(record, command):
     assert record.stdout(command)
 
@@ -155,9 +186,21 @@ def test_active_nic_queues_are_pinned_and_banned_in_irqbalance(record, stage):
     assert stale == []
 
 
-def test_active_receive_queues_get_one_cpu_each(record):
+def test_active_receive_queues_share_the_cpus_that_are_not_isolated(record):
     affinities = record.states["mq"].affinities
-    assert sorted(affinities[f"input.{queue}"] for queue in range(CPUS)) == [str(cpu) for cpu in range(CPUS)]
+    assert sorted(int(affinities[f"input.{queue}"]) for queue in range(CPUS)) == [0, 0, 3, 3, 4, 4]
+
+
+@pytest.mark.parametrize("stage", ["tuned", "rebooted"])
+def test_disks_of_raid_5_keep_merging(record, stage):
+    assert {record.states[stage].values[f"{disk}-0/nomerges"] for disk in RAID_DISKS} == {"0"}
+
+
+def test_service_pins_a_shard_to_an_isolated_cpu_of_each_numa_node(record):
+    assert sorted(record.stdout("shards").splitlines()) == ["redpanda 1 prefer:0", "redpanda 5 prefer:1"]
+    layout = json.loads(record.stdout("status"))["layout"]
+    assert (layout["mode"], layout["broker_cpus"]) == ("sq", "1-5")
+    assert [node["shard_cpus"] for node in layout["nodes"]] == ["1", "5"]
 
 
 def test_no_drift_after_reboot(record):

@@ -18,7 +18,9 @@ from tests.support.machines.hosts import missing as no_network
 
 QEMU = "qemu-system-x86_64"
 TOOLS = (QEMU, "mmdebstrap", "mke2fs")
-CPUS = 4
+CPUS = 6
+"""CPUs 0-2 are on NUMA node 0, and 3-5 on node 1."""
+RAID_DISKS = ("raid0", "raid1", "raid2")
 NIC_QUEUES = 8
 """The NIC's queue count. It exceeds CPUS because virtio_net activates one queue per CPU, but registers
 interrupts for all.
@@ -42,20 +44,31 @@ class Guest:
     """A guest with rpk, a virtio NIC and two NVMe disks, whose serial numbers are `system` and `data`.
 
     The system disk is partitioned. The data disk has two controllers, so the kernel treats it as multipath.
+    The NVMe disks of RAID_DISKS are blank.
     """
 
     def __init__(self, directory: Path) -> None:
         system = guest_image.system_disk()
         rpk = guest_image.rpk_disk(directory / "rpk.img")
-        data = guest_image.format_disk(directory / "data.img", "data", 256)
+        data = guest_image.format_disk(directory / "data.img", "data", 16384)
+        options = []
+        for node, cpus in enumerate(("0-2", "3-5")):
+            options += ["-object", f"memory-backend-ram,id=memory{node},size=2G"]
+            options += ["-numa", f"node,cpus={cpus},memdev=memory{node}"]
+        for name in RAID_DISKS:
+            with (directory / name).open("wb") as file:
+                file.truncate(32 * guest_image.MIB)
+            options += ["-drive", f"id={name},if=none,format=raw,cache=unsafe,file={directory / name}"]
+            options += ["-device", f"nvme,drive={name},serial={name}"]
         self._console = directory / "console.log"
         self._console.touch()
         self._buffer = b""
         self._network = Namespace()
+        # One socket per CPU: with two sockets of three cores, the kernel hangs while it boots.
         self._qemu = subprocess.Popen(
             [
                 *self._network.prefix, QEMU, "-nodefaults", "-no-user-config", "-display", "none", "-accel", "tcg",
-                "-machine", "q35", "-cpu", "Nehalem", "-smp", str(CPUS), "-m", "1024",
+                "-machine", "q35", "-cpu", "Nehalem", "-smp", f"{CPUS},sockets={CPUS}", "-m", "4G",
                 "-serial", f"file:{self._console}", "-serial", "stdio",
                 "-drive", f"id=system,if=none,format=raw,snapshot=on,file={system}",
                 "-device", "nvme,drive=system,serial=system,bootindex=0",
@@ -67,6 +80,7 @@ class Guest:
                 "-drive", f"if=virtio,format=raw,cache=unsafe,file={rpk}",
                 "-netdev", f"tap,id=tap,ifname=tap0,script=no,downscript=no,vhost=off,queues={NIC_QUEUES}",
                 "-device", f"virtio-net-pci,netdev=tap,mq=on,vectors={2 * NIC_QUEUES + 2},romfile=",
+                *options,
             ],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={**os.environ, "TMPDIR": str(directory)},
         )  # fmt: skip

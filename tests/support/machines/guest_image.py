@@ -16,7 +16,10 @@ from tests.support.cache import locked
 ROOT = Path(__file__).resolve().parents[3]
 SUITE = "bookworm"
 # tiny-initramfs only satisfies the kernel's dependency: NVMe and ext4 are built in, so no initramfs is needed.
-PACKAGES = "systemd-sysv,udev,dbus,mount,linux-image-cloud-amd64,tiny-initramfs,grub-pc,python3,iproute2,ethtool,irqbalance"
+PACKAGES = (
+    "systemd-sysv,udev,dbus,mount,linux-image-cloud-amd64,tiny-initramfs,grub-pc,python3,iproute2,ethtool,"
+    "irqbalance,mdadm,passwd"
+)
 BUILD_SECONDS_MAX = 1800
 MIB = 1 << 20
 SECTOR = 512
@@ -27,7 +30,7 @@ DATA_DIRECTORY = "/var/lib/redpanda/data"
 # The timer and TSC checks fail at random under emulation on a loaded host. Mitigations only slow the emulator.
 KERNEL_OPTIONS = (
     "console=ttyS0 panic=-1 no_timer_check tsc=reliable mitigations=off net.ifnames=0 "
-    "clocksource=hpet transparent_hugepage=madvise"
+    "clocksource=hpet transparent_hugepage=madvise isolcpus=1,2,5"
 )
 
 FILES = {
@@ -70,9 +73,9 @@ while read -r request; do
     echo "$?:$(base64 -w0 /run/stdout):$(base64 -w0 /run/stderr)"
 done
 """,
+    "usr/lib/python3/dist-packages/rpk.pth": "/opt/rpk\n",
     "usr/local/bin/rpk": """#!/usr/bin/python3
 import sys
-sys.path.insert(0, "/opt/rpk")
 from rpk.cli.main import main
 sys.exit(main())
 """,

@@ -11,6 +11,8 @@ grep -H . vm/swappiness fs/aio-max-nr kernel/core_pattern net/ipv4/tcp_max_syn_b
     net/core/somaxconn net/core/rps_sock_flow_entries
 cd /sys/class/net
 grep -H . eth0/queues/rx-*/rps_cpus eth0/queues/rx-*/rps_flow_cnt eth0/queues/tx-*/xps_cpus
+cd /sys/devices/system/cpu
+grep -H . cpu*/power/pm_qos_resume_latency_us
 cd /sys/kernel/mm
 grep -H . transparent_hugepage/enabled
 cd /sys/devices/system/clocksource/clocksource0
