@@ -16,6 +16,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from engine.admin.auth import PUBLIC, Authentication
 from engine.admin.callers import Callers
 from engine.admin.errors import ApiError, status_of
+from engine.admin.forwarding import Forwarder, need_of
 from engine.admin.listings import Listings
 from engine.admin.responses import error_response, json_response
 from engine.admin.routes import endpoints
@@ -30,8 +31,10 @@ from engine.base.dry_run import dry_run
 from engine.base.errors import ChangeRefused
 from engine.config.cluster_config import ClusterConfig
 from engine.controller.errors import ControllerError
+from engine.controller.freshness import Freshness
 from engine.http.audited import AuditMiddleware, RequestAudit
 from engine.http.body import BodyRefused
+from engine.http.fence import Fence
 from engine.http.large_bodies import LargeBodies, lifting_deadline
 from engine.metrics.scrapes import Scrapes
 from engine.tls.joins import BrokerJoins
@@ -62,6 +65,13 @@ def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> A
     app = _ErrorMiddleware(app)
     if audit is not None:
         app = AuditMiddleware(app, audit, PUBLIC, partial(error_response, 503))
+    app = Fence(
+        app,
+        services[Freshness],
+        need_of,
+        lambda _, message: error_response(503, message),
+        services.get(Forwarder),
+    )
     return _DeadlineMiddleware(app)
 
 

@@ -1,5 +1,6 @@
 """Creates the services of the Admin API and the sources of the metrics from a shard's parts."""
 
+import asyncio
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
@@ -33,6 +34,7 @@ from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
 from engine.node.settings import requires_login
 from engine.node.stop_stack import StopStack
+from engine.rpc.methods import Method
 from engine.storage.disk import Disk
 from engine.tiered.service import ObjectStorage
 from engine.tls.joins import BrokerJoins
@@ -112,6 +114,7 @@ def serve_admin(
     )
     services = (
         cluster_config,
+        controller.freshness,
         faults,
         local.tls,
         metrics,
@@ -151,11 +154,17 @@ def serve_admin(
         TransformService(transforms, controller, network, partitions, local.clock),
         UserService(controller, kafka.logins.passwords, kafka.logins.tokens),
     )
-    server.serve_lazily(partial(_build_app, services, audit))
+    server.serve_lazily(partial(_build_app, services, audit, cluster, asyncio.get_running_loop()))
     return metrics
 
 
-def _build_app(services: Iterable[object], audit: HttpAudit) -> "ASGIApp":
+def _build_app(
+    services: Iterable[object], audit: HttpAudit, cluster: Cluster, loop: asyncio.AbstractEventLoop
+) -> "ASGIApp":
     from engine.admin.app import build_app  # loads starlette, which must not delay startup
+    from engine.admin.forwarding import Forwarder, serve_forwarded
 
-    return build_app({type(service): service for service in services}, audit)
+    services = (*services, Forwarder(cluster.controller, cluster.network))
+    app = build_app({type(service): service for service in services}, audit)
+    loop.call_soon_threadsafe(Method.ADMIN_REQUEST.serve, cluster.network, partial(serve_forwarded, app))
+    return app

@@ -60,11 +60,20 @@ def serve_proxy(
     cluster.controller.on_records.append(records_applied)
     end_plain = local.tls.end_plain["kafka"]
     local.tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
-    http_audit = HttpAudit(audit, HTTP_PROXY)
+    http_audit, freshness = HttpAudit(audit, HTTP_PROXY), cluster.controller.freshness
     server.serve_lazily(
         proxy_app(
             Service(
-                proxy_cluster, settings, logins, sessions, consumers, streams, budget, metrics, http_audit
+                proxy_cluster,
+                settings,
+                logins,
+                sessions,
+                consumers,
+                streams,
+                budget,
+                metrics,
+                http_audit,
+                freshness,
             )
         )
     )

@@ -102,9 +102,15 @@ class ShardRegistry:
         auth = RegistryAuth(self._local, self._controller, kafka, listeners, server.addresses)
         end_plain = tls.end_plain["kafka"]
         tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
-        metrics = HttpMetrics()
+        metrics, controller = HttpMetrics(), self._controller
         service = Service(
-            self._registry, auth, audit, metrics, lambda: self._controller.cluster_id, self._controller
+            self._registry,
+            auth,
+            audit,
+            metrics,
+            lambda: controller.cluster_id,
+            controller,
+            controller.freshness,
         )
         server.serve_lazily(registry_app(service))
         return partial(self._sample, metrics)

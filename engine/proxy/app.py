@@ -9,7 +9,14 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from engine.proxy import conditions
-from engine.proxy.errors import BAD_PARAMETER, KAFKA_ERROR, KAFKA_RETRIABLE, UNAUTHENTICATED, ProxyError
+from engine.proxy.errors import (
+    BAD_PARAMETER,
+    KAFKA_ERROR,
+    KAFKA_RETRIABLE,
+    UNAUTHENTICATED,
+    UNAVAILABLE,
+    ProxyError,
+)
 from engine.proxy.ports import Client
 from engine.security.errors import LoginPostponed
 
@@ -18,6 +25,7 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Receive, Scope, Send
 
     from engine.config.proxy_config import ProxyConfig
+    from engine.controller.freshness import Freshness
     from engine.http.audited import RequestAudit
     from engine.http.login import LoginRules
     from engine.metrics.http import HttpMetrics
@@ -56,6 +64,7 @@ class Service(NamedTuple):
     metrics: "HttpMetrics"
     audit: "RequestAudit"
     """Audits authentications; operations are audited as Kafka requests."""
+    freshness: "Freshness"
 
 
 def proxy_app(service: Service) -> "Callable[[], ASGIApp]":
@@ -64,9 +73,22 @@ def proxy_app(service: Service) -> "Callable[[], ASGIApp]":
 
 
 def _build(service: Service) -> "ASGIApp":
+    from starlette.responses import JSONResponse
+
+    from engine.http.fence import Fence, Need
+    from engine.proxy.records import CONTROL
     from engine.proxy.routes import Endpoints
 
-    return _Application(service, Endpoints(service).routes())
+    def need_of(method: str, _path: str) -> Need:
+        # A DELETE releases the partitions of a consumer on this broker, so that its successor can read them.
+        return Need.NOTHING if method in ("DELETE", "OPTIONS") else Need.UNFENCED
+
+    def refused(scope: "Scope", message: str) -> JSONResponse:
+        response = JSONResponse({"error_code": UNAVAILABLE, "message": message}, 503, media_type=CONTROL)
+        response.raw_headers += _cross_origin(scope)
+        return response
+
+    return Fence(_Application(service, Endpoints(service).routes()), service.freshness, need_of, refused)
 
 
 class _Application:

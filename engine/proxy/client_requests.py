@@ -144,6 +144,26 @@ class ProxyCluster:
             await auto_create.create_missing(
                 services, self._permissions(client), [topic], session_of(client.user, client.host)
             )
+        if operation is Operation.WRITE:
+            await self._require_all_partitions(client, topic)
+
+    async def _require_all_partitions(self, client: ports.Client, topic: str) -> None:
+        """Raise `ProxyError` if the controller leader knows more partitions, because keys would be misplaced."""
+        controller = self._services.controller
+        leader = controller.freshness.leader_report()
+        if leader is None or leader.offset <= controller.replayed:
+            return
+        body = {"topics": [{"name": topic}], "allow_auto_topic_creation": False}
+        try:
+            response = await self._send_to(leader.node_id, client, KafkaRequest(ApiKey.METADATA, 4, body), 0)
+        except ProxyError:
+            return  # losing the controller must not stop writes
+        if (count := len(response.topics[0].partitions)) > self.partition_count(topic):
+            async with controller.freshness.authorizing():  # waits until caught up or fenced
+                if count > self.partition_count(topic):
+                    raise ProxyError(
+                        UNAVAILABLE, f"this broker lacks the new partitions of {topic}: use another broker"
+                    )
 
     def batch_bytes_max(self, topic: str) -> int:
         """Return the topic's `max.message.bytes`."""
@@ -172,6 +192,13 @@ class ProxyCluster:
                 raise AppendRefused(refusal.code, refusal.message)
         return await self._append(topic, partition, records, timeout_ms=timeout_ms)
 
+    def require_unfenced(self) -> None:
+        """Raise `ProxyError` if this broker is fenced."""
+        if self._services.controller.freshness.is_fenced:
+            raise ProxyError(
+                UNAVAILABLE, "this broker is fenced, because its metadata is outdated: use another broker"
+            )
+
     async def send_to_coordinator(
         self, client: ports.Client, group: str, request: KafkaRequest, *, timeout_ms: int
     ) -> Any:  # noqa: ANN401  # a decoded response
@@ -199,6 +226,11 @@ class ProxyCluster:
         leader = controller.leader_of(metadata.partitions[partition]).node_id
         if leader < 0:
             raise ProxyError(UNAVAILABLE, f"{topic}-{partition} has no leader now")
+        return await self._send_to(leader, client, request, timeout_ms)
+
+    async def _send_to(
+        self, leader: int, client: ports.Client, request: KafkaRequest, timeout_ms: int
+    ) -> Any:  # noqa: ANN401
         key, version, body = request
         encoded = cold.encode_request(key, version, body)
         sent = ClientRequest(client.user, client.host, self._client_id, key, version, encoded)

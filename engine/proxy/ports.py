@@ -120,6 +120,10 @@ class Cluster(Protocol):
         """
         ...
 
+    def require_unfenced(self) -> None:
+        """Raise `ProxyError` if this broker is fenced, to end the streams and polls that began earlier."""
+        ...
+
     def batch_bytes_max(self, topic: str) -> int:
         """Return the topic's maximum batch size."""
         ...

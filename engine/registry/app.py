@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from starlette.responses import Response
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+    from engine.controller.freshness import Freshness
     from engine.http.audited import RequestAudit
     from engine.metrics.http import HttpMetrics
     from engine.registry.access import RegistryAuthRules
@@ -28,6 +29,7 @@ logger = logging.getLogger(__name__)
 REQUEST_SECONDS_MAX = 60.0
 DEFAULT_MEDIA_TYPE = "application/vnd.schemaregistry.v1+json"
 _REGISTRATION = re.compile(r"/subjects/[^/]+/versions")
+_LOOKUP_BY_POST = re.compile(r"/subjects/[^/]+|/compatibility/.*")
 ACCEPTED = (
     DEFAULT_MEDIA_TYPE,
     "application/vnd.schemaregistry+json",
@@ -45,6 +47,7 @@ class Service(NamedTuple):
     metrics: "HttpMetrics"
     cluster_id: Callable[[], str]
     acls: "AclStore"
+    freshness: "Freshness"
 
 
 def registry_app(service: Service) -> "Callable[[], ASGIApp]":
@@ -56,15 +59,19 @@ def _build(service: Service) -> "ASGIApp":
     from starlette.applications import Starlette
 
     from engine.http.audited import AuditMiddleware
+    from engine.http.fence import READ_METHODS, Fence, Need
     from engine.registry.routes import PUBLIC, Endpoints
+
+    def need_of(method: str, path: str) -> Need:
+        is_read = method in READ_METHODS or (method == "POST" and _LOOKUP_BY_POST.fullmatch(path))
+        return Need.UNFENCED if is_read else Need.CURRENT
 
     routes = Endpoints(service.registry, service.cluster_id, service.acls, _as_starlette_endpoint).routes()
     app = Starlette(routes=list(routes), exception_handlers={404: _not_found, 405: _not_allowed})
     app.router.redirect_slashes = False
-    outermost = _Authentication(app, service.auth)
-    return _RequestMiddleware(
-        AuditMiddleware(outermost, service.audit, PUBLIC, partial(_error, 503)), service.metrics
-    )
+    audited = AuditMiddleware(_Authentication(app, service.auth), service.audit, PUBLIC, partial(_error, 503))
+    fence = Fence(audited, service.freshness, need_of, lambda _, message: _error(503, message))
+    return _RequestMiddleware(fence, service.metrics)
 
 
 def response_type(accept: str) -> str | None:

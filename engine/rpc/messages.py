@@ -340,6 +340,27 @@ class ClientRequest(Struct, array_like=True):
     """The version of the cluster properties under which the sender accepted the login."""
 
 
+class AdminRequest(Struct, array_like=True):
+    """A forwarded Admin API request: the fields of its ASGI scope, and its body."""
+
+    method: str
+    scheme: str
+    path: str
+    raw_path: bytes
+    query_string: bytes
+    headers: list[tuple[bytes, bytes]]
+    client: tuple[str, int] | None
+    body: bytes
+
+
+class AdminResponse(Struct, array_like=True):
+    """The response to an `AdminRequest`."""
+
+    status: int
+    headers: list[tuple[bytes, bytes]]
+    body: bytes
+
+
 class SelfTestRequest(Struct, frozen=True, array_like=True):
     """A request to start, stop or query the self-test; see `engine.admin.services.self_test`."""
 

@@ -11,6 +11,8 @@ from engine.rpc.codec import NOTHING, TEXT, Codec, integers, json, or_none, pack
 from engine.rpc.frame import Payload
 from engine.rpc.messages import (
     ActiveCondition,
+    AdminRequest,
+    AdminResponse,
     AppendAtRequest,
     AppendRequest,
     AppendResult,
@@ -203,6 +205,8 @@ class Method:
     """
     CONTROLLER_LEADER = Call(140, NOTHING, json(int), direct=True)
     """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
+    ADMIN_REQUEST = Call(141, json(AdminRequest), json(AdminResponse))
+    """Serve a fenced broker's request; see `engine.admin.forwarding`. Sent only to a leader that gossips its offset."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
     """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`. Earlier releases reject it.
     Version 25 accepts topic lookups; a leader that gossips its offset accepts all cluster requests.

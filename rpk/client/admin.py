@@ -11,7 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import WeakKeyDictionary
 
-from rpk.client.admin_errors import no_response_error, status_error
+from rpk.client.admin_errors import BROKER_FENCED, no_response_error, status_error
 from rpk.client.deadline import Deadline
 from rpk.client.fan_out import alternating_hosts, fan_out
 from rpk.client.http.client import GATEWAY_UNAVAILABLE, HttpApi, gateway_error, start_deadline
@@ -48,8 +48,9 @@ NEVER_SENT = (
     "DNS_FAILED",
     "PROXY_FAILED",
     GATEWAY_UNAVAILABLE,
+    BROKER_FENCED,
 )
-"""Names of the errors that guarantee that no Admin API received the request."""
+"""Names of the errors that guarantee that no Admin API executed the request."""
 SILENT = ("TIMED_OUT", "DIAL_TIMED_OUT")
 """Names of the errors of an address that did not respond in time."""
 _WAITS_FOR_PEERS = ("/v1/debug/self_test/status",)

@@ -13,6 +13,9 @@ from rpk.config.tls_profile import tls_hint
 from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError, TransientError
 from rpk.out.fix import Fix, setting_fix
 
+BROKER_FENCED = "BROKER_FENCED"
+"""The reason, and the error name, of a request that a broker with outdated metadata did not execute."""
+
 
 def no_response_error(failure: NoResponse, address: str, dial_timeout_s: float, timeout_s: float) -> RpkError:
     """Return the error for a request that received no response."""
@@ -155,6 +158,16 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
             cause=f"HTTP 400: {message}",
             hint=tls_hint(address, "admin.tls"),
             name="PLAINTEXT_TO_TLS",
+        )
+    if status == 503 and reason_of(response) == BROKER_FENCED:
+        return TransientError(
+            f"{address} refused {action}",
+            cause=f"HTTP 503: {message}",
+            hint=setting_fix(
+                "repair that broker (see rpk doctor), or use another with {}", "admin.hosts=HOST:9644"
+            ),
+            name=BROKER_FENCED,
+            code=status,
         )
     if status in (400, 409) and _is_reason(message, status):
         return OperationFailed(message, name=f"HTTP_{status}", code=status)

@@ -41,6 +41,7 @@ from engine.base.dry_run import is_dry_run
 from engine.base.errors import ChangeRefused
 from engine.config.cluster_config import ClusterConfig
 from engine.config.list_edits import as_whole_values
+from engine.controller.freshness import Freshness
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
 from engine.metrics.kafka import KafkaMetrics
@@ -49,6 +50,7 @@ from engine.security.errors import LoginFailed, LoginPostponed
 from engine.tiered.recovery.restore_report import RestoreReport
 from engine.tiered.service import ObjectStorage
 from engine.tls.listeners import BrokerTls
+from tests.support.fakes.freshness import FakeFreshness
 
 CLUSTER = UUID(int=7)
 
@@ -269,6 +271,7 @@ class FakeBroker:
             RoleService: self.roles,
             LogLevels: LogLevels(3600),
             Internals: self,
+            Freshness: FakeFreshness(),
             KafkaClients: self,
             ObjectStorage: self.storage,
             BrokerTls: self.tls,

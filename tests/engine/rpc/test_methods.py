@@ -14,6 +14,8 @@ from engine.rpc.errors import MalformedMessage, PeerTooOld, RemoteError
 from engine.rpc.hello import VERSION_MAX, VERSION_MIN
 from engine.rpc.messages import (
     ActiveCondition,
+    AdminRequest,
+    AdminResponse,
     AppendAtRequest,
     AppendRequest,
     AppendResult,
@@ -76,6 +78,7 @@ U32 = st.integers(0, 2**32 - 1)
 BYTES = st.binary(max_size=50)
 NODE, OPTIONAL_NODE = st.integers(-1, 2**31 - 1), st.none() | st.integers(0, 2**31 - 1)
 TEXTS, NONE = st.text(max_size=20), st.none()
+HEADERS = st.lists(st.tuples(BYTES, BYTES), max_size=3)
 PORTS = st.integers(1, 65_535)
 ADDRESSES = st.lists(st.tuples(NODE, TEXTS, PORTS), max_size=3)
 COMMITTED = st.none() | st.builds(CommittedBatch, I64, I64, I64, I64)
@@ -205,6 +208,12 @@ MESSAGES = {
     Method.TABLE_OFFSETS: (
         st.lists(TEXTS),
         st.lists(st.builds(TableOffsets, TEXTS, st.lists(st.tuples(I32, I64)))),
+    ),
+    Method.ADMIN_REQUEST: (
+        st.builds(
+            AdminRequest, TEXTS, TEXTS, TEXTS, BYTES, BYTES, HEADERS, NONE | st.tuples(TEXTS, PORTS), BYTES
+        ),
+        st.builds(AdminResponse, I16, HEADERS, BYTES),
     ),
     Method.CLIENT_REQUEST: (
         st.builds(ClientRequest, NONE, TEXTS, TEXTS, I16, I16, BYTES, TEXTS),

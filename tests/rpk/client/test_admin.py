@@ -26,6 +26,7 @@ class Handler(BaseHTTPRequestHandler):
             status = self.server.fails_first.pop(0)
             if status:
                 self.send_response(status)
+                self.send_header("X-Error-Reason", self.server.reason)
                 self.end_headers()
             self.close_connection = True
             return
@@ -54,6 +55,7 @@ class Handler(BaseHTTPRequestHandler):
 def server():
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.seen, server.responses, server.fails_first, server.redirects, server.cut = [], {}, [], {}, 0
+    server.reason = ""
     server.address = f"127.0.0.1:{server.server_port}"
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True)
     thread.start()
@@ -129,6 +131,14 @@ def test_fails_over_when_the_first_address_is_down(server):
         each = admin.get_each("/v1/x")
     assert isinstance(each["127.0.0.1:1"], TransientError)
     assert each[server.address] == 1
+
+
+def test_post_moves_on_from_a_fenced_broker(server):
+    server.responses = {"/v1/x": (200, b"1")}
+    server.fails_first, server.reason = [503], "BROKER_FENCED"
+    with client(f"{server.address},{server.address}") as admin:
+        assert admin.post("/v1/x") == 1
+    assert len(server.seen) == 2
 
 
 def test_post_is_not_retried(server):
