@@ -18,7 +18,6 @@ cdef class KafkaConnection(net_connection.FrameConnection):
     cdef public bint login_required
     cdef public int throttle_ms
     cdef public object meters
-    cdef public long long metadata_requests_while_isolated
     cdef public long long stale_metadata_lookups
     cdef public long long stale_coordinator_lookups
     cdef public dict on_lost

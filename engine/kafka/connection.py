@@ -66,7 +66,6 @@ class KafkaConnection(net_connection.FrameConnection):
         "_hot_handler",
         "login",
         "login_required",
-        "metadata_requests_while_isolated",
         "meters",
         "on_lost",
         "permissions",
@@ -103,8 +102,6 @@ class KafkaConnection(net_connection.FrameConnection):
         """The quota meters of the last request's client. Looked up only while a quota or limit is configured."""
         self._busy_since = 0.0
         """Start of the processing time not yet charged to the request quota; 0 if idle or without such a quota."""
-        self.metadata_requests_while_isolated = 0
-        """Metadata requests with topic errors since this broker lost contact with the controller leader."""
         self.stale_metadata_lookups = 0
         """Metadata requests for topics that this broker cannot serve since it was cut off (`stranded_clients`)."""
         self.stale_coordinator_lookups = 0

@@ -43,8 +43,6 @@ REQUEST_BYTES_MAX = 4_096
 """Responses to larger requests are not cached."""
 VIEWS_MAX = 16
 """Maximum number of views whose encoded topics are cached. Each takes about 50 bytes per partition."""
-ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX = 1
-"""Requests for unknown topics that an isolated broker serves on one connection before closing it."""
 
 logger = logging.getLogger(__name__)
 
@@ -53,7 +51,6 @@ class BuiltResponse(NamedTuple):
     """An encoded response body, with the topic errors that are handled separately for each request."""
 
     body: bytes
-    error_free: bool
     unknown_topics: list[str]
 
 
@@ -134,8 +131,6 @@ _responses = ResponseCache()
 def _should_try_another_broker(call: "Call") -> bool:
     """Count the request if this broker is cut off and cannot serve it. Return whether to close the connection."""
     connection, controller = call.connection, call.services.controller
-    if connection.metadata_requests_while_isolated and controller.standing is not Standing.ISOLATED:
-        connection.metadata_requests_while_isolated = 0
     if not stranded_clients.misses_leaders(controller):
         connection.stale_metadata_lookups = 0
         return False
@@ -155,21 +150,6 @@ def _omitted_brokers(call: "Call", requested: "list[str | UUID] | None") -> set[
     ):
         return stranded_clients.useless_siblings(call.services.controller, requested)
     return set()
-
-
-def _close_if_metadata_incomplete(call: "Call", *, error_free: bool) -> bool:
-    """Close the connection after repeated topic errors if this broker misses new topics, so that the client tries
-    another. Return whether it was closed.
-    """
-    connection = call.connection
-    if not error_free and call.services.controller.standing is Standing.ISOLATED:
-        connection.metadata_requests_while_isolated += 1
-        if connection.metadata_requests_while_isolated > ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX:
-            call.close(
-                "this broker cannot follow the controller: request the topic's metadata from another broker"
-            )
-            return True
-    return False
 
 
 def _report_unknown_topics(call: "Call | RequestContext", names: list[str]) -> None:
@@ -296,7 +276,7 @@ def _build_and_respond(
         is_current = state == (services.controller.epoch, services.advertised)
         if builder.error_free and key is not None and is_current:
             _responses.keep(services, key, body)
-        return BuiltResponse(body, builder.error_free, builder.unknown_topics)
+        return BuiltResponse(body, builder.unknown_topics)
 
     steps = builder.steps()
     if not next(steps, False):
@@ -334,8 +314,7 @@ async def _run_steps(steps: "Iterator[bool]") -> None:
 
 def _respond(call: "Call", response: BuiltResponse) -> None:
     _report_unknown_topics(call, response.unknown_topics)
-    if not _close_if_metadata_incomplete(call, error_free=response.error_free):
-        call.respond_body(response.body)
+    call.respond_body(response.body)
 
 
 def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:

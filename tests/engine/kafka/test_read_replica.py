@@ -35,7 +35,7 @@ def broker(node_id, rack, **changes):
     return Broker(node_id=NodeId(node_id), host_uuid=UUID(int=node_id + 1), rack=rack, **fields)
 
 
-def selector(durable=None, *, lagging=(), dead=(), index=0, changes=None, no_followers=False):
+def selector(durable=None, *, lagging=(), dead=(), fenced=(), index=0, changes=None, no_followers=False):
     racks = {0: "a", 1: "b", 2: "b", 3: "c"}
     changes = changes or {}
     services = SimpleNamespace(
@@ -46,6 +46,7 @@ def selector(durable=None, *, lagging=(), dead=(), index=0, changes=None, no_fol
             alive=lambda node: node not in dead,
         ),
     )
+    services.controller.freshness.fenced_peers = fenced
     partition = SimpleNamespace(
         group=None if no_followers else Group({1: 50, 2: 50, 3: 50} if durable is None else durable, lagging),
         log_start_offset=10,
@@ -69,6 +70,10 @@ def test_leader_is_used_for_its_own_rack_and_for_unknown_racks(rack):
 
 def test_leader_is_used_when_there_are_no_followers():
     assert selector(no_followers=True)("b") == LEADER
+
+
+def test_a_fenced_follower_is_not_preferred():
+    assert selector(fenced=[3])("c") == LEADER
 
 
 def test_follower_must_have_the_fetch_offset():

@@ -1,4 +1,4 @@
-"""Topic lookups on a broker whose hung disk keeps it from applying the controller's log."""
+"""Kafka requests to a broker whose hung disk keeps it from applying the controller's log."""
 
 import pytest
 import yaml
@@ -44,6 +44,7 @@ def address(tmp_path_factory, ports):
         tmp_path_factory.mktemp("lagging"),
         cluster={
             "auto_create_topics_enabled": True,
+            "enable_rack_awareness": True,
             "superusers": ["admin"],
             "kafka_enable_authorization": False,
         },
@@ -88,7 +89,6 @@ def address(tmp_path_factory, ports):
         enforce = {"upsert": {"kafka_enable_authorization": True}, "remove": []}
         cluster.admin("/v1/cluster_config", at=healthy, method="PUT", body=enforce)
         address = f"127.0.0.1:{ports[hung]}"
-        # Forwarding starts at the fitness monitor's first tick after the election.
         wait_until(lambda: "app.new" in partition_counts(metadata(address, 12)))
         yield address
         cluster.admin(FAULTS, at=hung, method="DELETE")
@@ -151,3 +151,34 @@ def test_truncated_request_closes_the_connection(address):
         client.send(request.replace(b"\0\7app.new", b"\0\77app.new"))
         with pytest.raises(Closed):
             client.receive()
+
+
+def test_a_change_is_authorized_by_the_current_acls(address):
+    topics = [{"name": name, "count": 3, "assignments": None} for name in ("app.grown", "private")]
+    with RawKafka(address) as client:
+        request = {"topics": topics, "timeout_ms": 10_000, "validate_only": True}
+        results = client.ask(ApiKey.CREATE_PARTITIONS, 3, request).results
+    errors = {result.name: result.error_code for result in results}
+    assert errors == {"app.grown": ErrorCode.NONE, "private": ErrorCode.TOPIC_AUTHORIZATION_FAILED}
+
+
+def test_a_deletion_closes_the_connection(address):
+    with RawKafka(address) as client, pytest.raises(Closed):
+        client.ask(ApiKey.DELETE_GROUPS, 2, {"groups_names": ["any"]})
+
+
+def test_records_are_served_neither_as_leader_nor_as_follower(address):
+    partition = {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}
+    request = {
+        "max_wait_ms": 0,
+        "min_bytes": 0,
+        "rack_id": "a",
+        "topics": [{"topic": "private", "partitions": [partition]}],
+    }
+
+    def errors():
+        with RawKafka(address) as client:
+            responses = [client.ask(ApiKey.FETCH, 11, request) for _ in range(20)]
+        return {each.responses[0].partitions[0].error_code for each in responses}
+
+    wait_until(lambda: errors() == {ErrorCode.NOT_LEADER_OR_FOLLOWER})

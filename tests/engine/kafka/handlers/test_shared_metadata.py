@@ -5,7 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from engine.controller.standing import Standing
 from engine.kafka import metadata_builder
 from engine.kafka.handlers import metadata
 from engine.kafka.permissions import UNRESTRICTED, AuthorizationRules, Authorizer, Permissions
@@ -163,21 +162,6 @@ def test_unsuccessful_build_closes_every_waiting_connection_and_is_not_reused(wo
         retry = MetadataCall(broker)
         await completed(retry)
         assert retry.topics == {"a": 0}
-
-    world(scenario)
-
-
-def test_isolation_limit_applies_to_each_waiting_connection(world, builds, monkeypatch):
-    async def scenario(broker):
-        first, second = (MetadataCall(broker, names=["missing"]) for _ in range(2))
-        first.connection.metadata_requests_while_isolated = metadata.ISOLATED_UNKNOWN_TOPIC_REQUESTS_MAX
-        monkeypatch.setattr(type(broker.controller), "standing", Standing.ISOLATED)
-        builds.resume.set()
-        await completed(first, second)
-        assert first.response is None
-        assert "cannot follow the controller" in first.close_reason
-        assert second.topics == {"missing": 3}
-        assert builds.count == 1
 
     world(scenario)
 

@@ -38,7 +38,7 @@ TABLE = load_handlers()
 class StubConnection:
     """The state of a connection that the Metadata handler uses."""
 
-    metadata_requests_while_isolated = stale_metadata_lookups = stale_coordinator_lookups = unsent_bytes = 0
+    stale_metadata_lookups = stale_coordinator_lookups = unsent_bytes = 0
     closed = False
 
     def __init__(self, permissions):
