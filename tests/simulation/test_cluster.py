@@ -33,6 +33,7 @@ EFFECTS = (
     "delayed wake-ups",
     "dropped",
     "dropped pages",
+    "fenced",
     "lost majorities",
     "moved",
     "restarts after disk errors",

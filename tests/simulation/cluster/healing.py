@@ -60,6 +60,7 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
         await asyncio.gather(*(FinalChecks(world, each).compare() for each in world.histories.values()))
     await world.until(partial(_has_controller, world), "no controller")
     await world.until(partial(_are_all_members, world), "not a member of the controller's group")
+    await world.until(lambda: not world.fences.fenced(), "still fenced")
     await world.until(
         lambda: not any(shard.cluster.groups.stalls.current for shard in world.ready()), "stalled"
     )

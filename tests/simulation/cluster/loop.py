@@ -23,6 +23,9 @@ class Process:
     def __init__(self, name: str) -> None:
         self.name = name
         self.alive = True
+        self.is_paused = False
+        self.deferred: list[_Handle] = []
+        """The callbacks that became due during a pause."""
         self.after_step: Callable[[], None] | None = None
         """Called after each loop iteration in which this process ran and survived."""
         self.run_job: Callable[[Callable[[], None]], None] = lambda job: job()
@@ -104,6 +107,9 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         for _ in range(len(ready)):
             handle = ready.popleft()
             if handle.callback is not None and (process := handle.context[CURRENT]).alive:
+                if process.is_paused:
+                    process.deferred.append(handle)
+                    continue
                 ran[process] = None
                 try:
                     handle.context.run(handle.callback, *handle.args)
@@ -135,6 +141,14 @@ class ProcessLoop(asyncio.AbstractEventLoop):
         process = CURRENT.get(None)
         if process is not None and process.alive:
             self._error = self._error or error
+
+    async def pause(self, process: Process, seconds: float) -> None:
+        """Run none of the process's callbacks for this long, as between SIGSTOP and SIGCONT."""
+        process.is_paused = True
+        await asyncio.sleep(seconds)
+        process.is_paused = False
+        self._ready.extendleft(reversed(process.deferred))
+        process.deferred.clear()
 
     def io_delay_s(self) -> float:
         return self._random.uniform(0.0001, self.io_delay_max_s)

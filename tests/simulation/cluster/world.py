@@ -17,6 +17,7 @@ from engine.storage.errors import StorageFailed
 from tests.simulation.cluster.admin import Admin
 from tests.simulation.cluster.checks import Checks
 from tests.simulation.cluster.faults import Faults
+from tests.simulation.cluster.fencing import FenceChecks
 from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.loop import CURRENT, Process, ProcessLoop
 from tests.simulation.cluster.model import Violation
@@ -92,6 +93,7 @@ class World:
         """The topic's current partitions by log id, in the order of their creation."""
         self.on_partition: Callable[[History], None] = lambda _history: None
         self.checks = Checks(self)
+        self.fences = FenceChecks(self)
         self.faults = Faults(self)
         self.admin = Admin(self)
         self._process = Process("world")
@@ -116,6 +118,7 @@ class World:
                 shard.start()
             await self.until(lambda shards=shards: self.ready() == shards, "no cluster")
         assert await self.admin.set_properties({**SMALL_SEGMENTS, **self.settings.properties})
+        self.spawn(self.fences.run())
         await main()
 
     def records_applied(self, controller: Controller, records: Sequence[Record]) -> None:
