@@ -65,7 +65,10 @@ class Freshness:
         """Returns the gossip of a controller leader on another broker, if one is heard."""
         self.is_disk_hung: Callable[[], bool] = lambda: False
         self.is_peer_fenced: Callable[[int], bool] = lambda _node_id: False
+        self.on_fenced: Callable[[], None] = lambda: None
+        """Called repeatedly while this broker is fenced, from the first moment on."""
         route.is_visible_anyway = self._is_visible_anyway
+        route.leader_ahead = lambda: self.leader_report() if self.is_lagging else None
 
     async def close(self) -> None:
         self._closed = True
@@ -115,6 +118,7 @@ class Freshness:
                 lag.tick(applier.replayed, self.leader_report(), is_busy=is_busy, is_hung=self.is_disk_hung())
                 if self.is_fenced:
                     FENCED.report(subject, self.describe_lag())
+                    self.on_fenced()
                 else:
                     FENCED.clear(subject)
                 if not lag.is_pending:
@@ -153,23 +157,35 @@ class Freshness:
 
     async def _replay_committed(self) -> bool:
         """Return whether the state became current as of this call. It does not wait for an election."""
-        if not self.is_fenced:
-            with suppress(ControllerError, TimeoutError):
-                async with asyncio.timeout(CONFIRM_TIMEOUT_MS / 1000):
-                    last = (await self._route.attempt(READ_INDEX, READ_INDEX_TIMEOUT_MS)).offset
-                    while self._applier.replayed <= last and not self.is_fenced:
-                        with suppress(TimeoutError):
-                            async with asyncio.timeout(RETRY_S):
-                                await self._applier.wait(last + 1)
-                    return self._applier.replayed > last
-        return False
+        if self.is_fenced:
+            return False
+        try:
+            async with asyncio.timeout(CONFIRM_TIMEOUT_MS / 1000):
+                last = (await self._route.attempt(READ_INDEX, READ_INDEX_TIMEOUT_MS)).offset
+        except (ControllerError, TimeoutError):
+            if leader := self.leader_report():  # its offset is a lower bound
+                await self._replay_to(leader.offset, CONFIRM_TIMEOUT_MS)
+            return False
+        return await self._replay_to(last + 1, CONFIRM_TIMEOUT_MS)
+
+    async def _replay_to(self, offset: int, timeout_ms: int) -> bool:
+        """Return whether the state reaches `offset` before the timeout, and before this broker is fenced."""
+        with suppress(ControllerError, TimeoutError):
+            async with asyncio.timeout(timeout_ms / 1000):
+                while self._applier.replayed < offset and not self.is_fenced:
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(RETRY_S):
+                            await self._applier.wait(offset)
+        return self._applier.replayed >= offset
 
     async def require_authorized(self, timeout_ms: int) -> None:
         """Raise `ControllerError` unless the current request's permissions, if it has any, were current."""
         if held := _unconfirmed.get():
             authorized_at = held[0]
-            await self.catch_up(timeout_ms)
-            if held and authorized_at != self._applier.access_changes:
+            last = (await self._route.submit(READ_INDEX, timeout_ms)).offset
+            if not await self._replay_to(last + 1, timeout_ms):
+                raise MetadataOutdated("this broker's metadata is outdated: use another broker")
+            if authorized_at != self._applier.access_changes:
                 raise MetadataOutdated(
                     "permissions changed while this broker was behind: send the request again"
                 )

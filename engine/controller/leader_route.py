@@ -15,6 +15,7 @@ from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
 from engine.controller.record_log import RecordLog
 from engine.controller.retries import Retry, retry_for
+from engine.controller.standing import LeaderReport
 from engine.controller.tables.state import ClusterState
 from engine.controller.writer import READ_INDEX, Writer
 from engine.model.ids import NO_NODE, NodeId
@@ -65,6 +66,13 @@ class LeaderRoute:
         self._leaderless_since: float | None = None
         self.is_visible_anyway: Callable[[Command], bool] = lambda _command: False
         """Whether a command's response need not wait until this broker has applied its records."""
+        self.leader_ahead: Callable[[], LeaderReport | None] = lambda: None
+        """Returns the leader's gossip while this broker lags behind it."""
+
+    @property
+    def _leader(self) -> int:
+        """The broker to call. Gossip takes precedence, because a failed log still names its last leader."""
+        return report.node_id if (report := self.leader_ahead()) else self._log.leader
 
     @property
     def is_leaderless(self) -> bool:
@@ -83,7 +91,7 @@ class LeaderRoute:
             return await self._writer.submit(command, timeout_ms)
         if self.remote is None:
             raise NotController("this broker is not the controller leader")
-        return await self.remote.submit(self._log.leader, command, timeout_ms)
+        return await self.remote.submit(self._leader, command, timeout_ms)
 
     async def attempt(self, command: Command, timeout_ms: int) -> Decision:
         """Like `forward`, but also around a broken link to the leader."""
@@ -106,7 +114,7 @@ class LeaderRoute:
             left_ms = max(int((deadline - loop.time()) * 1000), 1)
             if refused is not None and left_ms < TRY_MS_MIN:
                 raise refused
-            leader = self._log.leader
+            leader = self._leader
             try:
                 if self._log.leading:
                     return attempt.reinterpret(await self._writer.submit(attempt.command, left_ms))

@@ -88,9 +88,17 @@ class FitnessMonitor(BackgroundTask):
         freshness.is_peer_fenced = lambda node: (
             (report := gossip.report_of(node)) is not None and report.fenced
         )
+        freshness.on_fenced = self._start_handover
         gossip.on_controller_offset = freshness.compare
         controller.on_records.append(lambda _records: gossip.send_soon() if controller.leading else None)
         controller.on_leadership.append(lambda _is_leading: gossip.send_soon())
+
+    def _start_handover(self) -> None:
+        """Become unfit before the next tick, because a revocation holds only after the handover."""
+        if self.cause is None and self._controller.state.features.has(LEADER_FITNESS):
+            self.cause = Unfit.FENCED
+            self._publish(self._current_reports(), asyncio.get_running_loop().time())
+            self._gossip.send_soon()
 
     async def _monitor(self) -> None:
         loop, syncs = asyncio.get_running_loop(), SyncMonitor(self._storage)
