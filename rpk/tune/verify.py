@@ -19,7 +19,7 @@ from rpk.tune.actions import (
 )
 from rpk.tune.facts.files import snapshot
 
-QUERY_TIMEOUT_S = 2.0
+QUERY_TIMEOUT_S = 30.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from rpk.system.host import HostReader
 from rpk.system.mounts import Mount, mount_of
 
-QUERY_TIMEOUT_S = 0.5
+QUERY_TIMEOUT_S = 30.0
 KERNEL_TREES = ("/proc/sys", "/proc/irq", "/sys")
 """The trees that container runtimes mount read-only."""
 
