@@ -4,16 +4,20 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 
 from engine.base.conditions import Kind
 from engine.base.tasks import BackgroundTask
 from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
 from engine.controller.balancer.relapses import Relapses
+from engine.controller.errors import ControllerError
+from engine.controller.freshness import READ_INDEX_TIMEOUT_MS
 from engine.controller.members.gossip import OVERDUE_S, Gossip, Report
 from engine.controller.runtime import Controller
 from engine.controller.standing import LeaderReport
 from engine.controller.tables.brokers import count_hosts
 from engine.controller.tables.versions import LEADER_FITNESS
+from engine.controller.writer import READ_INDEX
 from engine.model.ids import NodeId
 from engine.storage.storage import Storage
 from engine.storage.sync_monitor import TICK_MS, SyncMonitor, SyncTimes
@@ -67,6 +71,8 @@ class FitnessMonitor(BackgroundTask):
         self._gossip = gossip
         self._relapses: defaultdict[int, Relapses] = defaultdict(Relapses)
         self.fitness = Fitness()
+        self._polled: LeaderReport | None = None
+        self._poll = BackgroundTask(self._poll_earlier_leader, "controller offset poll")
         self._reported_peers: set[int] = set()
         self.cause: Unfit | None = None
         self.sync_ms = 0
@@ -79,7 +85,19 @@ class FitnessMonitor(BackgroundTask):
             for node, report in self._current_reports().items()
             if report.controller_offset >= 0
         )
-        return max(leaders, key=lambda each: each.offset, default=None)
+        return max(leaders, key=lambda each: each.offset, default=self._polled)
+
+    async def _poll_earlier_leader(self) -> None:
+        """While this disk is delayed, request the offset from a leader of cluster version 25, which gossips none."""
+        controller, polled = self._controller, None
+        node = controller.controller_id
+        leader = self._current_reports().get(node)
+        if leader and leader.controller_offset < 0 <= leader.sync_ms < self.sync_ms:
+            with suppress(ControllerError):
+                last = (await controller.route.forward(READ_INDEX, READ_INDEX_TIMEOUT_MS)).offset
+                polled = LeaderReport(node, last + 1, leader.sync_ms, leader.maintenance)
+        self._polled = polled
+        controller.freshness.compare()
 
     def _connect_freshness(self) -> None:
         controller, gossip, freshness = self._controller, self._gossip, self._controller.freshness
@@ -110,6 +128,8 @@ class FitnessMonitor(BackgroundTask):
                 now, reports = loop.time(), self._current_reports()
                 if any(each.controller_offset > self._controller.replayed for each in reports.values()):
                     self._controller.freshness.compare()
+                if self.sync_ms or self._polled:
+                    self._poll.start()
                 peers_ms = self._latencies_of_other_hosts(reports)
                 # A comparison needs recent measurements on both sides.
                 self._judge(syncs.tick(is_urgent=self.sync_ms > 0 or any(peers_ms)), peers_ms)
@@ -121,6 +141,7 @@ class FitnessMonitor(BackgroundTask):
             syncs.close()
             self._report_hung_peers({})
             self._clear_condition()
+            await self._poll.stop()
 
     def _current_reports(self) -> dict[int, Report]:
         """Return the reports of the peers whose gossip is on time. A freeze costs leaderships before `ALIVE_S`."""
