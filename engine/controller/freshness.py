@@ -96,7 +96,7 @@ class Freshness:
     def describe_lag(self) -> str:
         """Return how far this broker is behind, and the probable cause."""
         leader = self.leader_report()
-        cause = "its controller log makes no progress"
+        cause = "its controller log has failed or is slow"
         if self.is_disk_hung():
             cause = "its disk does not respond"
         elif self._route.is_leaderless:
@@ -142,15 +142,15 @@ class Freshness:
         )
 
     @asynccontextmanager
-    async def authorizing(self) -> AsyncIterator[None]:
+    async def authorizing(self) -> AsyncIterator[bool]:
         """Bring the metadata up to date, so that the enclosed code can authorize a client's change and make it.
 
-        If that fails, the code runs anyway, and `require_authorized` guards its commands. Check `is_fenced` inside.
+        Yields whether that succeeded. If not, `require_authorized` guards the code's commands. Check `is_fenced` inside.
         """
         held = [] if await self._replay_committed() else [self._applier.access_changes]
         token = _unconfirmed.set(held)
         try:
-            yield
+            yield not held
         finally:
             held.clear()  # a task that the request started may outlive it
             _unconfirmed.reset(token)

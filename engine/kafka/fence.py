@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from engine.kafka.context import RequestContext
     from engine.wire.cold import Message
 
-CLOSE_REASON = "this broker is fenced, because its metadata is outdated: use another broker"
+CLOSE_REASON = "this broker's metadata is outdated: use another broker"
 
 
 class Scope(Enum):
@@ -61,8 +61,9 @@ async def serve(
         if freshness.is_lagging and not _names_a_broker(api, request) and await forward(call):
             return None
         return await (services.serve_cold or authorization.serve)(api, request, context)
-    async with freshness.authorizing():
-        if freshness.is_fenced:
+    async with freshness.authorizing() as is_current:
+        # A deletion sends no controller command, which would wait for this broker to catch up.
+        if freshness.is_fenced or (scope is Scope.DELETION and freshness.is_lagging and not is_current):
             if scope is Scope.CHANGE and not _names_a_broker(api, request) and await forward(call):
                 return None
             raise CloseConnection(CLOSE_REASON)

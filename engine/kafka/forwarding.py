@@ -114,7 +114,9 @@ class Forwarder:
         if request.user == ANONYMOUS.name:
             return logins is None or logins.revocation(request.listener, None) is None
         return request.credentials == self._digest(request.user) and (
-            not is_change or request.config_version == controller.cluster_config_version
+            not is_change
+            or request.user in controller.users.by_name
+            or request.config_version == controller.cluster_config_version
         )
 
     async def _serve(self, request: ClientRequest) -> bytes:
