@@ -31,6 +31,7 @@ _DIAGNOSTICS = re.compile(
     r"/(public_)?metrics|/v1/("
     r"(status|debug|broker|raft)/.*|node_config|loggers|maintenance|cluster_view|cluster_config/schema"
     r"|cluster/(health_overview|slow_disks|uuid|conditions(/history)?)|partitions(/local_summary)?"
+    r"|brokers(/\d+)?"  # across a broken link, the leader would list this broker as down
     r"|security/(report|clients|tls(/mode)?))"
 )
 

@@ -148,10 +148,9 @@ def test_host_with_a_hung_disk_honors_revocations_and_returns(cluster, tmp_path)
     rpk("security", "user", "create", "new", "-p", PASSWORD)
     users = clients.http("admin", "GET", "/v1/security/users").json()
     assert set(users) == {"admin", "kept", "changed", "new"}
-    for method in ("PUT", "DELETE"):
-        assert clients.http("admin", method, "/v1/maintenance").ok
-        status = clients.http("admin", "GET", f"/v1/brokers/{hung}").json()["maintenance_status"]
-        assert status["draining"] == (method == "PUT")
+    assert clients.http("admin", "PUT", "/v1/maintenance").ok
+    wait_until(lambda: clients.http("admin", "GET", "/v1/maintenance").json()["draining"])
+    assert "Successfully" in rpk("cluster", "maintenance", "disable", str(hung)).stdout
 
     assert clients.http("admin", "DELETE", "/v1/debug/faults").ok
     wait_until(lambda: clients.http("proxy", "GET", "/topics").ok)
