@@ -339,6 +339,7 @@ class RegistryClient:
             decoded = _NOT_JSON
         if http_response.status >= 300:
             error = _status_error(f"{method} {path.partition('?')[0]}", address, http_response, decoded)
+            error.reason = http_response.headers.get("x-error-reason", error.reason)
             raise add_proxy_to_error(error, http_response.proxy)
         if decoded is _NOT_JSON:
             raise add_proxy_to_error(_not_a_registry_error(address, text), http_response.proxy)

@@ -6,10 +6,12 @@ import json
 import os
 from typing import TYPE_CHECKING
 
+from rpk.client.admin_errors import BROKER_FENCED, reason_of
 from rpk.client.fan_out import fan_out
 from rpk.client.http.client import start_deadline
 from rpk.client.http.messages import NoResponse, Request
 from rpk.client.registry import RegistryClient
+from rpk.cluster.health.causes import FENCED_API
 from rpk.cluster.health.finding import WARNING, Finding
 from rpk.config.address_sources import REGISTRY, overriding
 from rpk.config.endpoints import Endpoint
@@ -61,6 +63,7 @@ def registry_findings(results: Mapping[str, RpkError | None], absent: int) -> It
             "correct registry.hosts, or add a schema_registry section to the broker's redpanda.yaml and restart it"
             if first.name == "CONNECTION_REFUSED"
             else first.fix,
+            kinds=(FENCED_API,) if all(each.reason == BROKER_FENCED for each in failed.values()) else (),
         )
 
 
@@ -111,6 +114,8 @@ def proxy_problem(address: str, timeout_s: float) -> str:
     finally:
         session.close()
     if response.status in (400, 401, 403):  # it requires TLS or a login
+        return ""
+    if reason_of(response) == BROKER_FENCED:  # the broker's condition has the cause and the fix
         return ""
     try:
         is_proxy = isinstance(json.loads(response.body)["brokers"], list)

@@ -10,6 +10,8 @@ UNRESPONSIVE = "unresponsive_broker"
 """The kind of a finding about a broker that is up, but does not serve this host."""
 FAILED_SEED = "failed_seed"
 """The kind of a finding about a seed address that cannot be attributed to a broker."""
+FENCED_API = "fenced_api"
+"""The kind of a finding about an HTTP API that responds with 503 because its broker is fenced."""
 CUT_OFF = "cut_off"
 """An additional kind of the conditions that a broker has if it is down or isolated, or that others have about it."""
 LEADERLESS, UNDER_REPLICATED, STALLED = (
@@ -29,7 +31,7 @@ _LOCAL_KINDS = frozenset(
     (
         *("nodes_down", "unreachable_nodes", "disk_failures", "high_disk_usage_nodes", "stalled_disks"),
         *("slow_disks", "lost_records", "open_files_near_limit", UNRESPONSIVE, CUT_OFF),
-        *("disk_sync_overdue", "disk_syncs_slow"),
+        *("disk_sync_overdue", "disk_syncs_slow", "broker_fenced"),
     )
 )
 """Problems of one broker, which a problem of another broker does not explain."""

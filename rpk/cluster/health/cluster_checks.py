@@ -10,6 +10,7 @@ from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.causes import (
     CUT_OFF,
+    FENCED_API,
     LEADERLESS,
     OUTAGE_EFFECTS,
     STALLED,
@@ -59,8 +60,16 @@ _ALSO_EXPLAINS = {
     "open_file_limit": (*_NO_CONNECTIONS, "open_files_near_limit"),
     "peer_open_file_limit": _NO_CONNECTIONS,
     "host_file_limit": _NO_CONNECTIONS,
-    "injected_network_fault": _NO_CONNECTIONS,
-    "injected_disk_fault": ("slow_disks", "stalled_disks", "disk_sync_overdue", "disk_syncs_slow"),
+    "injected_network_fault": (*_NO_CONNECTIONS, "broker_fenced"),
+    "injected_disk_fault": (
+        "slow_disks",
+        "stalled_disks",
+        "disk_sync_overdue",
+        "disk_syncs_slow",
+        "broker_fenced",
+    ),
+    "disk_sync_overdue": ("broker_fenced",),
+    "broker_fenced": (FENCED_API,),
     "open_file_connection_limit": (UNRESPONSIVE, "open_files_near_limit"),
     "connection_limit": (UNRESPONSIVE,),
     "address_connection_limit": (UNRESPONSIVE,),

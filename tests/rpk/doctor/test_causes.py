@@ -140,3 +140,8 @@ def test_the_brokers_declare_every_kind_that_rpk_links():
     source = "".join(path.read_text() for path in Path(engine.__file__).parent.rglob("*.py"))
     linked = (*cluster_checks._CUT_OFF_KINDS, *cluster_checks._ALSO_EXPLAINS)
     assert [kind for kind in linked if f'"{kind}"' not in source] == []
+
+
+@pytest.mark.parametrize(("fenced", "count"), [(1, 1), (2, 2)])
+def test_a_hung_disk_explains_only_the_fence_of_its_own_broker(fenced, count):
+    assert len(diagnosis(condition("disk_sync_overdue"), condition("broker_fenced", (fenced,)))) == count
