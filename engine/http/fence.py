@@ -1,15 +1,25 @@
 """Middleware that keeps every HTTP API from acting on outdated metadata (ADR 69). It runs before authentication."""
 
 from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext
 from enum import Enum, auto
+from typing import Protocol
 
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from engine.controller.freshness import Freshness
-
 READ_METHODS = ("GET", "HEAD", "OPTIONS")
+
+
+class Freshness(Protocol):
+    """The state of this broker's metadata; see `engine.controller.freshness`."""
+
+    @property
+    def is_fenced(self) -> bool: ...
+
+    def describe_lag(self) -> str: ...
+
+    def authorizing(self) -> AbstractAsyncContextManager[None]: ...
 
 
 class Need(Enum):

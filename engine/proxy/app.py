@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Receive, Scope, Send
 
     from engine.config.proxy_config import ProxyConfig
-    from engine.controller.freshness import Freshness
     from engine.http.audited import RequestAudit
+    from engine.http.fence import Freshness
     from engine.http.login import LoginRules
     from engine.metrics.http import HttpMetrics
     from engine.proxy.answers import Response, Sender, Stream

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from starlette.responses import Response
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-    from engine.controller.freshness import Freshness
     from engine.http.audited import RequestAudit
+    from engine.http.fence import Freshness
     from engine.metrics.http import HttpMetrics
     from engine.registry.access import RegistryAuthRules
     from engine.registry.acl_routes import AclStore
