@@ -15,6 +15,7 @@ from engine.controller.runtime import Controller
 from engine.http.body import BodyRefused, read_body
 from engine.http.fence import READ_METHODS, Need
 from engine.http.large_bodies import LargeBodies
+from engine.net.acceptor import ListenerTls
 from engine.rpc.errors import RpcError, UnknownMethod
 from engine.rpc.messages import AdminRequest, AdminResponse
 from engine.rpc.methods import Method
@@ -48,9 +49,10 @@ def need_of(method: str, path: str) -> Need:
 class Forwarder:
     """Sends requests to the controller leader, which authenticates, authorizes and audits them."""
 
-    def __init__(self, controller: Controller, network: Network) -> None:
+    def __init__(self, controller: Controller, network: Network, rpc_tls: ListenerTls) -> None:
         self._controller = controller
         self._network = network
+        self._rpc_tls = rpc_tls
         self._in_flight = asyncio.Semaphore(IN_FLIGHT_MAX)
         self._bodies = LargeBodies()
 
@@ -59,7 +61,7 @@ class Forwarder:
         leader, method, path = self._controller.freshness.leader_report(), scope["method"], scope["path"]
         if leader is None or _FORWARDED in scope or path.startswith("/v1/security/tls"):  # this broker's keys
             return None
-        if scope["scheme"] == "https" and self._network.tls.listener.accepts_plaintext:
+        if scope["scheme"] == "https" and self._rpc_tls.accepts_plaintext:
             return None  # passwords would lose their encryption
         if path == "/v1/maintenance":
             path = f"/v1/brokers/{self._controller.node_id}/maintenance"

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from engine.admin.services.clients import KafkaClients
 from engine.admin.services.condition_history import ConditionHistory
@@ -38,6 +38,7 @@ from engine.rpc.methods import Method
 from engine.storage.disk import Disk
 from engine.tiered.service import ObjectStorage
 from engine.tls.joins import BrokerJoins
+from engine.tls.listeners import BrokerTls
 from engine.transforms.manager import TransformManager
 
 if TYPE_CHECKING:
@@ -164,7 +165,8 @@ def _build_app(
     from engine.admin.app import build_app  # loads starlette, which must not delay startup
     from engine.admin.forwarding import Forwarder, serve_forwarded
 
-    services = (*services, Forwarder(cluster.controller, cluster.network))
-    app = build_app({type(service): service for service in services}, audit)
+    by_type: dict[type, Any] = {type(service): service for service in services}
+    by_type[Forwarder] = Forwarder(cluster.controller, cluster.network, by_type[BrokerTls].rpc.listener)
+    app = build_app(by_type, audit)
     loop.call_soon_threadsafe(Method.ADMIN_REQUEST.serve, cluster.network, partial(serve_forwarded, app))
     return app
