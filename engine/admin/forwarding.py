@@ -95,7 +95,17 @@ async def serve_forwarded(app: ASGIApp, _sender: int, request: AdminRequest) -> 
     async def send(message: Message) -> None:
         sent.append(message)
 
-    scope = {name: getattr(request, name) for name in request.__struct_fields__}
-    await app({**scope, "type": "http", _FORWARDED: True}, receive, send)
+    scope = {
+        "type": "http",
+        "method": request.method,
+        "scheme": request.scheme,
+        "path": request.path,
+        "raw_path": request.raw_path,
+        "query_string": request.query_string,
+        "headers": request.headers,
+        "client": request.client,
+        _FORWARDED: True,
+    }
+    await app(scope, receive, send)
     start, *chunks = sent
     return AdminResponse(start["status"], start["headers"], b"".join(each["body"] for each in chunks))
