@@ -94,6 +94,10 @@ def check_groups(survey: Survey, restarts: Mapping[str, str]) -> Iterator[Findin
     sampler.sample([each for each in groups if each.outside_log])
     sampler.watch(groups, WATCH_S, lambda each: each.name in busy or is_suspicious(each))
     groups = [each for each in groups if each.name not in sampler.group_errors]
+    for each in groups:  # only records that arrived meanwhile prove that a first commit is due
+        each.overdue = {
+            key: at for key, at in each.overdue.items() if key in each.first.committed or each.written(key)
+        }
     _discount(survey, groups, lambda each: each.stalled_by_restarts)
     survey.omit_errors(AREA, "some consumer groups", sampler.group_errors)
     survey.omit_errors(AREA, "the lag in some partitions", sampler.partition_errors)
@@ -132,7 +136,14 @@ def _date_records(survey: Survey, sampler: Sampler, groups: Sequence[GroupHistor
     dated = survey.limit(AREA, "partitions with committed offsets", list(keys), PARTITIONS_MAX)
     late, overdue = first_younger(dated, LATE_S), first_younger(dated, OVERDUE_S)
     for each in groups:
-        judged = [key for key in _judged(each) if key in late and key in overdue]
+        # Without a commit, the group may have started at the end, so only a partition with new records counts.
+        judged = [
+            key
+            for key in _judged(each)
+            if key in late
+            and key in overdue
+            and (key in each.first.committed or overdue[key] < bounds[key].stable)
+        ]
         # Applications that commit the last offset instead of the next one always lag by one.
         each.late, each.overdue = ({key: below[key] - 1 for key in judged} for below in (late, overdue))
         records = sum(max(0, each.position(key) - late[key]) for key in judged)
@@ -142,10 +153,12 @@ def _date_records(survey: Survey, sampler: Sampler, groups: Sequence[GroupHistor
 
 
 def _judged(group: GroupHistory) -> list[TopicPartition]:
-    """Return the partitions that the group is known to read. Without a commit, it may have started at the end."""
+    """Return the partitions that the group is known to read, from its commits and its assignment."""
     first, topics = group.first, group.first.topics
     return [
-        key for key in first.committed if key in group.counted and (key[0] in topics or not first.members)
+        key
+        for key in {**first.committed, **first.owners}
+        if key in group.counted and (key[0] in topics or not first.members)
     ]
 
 

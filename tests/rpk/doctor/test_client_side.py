@@ -226,3 +226,33 @@ def test_address_of_another_cluster_is_reported_unless_its_broker_is_down(bundle
         (finding,) = (each for each in check(fake.address) if each.severity != NOT_CHECKED)
         assert (finding.severity, finding.finding.endswith("leads to another cluster")) == (FATAL, True)
         assert {each.severity for each in check(fake.address, down=[2])} == {NOT_CHECKED}
+
+
+def test_a_member_without_any_commit_is_reported_only_while_records_arrive(bootstrap):
+    name, producer, done = "forgetful", Producer({"bootstrap.servers": bootstrap}), threading.Event()
+    create(bootstrap, name)
+    produce(producer, name, 10)
+
+    def write():
+        producer.produce(name, b"x")
+        producer.flush(30)
+
+    def keep_writing():
+        while not done.wait(0.05):
+            write()
+
+    settings = {"bootstrap.servers": bootstrap, "group.id": name, "enable.auto.commit": False}
+    with closing(Consumer(settings)) as consumer:
+        consumer.subscribe([name])
+        wait_until(lambda: consumer.poll(0.1) or consumer.assignment())
+        assert about(bootstrap, name) == []
+        write()
+        assert [each.severity for each in about(bootstrap, name)] == [NOT_CHECKED]
+        writer = threading.Thread(target=keep_writing)
+        writer.start()
+        try:
+            (finding,) = about(bootstrap, name)
+        finally:
+            done.set()
+            writer.join()
+    assert "are not committing offsets" in finding.finding
