@@ -13,6 +13,7 @@ from rpk.config.run import Run, current
 from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, Settings, Value, addresses, split_address
 from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import yaml_text
+from rpk.out.wording import counted
 
 EXAMPLES = (
     ("rpk generate prometheus-config", "a job for scrape_configs of prometheus.yml, with every broker"),
@@ -140,7 +141,14 @@ def _discover_targets(run: Run, seed: str) -> list[str]:
             return first_shards
         if len(endpoints) == len(brokers):
             return [each.host_port for each in endpoints]
-    return list(dict.fromkeys(each._replace(port=ADMIN_PORT).address for each in brokers))
+    targets = list(dict.fromkeys(each._replace(port=ADMIN_PORT).address for each in brokers))
+    # The shards of a host share a target, but brokers behind mapped ports, as under Compose, do not.
+    if len(targets) < len(brokers) and (seed or endpoints or len(_first_shards(run)) != len(targets)):
+        run.out.warning(
+            f"{len(brokers)} brokers have only {counted(len(targets), 'target')}, because they advertise the same host; "
+            "unless they are its shards, list each Admin API as Prometheus reaches it with --node-addrs"
+        )
+    return targets
 
 
 def _first_shards(run: Run) -> list[str]:

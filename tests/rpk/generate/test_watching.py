@@ -235,6 +235,9 @@ def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
         jobs = cluster.json("generate", "prometheus-config")
         targets = jobs[0]["static_configs"][0]["targets"]
         assert sorted(targets) == sorted(row["admin_address"] for row in cluster.brokers())
+        first = cluster.brokers()[0]
+        flags = ("-X", f"brokers={first['kafka_address']}", "-X", f"admin.hosts={first['admin_address']}")
+        assert "3 brokers have only 1 target" in cluster.rpk("generate", "prometheus-config", *flags).stderr
         text = ""
         for target in targets:
             with urllib.request.urlopen(f"http://{target}/public_metrics", timeout=30) as response:
