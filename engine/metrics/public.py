@@ -434,16 +434,17 @@ async def _partitions(sources: MetricsSources) -> list[Family]:
         "Transactions open for longer than the maximum timeout, in partitions that this broker leads.",
     )
 
-    def add_traffic(values: Sequence[int], labels: Labels) -> None:
+    def add_summable(values: Sequence[int], labels: Labels) -> None:
         produced.add(values[0], labels)
         fetched.add(values[1], labels)
         traffic.add(values[2], {**labels, "redpanda_request": "produce"})
         traffic.add(values[3], {**labels, "redpanda_request": "consume"})
         traffic.add(values[4], {**labels, "redpanda_request": "follower_consume"})
+        replicas.add(values[5], labels)
 
     aggregate = sources.aggregate()
     hanging_count = 0
-    sums: dict[tuple[str, str], list[int]] = defaultdict(lambda: [0] * 5)
+    sums: dict[tuple[str, str], list[int]] = defaultdict(lambda: [0] * 6)
     async for sample in paced(sources.partitions(), ITEMS_PER_SLICE):
         hanging_count += sample.hanging
         counters = sample.counters
@@ -453,6 +454,7 @@ async def _partitions(sources: MetricsSources) -> list[Family]:
             counters.produced_bytes,
             counters.fetched_bytes,
             counters.fetched_from_follower_bytes,
+            sample.behind,
         )
         if aggregate:
             entry = sums[sample.namespace, sample.topic]
@@ -465,11 +467,10 @@ async def _partitions(sources: MetricsSources) -> list[Family]:
             "redpanda_partition": str(sample.partition),
         }
         offset.add(sample.high_watermark, labels)
-        replicas.add(sample.behind, labels)
-        add_traffic(values, labels)
+        add_summable(values, labels)
     hanging.add(hanging_count)
     async for (namespace, topic), entry in paced(sums.items(), ITEMS_PER_SLICE):
-        add_traffic(entry, {"redpanda_namespace": namespace, "redpanda_topic": topic})
+        add_summable(entry, {"redpanda_namespace": namespace, "redpanda_topic": topic})
     return [offset, replicas, hanging, produced, fetched, traffic]
 
 

@@ -350,9 +350,9 @@ METRICS = (
     off("disable_public_metrics", "Whether to disable the /public_metrics endpoint.", restart=True),
     off(
         "aggregate_metrics",
-        "Whether to reduce the number of series in /public_metrics: partition counters are summed by"
-        " topic, and the gauges of partition offsets, under-replicated replicas and subject versions are"
-        " omitted.",
+        "Whether to reduce the number of series in /public_metrics: partition counters and"
+        " under-replicated replicas are summed by topic, and the gauges of partition offsets and subject"
+        " versions are omitted.",
     ),
     list_property(
         "enable_consumer_group_metrics",

@@ -162,6 +162,7 @@ def test_aggregation_drops_partition_labels():
     scraped = parsed(text)
     labels = (("redpanda_namespace", "kafka"), ("redpanda_topic", "t"))
     assert scraped["redpanda_kafka_records_produced_total", labels] == 20
+    assert scraped["redpanda_kafka_under_replicated_replicas", labels] == 1
     assert b'redpanda_partition="1"' not in text
 
 
