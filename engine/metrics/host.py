@@ -33,6 +33,7 @@ HOST_FAMILIES = frozenset(
         "redpanda_cluster_partitions",
         "redpanda_cluster_topics",
         "redpanda_cluster_unavailable_partitions",
+        "redpanda_cluster_view_current",
         "redpanda_kafka_partitions",
         "redpanda_kafka_replicas",
         "redpanda_storage_disk_free_bytes",

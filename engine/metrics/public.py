@@ -217,8 +217,14 @@ async def _cluster(sources: MetricsSources) -> list[Family]:
         single(
             "redpanda_cluster_unavailable_partitions",
             "gauge",
-            "Partitions without a leader.",
+            "Partitions without a leader that this broker knows of.",
             cluster.unavailable_partitions,
+        ),
+        single(
+            "redpanda_cluster_view_current",
+            "gauge",
+            "0 if this broker is fenced, or cut off from the controller leader or the majority; otherwise 1.",
+            int(cluster.is_current),
         ),
         single(
             "redpanda_cluster_partition_moving_to_node",
@@ -423,7 +429,9 @@ async def _topics(sources: MetricsSources) -> list[Family]:
 async def _partitions(sources: MetricsSources) -> list[Family]:
     offset = Family("redpanda_kafka_max_offset", "gauge", "High watermark of a partition.")
     replicas = Family(
-        "redpanda_kafka_under_replicated_replicas", "gauge", "Replicas that lag behind their leader."
+        "redpanda_kafka_under_replicated_replicas",
+        "gauge",
+        "Replicas that are offline or lag behind their leader.",
     )
     produced = Family("redpanda_kafka_records_produced_total", "counter", "Records produced.")
     fetched = Family("redpanda_kafka_records_fetched_total", "counter", "Records fetched.")

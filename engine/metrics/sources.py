@@ -30,7 +30,7 @@ class PartitionSample(NamedTuple):
     segments: int
     counters: PartitionCounters
     behind: int = 0
-    """Replicas that lag or whose broker is down; 0 unless this broker is the leader."""
+    """Replicas that lag or whose broker is down. Only the leader counts them, or else the first running replica."""
     hanging: int = 0
     """Hanging transactions; 0 unless this broker is the leader."""
 
@@ -67,6 +67,8 @@ class ClusterSample(NamedTuple):
     moving_to_node: int = 0
     """Partitions whose ongoing reassignment adds a replica on this broker."""
     moving_from_node: int = 0
+    is_current: bool = True
+    """False if this broker is fenced, or cut off from the controller leader or the majority."""
 
 
 class ProducersSample(NamedTuple):

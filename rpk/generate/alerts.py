@@ -29,6 +29,15 @@ def with_job(expression: str, name: str) -> str:
     return expression.replace(JOB, f"job={json.dumps(name, ensure_ascii=False)}")
 
 
+def prefer_current(aggregation: str, series: str) -> str:
+    """Aggregate the series of the brokers with a current view of the cluster, or all series if they have none.
+
+    A broker cannot tell its own isolation from the loss of all others; only a query over all brokers can.
+    """
+    outdated = f"redpanda_cluster_view_current{{{JOB}}} == 0"
+    return f"({aggregation} ({series} unless on (instance) {outdated}) or {aggregation} ({series}))"
+
+
 def _quantile(metric: str, more: str = "") -> str:
     """Return the p99 of each host's slowest shard, which a percentile over all shards would hide."""
     rate = f"rate({metric}_bucket{{{JOB}{more}}}[5m])"
@@ -74,14 +83,17 @@ ALERTS = (
     ),
     Alert(
         "PartitionsWithoutLeader",
-        f"max by (job) (redpanda_cluster_unavailable_partitions{{{JOB}}}) > 0",
+        prefer_current("max by (job)", f"redpanda_cluster_unavailable_partitions{{{JOB}}}") + " > 0",
         "1m",
         "critical",
         "{{ $value }} partitions have no leader: they cannot be written or read.",
     ),
     Alert(
         "ReplicasBehind",
-        f"sum by (job, redpanda_topic) (redpanda_kafka_under_replicated_replicas{{{JOB}}}) > 0",
+        # Zeros are dropped first, because a fenced leader may be the only broker that knows.
+        prefer_current(
+            "sum by (job, redpanda_topic)", f"redpanda_kafka_under_replicated_replicas{{{JOB}}} > 0"
+        ),
         "10m",
         "warning",
         "{{ $value }} replicas of topic {{ $labels.redpanda_topic }} are lagging or offline.",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from rpk.generate.alerts import JOB
+from rpk.generate.alerts import JOB, prefer_current
 
 INSTANCES = f'{JOB},instance=~"$instance"'
 """The brokers that are selected at the top of a dashboard."""
@@ -82,12 +82,12 @@ DASHBOARDS = {
             Panel(
                 "Leaderless partitions",
                 "short",
-                ((f"max(redpanda_cluster_unavailable_partitions{{{JOB}}})", "partitions"),),
+                ((prefer_current("max", f"redpanda_cluster_unavailable_partitions{{{JOB}}}"), "partitions"),),
             ),
             Panel(
                 "Under-replicated replicas",
                 "short",
-                ((f"sum(redpanda_kafka_under_replicated_replicas{{{JOB}}})", "replicas"),),
+                ((prefer_current("sum", f"redpanda_kafka_under_replicated_replicas{{{JOB}}}"), "replicas"),),
             ),
             Panel(
                 "Bytes produced",
@@ -244,7 +244,9 @@ DASHBOARDS = {
                 "short",
                 (
                     (
-                        f"sum by (redpanda_topic) (redpanda_kafka_under_replicated_replicas{{{TOPIC}}})",
+                        prefer_current(
+                            "sum by (redpanda_topic)", f"redpanda_kafka_under_replicated_replicas{{{TOPIC}}}"
+                        ),
                         "{{redpanda_topic}}",
                     ),
                 ),

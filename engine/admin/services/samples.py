@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from engine.admin.services.state import KAFKA_NAMESPACE, lagging, leader_of
 from engine.base.clock import expiry_ms
 from engine.base.pace import paced
+from engine.controller.standing import Standing
 from engine.metrics.sources import (
     ClusterSample,
     DiskSample,
@@ -19,6 +20,7 @@ from engine.model.topic_name import CONSUMER_OFFSETS
 
 if TYPE_CHECKING:
     from engine.admin.services.faults import FaultInjector
+    from engine.controller.tables.topics import PartitionMetadata
     from engine.kafka.context import Services
     from engine.partition.partition import Partition
     from engine.raft.driver import GroupManager
@@ -74,10 +76,15 @@ class Sampler:
                 behind=sum(
                     len(lagging(controller, each))
                     for each in metadata
-                    if leader_of(controller, each) == controller.node_id
+                    if self._reporter(each) == controller.node_id
                 ),
                 hanging=self._hanging(partition, longest_ms),
             )
+
+    def _reporter(self, partition: "PartitionMetadata") -> int:
+        """Return the broker that counts a partition's missing replicas, which stay missing without a leader."""
+        leader = leader_of(self._controller, partition)
+        return leader if leader >= 0 else next(filter(self._controller.is_running, partition.replicas), -1)
 
     def _hanging(self, partition: "Partition", longest_ms: int) -> int:
         """Count the transactions open longer than `longest_ms`, including those with consumer offsets."""
@@ -121,6 +128,8 @@ class Sampler:
             unavailable_partitions=unavailable,
             moving_to_node=moving_to_node,
             moving_from_node=moving_from_node,
+            # BEHIND ends within the grace period, and would only make the gauge flap.
+            is_current=controller.standing in (Standing.CURRENT, Standing.BEHIND),
         )
 
     def events(self) -> Mapping[str, int]:

@@ -41,6 +41,7 @@ def buckets(metric, labels, slow):
 
 
 A = 'job="redpanda",instance="a"'
+ISOLATED = 'job="redpanda",instance="isolated"'
 CASES = [
     case("BrokerDown", {f"up{{{A}}}": "0x200"}, "Broker a is not responding.", instance="a"),
     case(
@@ -71,6 +72,8 @@ CASES = [
         {
             f"redpanda_cluster_unavailable_partitions{{{A}}}": "0x200",
             'redpanda_cluster_unavailable_partitions{job="redpanda",instance="b"}': "2x200",
+            f"redpanda_cluster_unavailable_partitions{{{ISOLATED}}}": "9x200",
+            f"redpanda_cluster_view_current{{{ISOLATED}}}": "0x200",
         },
         "2 partitions have no leader: they cannot be written or read.",
     ),
@@ -79,7 +82,8 @@ CASES = [
         {
             f'redpanda_kafka_under_replicated_replicas{{{A},redpanda_topic="t",redpanda_partition="{p}"}}': "1x200"
             for p in range(2)
-        },
+        }
+        | {f"redpanda_cluster_view_current{{{A}}}": "0x200"},  # no broker has a better view
         "2 replicas of topic t are lagging or offline.",
         redpanda_topic="t",
     ),
@@ -260,6 +264,17 @@ def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
         received = cluster.metric(0, "redpanda_node_status_rpcs_received")
         served = cluster.metric(0, 'redpanda_rpc_request_latency_seconds_count{redpanda_server="internal"}')
         assert served >= received > 0
+        cluster.wait(lambda: cluster.metric(0, "redpanda_cluster_view_current") == 1, "a majority remains")
+        cluster.rpk("container", "kill", "1")
+        cluster.wait(lambda: cluster.metric(0, "redpanda_cluster_view_current") == 0, "the majority is lost")
+        cluster.wait(
+            lambda: (
+                cluster.metric(0, "redpanda_cluster_unavailable_partitions")
+                == cluster.metric(0, "redpanda_cluster_partitions")
+            ),
+            "no partition has a leader",
+        )
+        cluster.wait(lambda: under_replicated_count(cluster, 0) == 12, "six partitions miss two replicas")
     finally:
         cluster.purge()
 
