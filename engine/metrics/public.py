@@ -507,7 +507,7 @@ async def _groups(sources: MetricsSources) -> list[Family]:
                 labels = {**group, "redpanda_topic": topic, "redpanda_partition": str(partition)}
                 committed.add(offset, labels)
                 await pacer.spend()
-        if "consumer_lag" in enabled:
+        if "consumer_lag" in enabled and sample.is_lag_known:
             lag_max.add(max(sample.lags.values(), default=0), group)
             lag_sum.add(sum(sample.lags.values()), group)
     return [committed, consumers, topics, lag_max, lag_sum]

@@ -44,6 +44,8 @@ class GroupSample(NamedTuple):
     """(topic, partition) → committed offset."""
     lags: dict[tuple[str, int], int]
     """(topic, partition) → consumer lag in records."""
+    is_lag_known: bool = True
+    """False if `lags` lacks a partition, so that its sum would understate the lag."""
 
 
 class TopicSample(NamedTuple):

@@ -57,6 +57,8 @@ class GroupLag:
         self._fetch_lock = asyncio.Lock()
         self._remote_ranges: Mapping[int, OffsetRange] = {}
         """Cached offset ranges of the partitions that other brokers lead, by log id."""
+        self._outdated_ranges: Mapping[int, OffsetRange] = {}
+        """The last known ranges of the consumed partitions whose leader is missing or did not respond."""
 
     def shown(self) -> list[str]:
         """Return the enabled kinds of group metrics."""
@@ -73,15 +75,23 @@ class GroupLag:
                 return
             logs_by_leader = await self._remote_logs_by_leader()
             responses = await fan_out(
-                logs_by_leader, lambda node: self._requests.ends(node, sorted(logs_by_leader[node]))
+                [node for node in logs_by_leader if node >= 0],
+                lambda node: self._requests.ends(node, sorted(logs_by_leader[node])),
             )
+            known = {**self._outdated_ranges, **self._remote_ranges}
             self._remote_ranges = {
                 log_id: offset_range for each in responses for log_id, offset_range in each.items()
+            }
+            self._outdated_ranges = {
+                log_id: known[log_id]
+                for logs in logs_by_leader.values()
+                for log_id in logs.difference(self._remote_ranges)
+                if log_id in known
             }
             self._fetched_at = now
 
     async def _remote_logs_by_leader(self) -> dict[int, set[int]]:
-        """Return the log ids of the consumed partitions that other brokers lead, by leader."""
+        """Return the log ids of the consumed partitions that this broker does not lead, by leader (-1: none)."""
         controller = self._controller
         logs_by_leader: dict[int, set[int]] = {}
         seen: set[int] = set()
@@ -93,32 +103,40 @@ class GroupLag:
                     if partition.log_id not in seen:
                         seen.add(partition.log_id)
                         leader = int(controller.leader_of(partition).node_id)
-                        if leader >= 0 and leader != controller.node_id:
+                        if leader != controller.node_id:
                             logs_by_leader.setdefault(leader, set()).add(partition.log_id)
                         await pacer.spend()
                 await pacer.spend(len(partitions))
         return logs_by_leader
 
     def samples(self) -> Iterator[GroupSample]:
-        """Yield every group as of the last `refresh`, without the partitions whose leader did not respond."""
+        """Yield every group as of the last `refresh`."""
         with_lag = "consumer_lag" in self.shown()
         for view in self._coordinator.group_views():
             offsets: dict[PartitionKey, int] = {key: item.offset for key, item in view.offsets.items()}
-            lags = self._lags(view, offsets) if with_lag else {}
-            yield GroupSample(group=view.group_id, members=view.members, offsets=offsets, lags=lags)
+            lags, is_known = self._lags(view, offsets) if with_lag else ({}, False)
+            yield GroupSample(
+                group=view.group_id, members=view.members, offsets=offsets, lags=lags, is_lag_known=is_known
+            )
 
-    def _lags(self, view: "GroupView", offsets: Mapping[PartitionKey, int]) -> dict[PartitionKey, int]:
+    def _lags(
+        self, view: "GroupView", offsets: Mapping[PartitionKey, int]
+    ) -> tuple[dict[PartitionKey, int], bool]:
+        """Return the known lags, and whether they cover every enabled partition."""
         lags = {}
+        is_complete = True
         for name, partitions in self._monitored_partitions(view):
             for partition in partitions:
                 key = name, partition.index
-                offset_range = self._offset_range(key, partition)
+                offset_range = self._offset_range(key, partition, offsets.get(key, 0))
                 if offset_range is not None:
                     lags[key] = remaining_records(offsets.get(key), offset_range)
+                elif not partition.disabled:
+                    is_complete = False
         for key, done in view.done.items():
             if key in lags:
                 lags[key] = max(0, lags[key] - done)
-        return lags
+        return lags, is_complete
 
     def _monitored_partitions(self, view: "GroupView") -> Iterator[tuple[str, Sequence["PartitionMetadata"]]]:
         """Yield by topic the partitions with a commit, and all partitions of the topics that the group's members consume.
@@ -140,8 +158,13 @@ class GroupLag:
             else:
                 yield name, [every[index] for index in committed[name] if 0 <= index < len(every)]
 
-    def _offset_range(self, key: PartitionKey, partition: "PartitionMetadata") -> OffsetRange | None:
+    def _offset_range(
+        self, key: PartitionKey, partition: "PartitionMetadata", committed: int
+    ) -> OffsetRange | None:
         replica = self._partitions.get(*key)
         if replica is not None:
             return replica.log_start_offset, replica.high_watermark
+        outdated = self._outdated_ranges.get(partition.log_id)
+        if outdated is not None and committed <= outdated[1]:
+            return outdated
         return self._remote_ranges.get(partition.log_id)

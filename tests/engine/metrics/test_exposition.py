@@ -166,6 +166,13 @@ def test_aggregation_drops_partition_labels():
     assert b'redpanda_partition="1"' not in text
 
 
+def test_an_unknown_lag_is_omitted():
+    group = GroupSample("g", 1, {}, {("t", 0): 2}, is_lag_known=False)
+    names = {name for name, _ in parsed(public(sources(groups=lambda: [group])))}
+    assert "redpanda_kafka_consumer_group_consumers" in names
+    assert not any("group_lag" in name for name in names)
+
+
 def test_internal_names():
     scraped = parsed(internal(sources(), lambda key: f"api_{key}"))
     assert scraped["vectorized_transactions", (("state", "Ongoing"),)] == 2

@@ -19,13 +19,13 @@ def test_records_left_is_clamped_to_the_log_range(committed, left):
     assert remaining_records(committed, (5, 20)) == left
 
 
-def lag_of(members, consumed, committed, shown=("consumer_lag",)):
-    """Return one group's lag per partition and the requests sent to other brokers."""
+def lag_of(members, consumed, committed, shown=("consumer_lag",), responses=2):
+    """Return one group's lag per partition (None if unknown) and the requests, of which `responses` succeed."""
     logs = {key: number for number, key in enumerate(ENDS)}
     topics = {
         name: SimpleNamespace(
             partitions=[
-                SimpleNamespace(index=key[1], log_id=logs[key], leader=int(name == "other"))
+                SimpleNamespace(index=key[1], log_id=logs[key], leader=int(name == "other"), disabled=False)
                 for key in ENDS
                 if key[0] == name
             ]
@@ -43,7 +43,7 @@ def lag_of(members, consumed, committed, shown=("consumer_lag",)):
 
     async def ends(node, log_ids):
         requests.append((node, log_ids))
-        return {logs[key]: ENDS[key] for key in ENDS if logs[key] in log_ids}
+        return {logs[key]: ENDS[key] for key in ENDS if logs[key] in log_ids and len(requests) <= responses}
 
     def here(topic, partition):
         start, end = ENDS[topic, partition]
@@ -64,7 +64,7 @@ def lag_of(members, consumed, committed, shown=("consumer_lag",)):
         await lag.refresh()
         await lag.refresh()
         (sample,) = lag.samples()
-        return sample.lags
+        return sample.lags if sample.is_lag_known else None
 
     return asyncio.run(scrape()), requests
 
@@ -80,9 +80,17 @@ def test_lag_covers_subscribed_topics_and_queries_each_leader_once():
 
 
 def test_no_broker_is_queried_when_lag_metrics_are_disabled():
-    assert lag_of(1, ("other",), {}, shown=("group",)) == ({}, [])
+    assert lag_of(1, ("other",), {}, shown=("group",)) == (None, [])
 
 
 def test_commits_to_partitions_that_do_not_exist_have_no_lag():
     committed = {("orders", 1): 18, ("orders", 2): 1, ("orders", -1): 1, ("gone", 0): 1}
     assert lag_of(1, (), committed) == ({("orders", 1): 2}, [])
+
+
+@pytest.mark.parametrize(
+    ("responses", "committed", "lags"), [(1, 9, {("other", 0): 90}), (1, 100, None), (0, 9, None)]
+)
+def test_an_unresponsive_leader_does_not_reduce_the_lag(monkeypatch, responses, committed, lags):
+    monkeypatch.setattr("engine.admin.services.group_lag.CACHE_TTL_S", 0)
+    assert lag_of(0, (), {("other", 0): committed}, responses=responses)[0] == lags
