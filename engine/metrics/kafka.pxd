@@ -20,6 +20,7 @@ cdef class KafkaMetrics:
     cdef public long long connections_open
     cdef public long long connections_accepted
     cdef public long long connections_refused
+    cdef public histogram.LatencyHistogram fetch_latency
     cdef dict _latency
 
     cpdef histogram.LatencyHistogram latency(self, int api_key)

@@ -38,6 +38,7 @@ class KafkaMetrics:
         "connections_accepted",
         "connections_open",
         "connections_refused",
+        "fetch_latency",
         "received_bytes",
         "request_errors",
         "requests",
@@ -54,6 +55,8 @@ class KafkaMetrics:
         self.connections_open = 0
         self.connections_accepted = 0
         self.connections_refused = 0
+        self.fetch_latency = histogram.LatencyHistogram()
+        """The latency of fetches without their wait for new records, which the consumer requested."""
         self._latency: dict[int, histogram.LatencyHistogram] = {}
 
     def latency(self, api_key: int) -> histogram.LatencyHistogram:

@@ -14,7 +14,9 @@ def request_families(sources: MetricsSources) -> list[Family]:
 
 def _produce_and_fetch(sources: MetricsSources) -> list[Family]:
     requests = Family(
-        "redpanda_kafka_request_latency_seconds", "histogram", "Latency of produce and fetch requests."
+        "redpanda_kafka_request_latency_seconds",
+        "histogram",
+        "Latency of produce and fetch requests, excluding the time that a fetch waits for new records.",
     )
     handlers = Family(
         "redpanda_kafka_handler_latency_seconds",
@@ -22,8 +24,9 @@ def _produce_and_fetch(sources: MetricsSources) -> list[Family]:
         "Latency of produce and fetch requests, including the time that a fetch waits for records.",
     )
     latencies = sources.kafka.latencies()
-    for api_key, request, handler in ((PRODUCE, "produce", "produce"), (FETCH, "consume", "fetch")):
-        requests.add_histogram(latencies.get(api_key, _EMPTY), {"redpanda_request": request})
+    requests.add_histogram(latencies.get(PRODUCE, _EMPTY), {"redpanda_request": "produce"})
+    requests.add_histogram(sources.kafka.fetch_latency, {"redpanda_request": "consume"})
+    for api_key, handler in ((PRODUCE, "produce"), (FETCH, "fetch")):
         handlers.add_histogram(latencies.get(api_key, _EMPTY), {"handler": handler})
     return [requests, handlers]
 

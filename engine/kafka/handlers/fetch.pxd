@@ -1,6 +1,7 @@
 cimport cython
 
 cimport engine.kafka.call as kafka_call
+cimport engine.metrics.kafka as kafka_metrics
 cimport engine.net.turns as net_turns
 cimport engine.partition.delayed_fetch as delayed_fetch
 cimport engine.partition.partition as partition_module
@@ -23,6 +24,8 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef long long _read_bytes
     cdef bint _is_timed_out
     cdef bint _must_respond_now
+    cdef double _idle_s
+    cdef double _parked_at_s
     cdef int _isolation
     cdef dict _loading
     cdef object _loads
@@ -96,8 +99,8 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef _send_response(self)
 
 
-@cython.locals(chunks="list", size="Py_ssize_t")
-cdef _respond(kafka_call.Call call, wire_fetch.FetchResponse response)
+@cython.locals(chunks="list", size="Py_ssize_t", metrics=kafka_metrics.KafkaMetrics)
+cdef _respond(kafka_call.Call call, wire_fetch.FetchResponse response, double idle_s=*)
 
 @cython.locals(request=wire_fetch.FetchRequest)
 cpdef handle(kafka_call.Call call)

@@ -78,6 +78,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_context",
         "_disk_waits",
         "_follower_fetching",
+        "_idle_s",
         "_is_timed_out",
         "_isolation",
         "_loading",
@@ -86,6 +87,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_must_respond_now",
         "_next_partition",
         "_next_topic",
+        "_parked_at_s",
         "_partitions",
         "_read_bytes",
         "_read_committed",
@@ -153,6 +155,9 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._loading: dict[partition_module.Partition, asyncio.Future[None]] | None = None
         """Partitions being read from the disk, or None if there are none."""
         self._disk_waits = 0
+        self._parked_at_s = 0.0
+        self._idle_s = 0.0
+        """The time spent waiting for new records, rather than for the disk or object storage."""
         self._charged_bytes = 0
         self._turns = call.connection.turns
         self._next_topic = self._next_partition = 0
@@ -186,6 +191,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
 
     def _park(self, wait_ms: int) -> None:
         services, session = self.call.services, self._session
+        self._parked_at_s = services.clock.monotonic()
         self._waiting_for = {}
         for number in range(len(self._partitions)):
             self._waiting_for[self._partitions[number]] = self._requested[number]
@@ -241,6 +247,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
 
     def finish(self) -> None:
         """Respond with the data available now."""
+        if self._loading is None and self._archived is None:
+            self._idle_s += self.call.services.clock.monotonic() - self._parked_at_s
         connection = self.call.connection
         connection.on_lost.pop(self, None)
         self._stop_waiting()
@@ -298,7 +306,9 @@ class _Fetch(delayed_fetch.DelayedFetch):
         context = self._context
         session_id = NO_SESSION if context is None else call.services.fetch_sessions.throttled(context)
         _respond(
-            call, wire_fetch.FetchResponse([], session_id=session_id, throttle_ms=connection.throttle_ms)
+            call,
+            wire_fetch.FetchResponse([], session_id=session_id, throttle_ms=connection.throttle_ms),
+            self._idle_s,
         )
         return True
 
@@ -683,7 +693,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
             if self._must_respond_now and call.api_version >= LEADER_HINTS_FROM
             else ()
         )
-        _respond(call, wire_fetch.FetchResponse(topics, 0, session_id, throttle_ms, nodes))
+        _respond(call, wire_fetch.FetchResponse(topics, 0, session_id, throttle_ms, nodes), self._idle_s)
 
     def _add_leader_hints(
         self, responses: dict[str | UUID, list[wire_fetch.FetchedPartition]]
@@ -708,8 +718,10 @@ def _failed(
     return wire_fetch.FetchedPartition(entry.partition, code, log_start_offset=partition.log_start_offset)
 
 
-def _respond(call: "Call", response: wire_fetch.FetchResponse) -> None:
+def _respond(call: "Call", response: wire_fetch.FetchResponse, idle_s: float = 0.0) -> None:
     chunks, size = wire_fetch.encode_fetch_response(call.api_version, response)
+    metrics = call.services.metrics
+    metrics.fetch_latency.observe(call.services.clock.monotonic() - call.arrived_s - idle_s)
     if len(chunks) == 1:
         call.respond_body(chunks[0])  # type: ignore[arg-type]  # the codec's own chunks are bytes
     else:

@@ -209,6 +209,24 @@ def test_incremental_fetch_waits_for_data_and_returns_only_changes(with_engine):
     with_engine(scenario)
 
 
+def test_fetch_latency_excludes_the_wait_for_new_records(with_engine, monkeypatch):
+    async def scenario(engine, connect):
+        await engine.topic("t")
+        consumer, producer = await connect(), await connect()
+        now = 100.0
+        monkeypatch.setattr(type(engine.services.clock), "monotonic", staticmethod(lambda: now))
+        consumer.send(ApiKey.FETCH, 12, fetch([(0, 0, {})], max_wait_ms=60_000))
+        await until(lambda: len(engine.services.purgatory) == 1)
+        now += 3
+        await producer.request(ApiKey.PRODUCE, 9, produce([(0, records(b"x"))]))
+        await consumer.receive()
+        metrics = engine.services.metrics
+        assert metrics.latency(ApiKey.FETCH).sum_us == 3_000_000
+        assert (metrics.fetch_latency.count, metrics.fetch_latency.sum_us) == (1, 0)
+
+    with_engine(scenario)
+
+
 def test_fetch_waits_for_min_bytes_and_is_dropped_on_disconnect(with_engine):
     async def scenario(engine, connect):
         await engine.topic("t")

@@ -33,6 +33,7 @@ def sources(**changes):
     kafka = KafkaMetrics()
     kafka.record_request(0, 0.001)
     kafka.record_request(1, 0.5)
+    kafka.fetch_latency.observe(0.25)
     delays = LatencyHistogram()
     delays.observe(1.5)
     counters = PartitionCounters()
@@ -121,6 +122,7 @@ def test_only_enabled_group_metrics_are_exported(enabled, names):
 def test_request_latency_by_handler_and_by_server():
     scraped = parsed(public(sources()))
     assert scraped["redpanda_kafka_handler_latency_seconds_sum", (("handler", "fetch"),)] == 0.5
+    assert scraped["redpanda_kafka_request_latency_seconds_sum", (("redpanda_request", "consume"),)] == 0.25
     name, kafka = "redpanda_rpc_request_latency_seconds", ("redpanda_server", "kafka")
     assert scraped[f"{name}_sum", (kafka,)] == 0.501
     buckets = [
