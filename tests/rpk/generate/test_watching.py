@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import urllib.request
 from pathlib import Path
@@ -13,7 +12,7 @@ import yaml
 from rpk.generate.alerts import ALERTS
 from rpk.generate.dashboards import DASHBOARDS
 from tests.support.brokers.local_cluster import LocalCluster
-from tests.support.cache import cache_directory
+from tests.support.prometheus import find_promtool
 
 ROOT = Path(__file__).resolve().parents[3]
 DAY = 86_400
@@ -21,9 +20,7 @@ DAY = 86_400
 
 @pytest.fixture(scope="module")
 def promtool():
-    fetched = cache_directory() / "prometheus/usr/bin/promtool"
-    program = shutil.which("promtool") or (str(fetched) if fetched.exists() else None)
-    return program or pytest.skip("no promtool: tests/support/install-peers.sh fetches it")
+    return find_promtool()
 
 
 def case(alert, series, summary, *, at="2h", **labels):
