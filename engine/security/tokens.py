@@ -143,20 +143,24 @@ def check_token(text: str, provider: Provider, rules: TokenRules) -> Token:
             raise UnknownKey(
                 f"the token is signed with key {str(key_id)[:100]!r}, which the identity provider does not publish"
             )
+        unverified = jwt.decode(text, options={"verify_signature": False})
+        # Amazon Cognito's access tokens name the application in client_id, and have no aud.
+        audience_claim = "client_id" if "aud" not in unverified and "client_id" in unverified else "aud"
         claims: dict[str, Any] = jwt.decode(
             text,
             key.key,
             algorithms=ALGORITHMS[key.key_type or ""],
-            audience=rules.audience,
+            audience=rules.audience if audience_claim == "aud" else None,
             issuer=provider.issuer,
             leeway=rules.skew_s,
-            options={"require": ["exp", "iss", "aud"], "enforce_minimum_key_length": True},
+            options={"require": ["exp", "iss", audience_claim], "enforce_minimum_key_length": True},
         )
+        if audience_claim == "client_id" and not (rules.audience and claims["client_id"] == rules.audience):
+            raise jwt.InvalidAudienceError("Audience doesn't match")
         expires_at_s = float(claims["exp"]) + rules.skew_s
     except (jwt.InvalidIssuerError, jwt.InvalidAudienceError) as error:
-        unverified = jwt.decode(text, options={"verify_signature": False})
         is_issuer = isinstance(error, jwt.InvalidIssuerError)
-        claim, expected = ("iss", provider.issuer) if is_issuer else ("aud", rules.audience)
+        claim, expected = ("iss", provider.issuer) if is_issuer else (audience_claim, rules.audience)
         raise LoginFailed(
             f"the token is not valid: {error}: its {claim} is {str(unverified.get(claim))[:200]!r}, and not {expected!r}"
         ) from None

@@ -59,6 +59,10 @@ def test_valid_tokens_are_accepted(provider, known):
         ({"exp": "soon"}, "exp"),
         ({"aud": "other"}, "Audience.*: its aud is 'other', and not "),
         ({"aud": None}, "aud"),
+        ({"aud": None, "client_id": "other"}, "its client_id is 'other', and not "),
+        ({"aud": None, "client_id": AUDIENCE, "seconds": -40}, "expired"),
+        ({"aud": "other", "client_id": AUDIENCE}, "its aud is 'other'"),
+        ({"aud": [], "client_id": AUDIENCE}, "aud"),
         ({"iss": "https://evil.example"}, "issuer: its iss is 'https://evil.example', and not 'http"),
         ({"iss": None}, "iss"),
         ({"nbf": 4_000_000_000}, "not yet valid"),
@@ -73,6 +77,11 @@ def test_valid_tokens_are_accepted(provider, known):
 def test_invalid_tokens_are_rejected(provider, known, claims, expected):
     with pytest.raises(LoginFailed, match=expected):
         check_token(provider.token(**claims), known, rules(provider))
+
+
+def test_client_id_is_the_audience_of_a_token_without_aud(provider, known):
+    for claims in ({"aud": None, "client_id": AUDIENCE}, {"client_id": "other"}):
+        assert check_token(provider.token(**claims), known, rules(provider)).name == "alice"
 
 
 def test_forgeable_signatures_are_rejected(provider, known):
