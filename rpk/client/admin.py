@@ -163,7 +163,7 @@ class AdminClient:
         self._timeouts: dict[str, RpkError] = {}
         self._silent = _silent_by_settings.setdefault(settings, set())
         login = settings.admin_login
-        self._user = login.user if login else ""
+        self._user = login.principal_name if login else ""
         self._api = HttpApi(
             "admin.hosts",
             sorted(alternating_hosts(self.addresses), key=lambda address: address in self._silent),

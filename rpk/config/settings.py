@@ -11,7 +11,7 @@ from typing import NamedTuple, TypeVar
 from rpk.config.durations import parse_duration
 from rpk.config.endpoints import Endpoint, host_port, parse_endpoint, parse_host_port
 from rpk.config.keys import BY_NAME, KEYS
-from rpk.config.token import user_of
+from rpk.config.token import TOKEN_OWNER, user_of
 from rpk.out.errors import ConfigError, UsageError
 from rpk.out.fix import setting_fix
 
@@ -55,6 +55,11 @@ class Sasl(NamedTuple):
     kerberos_service: str = ""
     kerberos_host: str = ""
     """The HOST of the brokers' GSSAPI principal SERVICE/HOST; if empty, the host of each broker's address."""
+
+    @property
+    def principal_name(self) -> str:
+        """The user's name in ACLs, or a placeholder if the broker derives it with mapping rules."""
+        return {GSSAPI: "KERBEROS-USER", OAUTHBEARER: TOKEN_OWNER}.get(self.mechanism, self.user)
 
     def __repr__(self) -> str:
         return f"Sasl(user={self.user!r}, mechanism={self.mechanism!r})"
@@ -164,10 +169,10 @@ class Settings:
 
     @property
     def principal(self) -> str:
-        """The client's ACL principal, with a placeholder if only the broker can derive it (Kerberos or mTLS)."""
+        """The client's ACL principal, with a placeholder if only the broker can derive it (OIDC, Kerberos, mTLS)."""
         sasl = self.sasl
         if sasl is not None:
-            return "User:KERBEROS-USER" if sasl.mechanism == GSSAPI else f"User:{sasl.user}"
+            return f"User:{sasl.principal_name}"
         tls = self.kafka_tls
         return f"User:SUBJECT-OF-{tls.cert_file}" if tls is not None and tls.cert_file else "User:ANONYMOUS"
 

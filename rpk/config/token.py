@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+TOKEN_OWNER = "OWNER-OF-THE-TOKEN"
+"""The placeholder for a token's user, whom only the broker can derive (oidc_principal_mapping)."""
+
 
 def claims_of(token: str) -> dict[str, object]:
     """Return the token's claims, or an empty dict if it is malformed."""
@@ -18,7 +21,7 @@ def claims_of(token: str) -> dict[str, object]:
 
 def user_of(token: str) -> str:
     """Return the `sub` claim, which brokers use as the principal by default."""
-    return str(claims_of(token).get("sub", "OWNER-OF-THE-TOKEN"))
+    return str(claims_of(token).get("sub", TOKEN_OWNER))
 
 
 def expiry_of(token: str) -> float:

@@ -305,8 +305,10 @@ class Session:
         is_known = sasl.mechanism != "GSSAPI" if sasl else not (tls and tls.cert_file)
         with kafka.connect(self._run) as client:
             is_open = allows_without_acls(client)
+        # For a token, assuming the default mapping catches more lockouts than assuming nothing.
+        principal = f"User:{sasl.user}" if sasl else settings.principal
         caller = Caller(
-            settings.principal if is_known else None,
+            principal if is_known else None,
             settings.client_address,
             sasl.mechanism if sasl else "",
             is_open,

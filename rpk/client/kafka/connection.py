@@ -18,7 +18,7 @@ from rpk.client.kafka.protocol import FieldTooNew, Message, decode_response, enc
 from rpk.client.kafka.sasl import KERBEROS_HINT, ExchangeFailed, log_in
 from rpk.client.net.broken_connection import NotKafka, PeerClosed, WireError, broken
 from rpk.client.net.dial import dial
-from rpk.config.settings import GSSAPI, Sasl, Tls, split_address
+from rpk.config.settings import GSSAPI, OAUTHBEARER, Sasl, Tls, split_address
 from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError, UsageError
 from rpk.out.fix import setting_fix
 from rpk.out.output import NOT_SHOWN
@@ -349,7 +349,7 @@ class Connection:
 
 
 def _identity(sasl: Sasl) -> str:
-    return "the Kerberos login" if sasl.mechanism == GSSAPI else f"user {sasl.user}"
+    return {GSSAPI: "the Kerberos login", OAUTHBEARER: "the token"}.get(sasl.mechanism, f"user {sasl.user}")
 
 
 def _timed_out(connection: Connection) -> TransientError:

@@ -52,6 +52,9 @@ def test_librdkafka_authorization_error_names_the_missing_acl():
     [
         ((), "User:ANONYMOUS"),
         (("user=alice",), "User:alice"),
+        (("sasl.mechanism=OAUTHBEARER", "pass=e30.eyJzdWIiOiJhIn0.x"), "User:OWNER-OF-THE-TOKEN"),
+        (("sasl.mechanism=OAUTHBEARER", "pass=opaque", "user=a"), "User:OWNER-OF-THE-TOKEN"),
+        (("sasl.mechanism=GSSAPI", "user=a"), "User:KERBEROS-USER"),
         (("tls.cert=/me.pem", "tls.key=/me.key"), "User:SUBJECT-OF-/me.pem"),
         (("user=alice", "tls.cert=/me.pem", "tls.key=/me.key"), "User:alice"),
     ],
