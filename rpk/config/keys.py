@@ -81,7 +81,7 @@ KEYS: tuple[Key, ...] = (
     ),
     *_tls("tls.", "kafka_api", "Kafka API", "REDPANDA_TLS"),
     Key(
-        "sasl.mechanism", "string", "", "SASL mechanism: SCRAM-SHA-256 (the default with a user), SCRAM-SHA-512, PLAIN, OAUTHBEARER (RPK_PASS is the token), GSSAPI (Kerberos).",
+        "sasl.mechanism", "string", "", "SASL mechanism: SCRAM-SHA-256 (the default with a user), SCRAM-SHA-512, PLAIN, OAUTHBEARER (RPK_PASS is the token, or file:PATH), GSSAPI (Kerberos).",
         "SCRAM-SHA-256", "kafka_api.sasl.mechanism", legacy=("REDPANDA_SASL_MECHANISM",),
     ),
     Key(

@@ -55,6 +55,12 @@ class Sasl(NamedTuple):
     kerberos_service: str = ""
     kerberos_host: str = ""
     """The HOST of the brokers' GSSAPI principal SERVICE/HOST; if empty, the host of each broker's address."""
+    token_file: str = ""
+    """The file that the token comes from, if any."""
+
+    def refreshed(self) -> Sasl:
+        """Return the credentials with the token that their file holds now."""
+        return self._replace(password=_read_token(self.token_file)) if self.token_file else self
 
     @property
     def principal_name(self) -> str:
@@ -63,6 +69,12 @@ class Sasl(NamedTuple):
 
     def __repr__(self) -> str:
         return f"Sasl(user={self.user!r}, mechanism={self.mechanism!r})"
+
+
+def _read_token(path: str) -> str:
+    from rpk.config.token_file import read_token
+
+    return read_token(path)
 
 
 class Settings:
@@ -140,12 +152,15 @@ class Settings:
         user = self.text("user")
         mechanism = self.text("sasl.mechanism").upper()
         if mechanism == OAUTHBEARER:
-            token = self.text("pass").removeprefix("token:")
+            text = self.text("pass")
+            path = text.removeprefix("file:") if text.startswith("file:") else ""
+            token = _read_token(path) if path else text.removeprefix("file:").removeprefix("token:")
             if not token:
                 raise ConfigError(
-                    "sasl.mechanism is OAUTHBEARER but no token is set", hint="set RPK_PASS to the token"
+                    "sasl.mechanism is OAUTHBEARER but no token is set",
+                    hint="set RPK_PASS to the token, or to file:PATH",
                 )
-            return Sasl(user=user or user_of(token), password=token, mechanism=mechanism)
+            return Sasl(user=user or user_of(token), password=token, mechanism=mechanism, token_file=path)
         if mechanism == GSSAPI:  # the ticket names the user; `user` and `pass` are left to the HTTP APIs
             service, host = self.text("sasl.kerberos.service_name"), self.text("sasl.kerberos.host")
             return Sasl("", "", mechanism, kerberos_service=service, kerberos_host=host)

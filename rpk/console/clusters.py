@@ -11,7 +11,7 @@ from rpk.client.same_cluster import require_same_cluster
 from rpk.config import rpk_yaml
 from rpk.config.resolve import resolve, resolve_profile
 from rpk.config.run import Options, Run
-from rpk.config.settings import Sasl, Settings, Value
+from rpk.config.settings import OAUTHBEARER, Sasl, Settings, Value
 from rpk.out.errors import NotFound, RpkError
 from rpk.out.output import Output
 
@@ -43,6 +43,8 @@ class Cluster:
                 values[f"{prefix}tls.enabled"] = Value("true", "the client certificate")
         if login is not None:
             own = {"user": login.user, "pass": login.password, "sasl.mechanism": login.mechanism}
+            if login.mechanism == OAUTHBEARER:  # always literal: a visitor must not name a file of this host
+                own["pass"] = "token:" + login.password.removeprefix("token:")
             values |= {name: Value(text, "the console login") for name, text in own.items()}
         return Settings(values, profile=self.settings.profile)
 

@@ -8,6 +8,7 @@ from typing import Any
 from rpk.client.kafka.errors import RequiredAcls
 from rpk.client.records.librdkafka import library_error
 from rpk.client.records.producer import COMPRESSIONS, Origin, OutgoingRecord, RecordProducer, record_bytes
+from rpk.client.records.tokens import ExpiredToken
 from rpk.config.settings import Settings
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.out.records.view import Headers, RecordProxy, Render
@@ -219,6 +220,8 @@ class DeliveryReports:
         kind = (
             type(first) if self.acked == 0 and isinstance(first, (AuthError, NotFound)) else OperationFailed
         )
+        if isinstance(self._producer.fatal, ExpiredToken):  # it ended the command, whatever preceded it
+            kind, first = AuthError, self._producer.fatal.error
         return kind(
             f"{self.failed} of {self.read} records were not produced",
             cause=first.cause,

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.deadline import Deadline
 from rpk.client.http.messages import Request, Response, basic_authorization
+from rpk.client.token_expiry import expiry_error
 from rpk.config.endpoints import Endpoint, parse_endpoint
 from rpk.config.settings import OAUTHBEARER, Sasl, Tls
 from rpk.out.errors import AuthError, ConfigError, RpkError, TransientError
@@ -53,7 +54,7 @@ class HttpApi:
         self._setting = setting
         self._order = list(addresses)
         self._tls = tls
-        self._login = _authorization(login)
+        self._login = login
         self._dial_timeout_s = dial_timeout_s
         self._debug = debug
         self._trusted = {_origin(self._endpoint(address)) for address in addresses}
@@ -125,9 +126,14 @@ class HttpApi:
         for _ in range(REDIRECTS_MAX + 1):
             self._debug(f"{method} {target.url}")
             # A server may redirect anywhere; credentials go only to the configured hosts.
-            login = self._login if _origin(target) in self._trusted else {}
+            login = self._login.refreshed() if self._login and _origin(target) in self._trusted else None
             request = Request(
-                method, target, {**(headers or {}), **login}, body, read_only or method == "GET", wait_s
+                method,
+                target,
+                {**(headers or {}), **_authorization(login)},
+                body,
+                read_only or method == "GET",
+                wait_s,
             )
             response = self._session.send(request, deadline)
             following = redirect_target(response)
@@ -143,6 +149,10 @@ class HttpApi:
                 name="HTTP_401",
                 code=401,
             )
+        if response.status == 401 and login:
+            expired = expiry_error(login, self.name_of(address, target), "HTTP_401", 401)
+            if expired is not None:
+                raise expired
         return response
 
     def name_of(self, address: str, target: Endpoint) -> str:

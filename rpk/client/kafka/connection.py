@@ -18,6 +18,7 @@ from rpk.client.kafka.protocol import FieldTooNew, Message, decode_response, enc
 from rpk.client.kafka.sasl import KERBEROS_HINT, ExchangeFailed, log_in
 from rpk.client.net.broken_connection import NotKafka, PeerClosed, WireError, broken
 from rpk.client.net.dial import dial
+from rpk.client.token_expiry import expiry_error
 from rpk.config.settings import GSSAPI, OAUTHBEARER, Sasl, Tls, split_address
 from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError, UsageError
 from rpk.out.fix import setting_fix
@@ -91,7 +92,7 @@ class Connection:
             self._dial()
             self._negotiate()
             if self.sasl is not None:
-                self._authenticate(self.sasl)
+                self._authenticate(self.sasl.refreshed())
         except RpkError:
             self.close()
             raise
@@ -292,7 +293,7 @@ class Connection:
 
     def _sasl_error(self, sasl: Sasl, code: int, message: str | None) -> AuthError:
         name = error_name(code)
-        return AuthError(
+        return expiry_error(sasl, f"broker {self.address}", name, code) or AuthError(
             f"broker {self.address} refused {_identity(sasl)} ({sasl.mechanism})",
             cause=f"{name}: {message}" if message else name,
             hint=KERBEROS_HINT

@@ -31,6 +31,7 @@ from rpk.client.records.librdkafka import (
     librdkafka_settings,
 )
 from rpk.client.records.stall_watch import StallWatch
+from rpk.client.records.tokens import ExpiryWatch
 from rpk.client.retries import retry
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.config.run import Run
@@ -112,6 +113,7 @@ class RecordConsumer:
         self._settings = run.settings
         self._group = options.group or ""
         self._waiting = run.waiting
+        self._expiry = ExpiryWatch(run.settings.sasl)
         config: dict[str, Any] = dict(librdkafka_settings(run.settings))
         config |= {
             "group.id": options.group or "rpk-without-a-group",
@@ -145,6 +147,7 @@ class RecordConsumer:
 
     def _on_error(self, error: Any) -> None:  # noqa: ANN401 - librdkafka's KafkaError
         self._debug(f"librdkafka: {error.str()}")
+        self._expiry.on_error(error)
         if error.code() == _ALL_BROKERS_DOWN and self._down_since_s is None:
             self._down_since_s = time.monotonic()
 
@@ -241,6 +244,7 @@ class RecordConsumer:
             with self._waiting("records"):
                 first = self._consumer.poll(timeout_s)
             if first is None:
+                self._expiry.check()
                 self._check_down()
                 return []
             messages = [first]
@@ -395,6 +399,8 @@ class RecordConsumer:
             self._commit(items, wait=False)
 
     def _commit(self, items: list[Any], *, wait: bool) -> None:
+        if wait:
+            self._expiry.check()
         try:
             self._consumer.commit(offsets=items, asynchronous=not wait)
         except self._exception as error:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import dataclass
 from typing import Any
 
@@ -10,8 +9,8 @@ from rpk import __version__
 from rpk.client.failover import LIBRDKAFKA_FAILOVER
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, RequiredAcls, broker_error
 from rpk.client.kafka.model import TopicPartition
+from rpk.client.records.tokens import AUTHENTICATION, ExpiredToken, supply_token
 from rpk.config.settings import GSSAPI, OAUTHBEARER, Settings
-from rpk.config.token import expiry_of
 from rpk.out.errors import AuthError, ConfigError, OperationFailed, RpkError, TransientError
 
 SOCKET_TIMEOUT_MS = 10_000
@@ -22,9 +21,8 @@ delays partitions that are assigned a moment later.
 """
 CORRUPT_MESSAGE = 2
 CORRUPT_BATCH = "CORRUPT_MESSAGE"
-# librdkafka's own codes: topic or partition unknown; authentication; transport, all brokers down, timed out.
+# librdkafka's own codes: topic or partition unknown; transport, all brokers down, timed out.
 _UNKNOWN = frozenset((-188, -190))
-_AUTHENTICATION = -169
 _MESSAGE_TIMED_OUT = -192
 _TRANSIENT = frozenset((-195, -187, -185, -192, -193))
 FATAL = -150
@@ -92,9 +90,7 @@ def librdkafka_settings(settings: Settings) -> dict[str, Any]:
     if sasl is not None:
         config["sasl.mechanism"] = sasl.mechanism
         if sasl.mechanism == OAUTHBEARER:
-            # A token without an expiry is used for an hour, which exceeds most token lifetimes.
-            ends = expiry_of(sasl.password) or time.time() + 3600
-            config["oauth_cb"] = lambda _config: (sasl.password, ends)
+            config["oauth_cb"] = lambda _config: supply_token(sasl)
         elif sasl.mechanism == GSSAPI:
             _check_kerberos_support()
             config["sasl.kerberos.service.name"] = sasl.kerberos_service
@@ -142,6 +138,8 @@ def library_error(error: Any, action: str, required_acls: RequiredAcls | None = 
 
     action: the operation that failed. rights: the permissions that it needed.
     """
+    if isinstance(error, ExpiredToken):
+        return error.error
     code = int(error.code())
     text = _strip_prefixes(str(error.str()))
     if code in _UNKNOWN:
@@ -152,7 +150,7 @@ def library_error(error: Any, action: str, required_acls: RequiredAcls | None = 
     if code == _MESSAGE_TIMED_OUT:
         text = "no acknowledgement arrived in time; the partition's leader may be down or unreachable"
     cause = f"{name}: {text}"
-    if code == _AUTHENTICATION:
+    if code == AUTHENTICATION:
         return AuthError(action, cause=cause, name=name, hint="check user, password and sasl.mechanism")
     kind: type[RpkError] = TransientError if code in _TRANSIENT or error.retriable() else OperationFailed
     return kind(action, cause=cause, name=name)

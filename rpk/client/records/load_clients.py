@@ -17,6 +17,7 @@ from rpk.client.records.librdkafka import (
     library_error,
     librdkafka_settings,
 )
+from rpk.client.records.tokens import ExpiryWatch
 from rpk.out.errors import RpkError, UsageError
 
 if TYPE_CHECKING:
@@ -40,10 +41,11 @@ class LoadClients:
     ) -> None:
         self._settings = settings
         self._topic = topic
+        self._expiry = ExpiryWatch(settings.sasl)
         self._common = librdkafka_settings(settings) | {
             "allow.auto.create.topics": False,
             "message.max.bytes": max(_BATCH_BYTES, record_bytes + _RECORD_OVERHEAD_BYTES),
-            "error_cb": lambda _error: None,  # each record reports its own failure
+            "error_cb": self._expiry.on_error,  # each record reports any other failure
         }
         config = self._common | {
             "acks": acks,
@@ -109,6 +111,7 @@ class LoadClients:
                 producer.poll(0)
         except KafkaException as error:
             raise self.failure(error.args[0]) from error
+        self._expiry.check()
 
     def read(self) -> list[bytes]:
         """Return the values that the consumer has received. Raises RpkError if it cannot continue."""

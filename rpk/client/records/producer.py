@@ -23,6 +23,7 @@ from rpk.client.records.librdkafka import (
     library_error,
     librdkafka_settings,
 )
+from rpk.client.records.tokens import ExpiredToken, ExpiryWatch
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.out.errors import OperationFailed, UsageError
 
@@ -142,6 +143,7 @@ class RecordProducer:
             acked.append(message)
 
         self._on_delivery = on_delivery
+        self._expiry = ExpiryWatch(run.settings.sasl)
         config: dict[str, Any] = dict(librdkafka_settings(run.settings))
         config |= {
             "acks": options.acks,
@@ -154,9 +156,7 @@ class RecordProducer:
             "queue.buffering.max.messages": RECORDS_IN_FLIGHT_MAX * 2,
             "queue.buffering.max.kbytes": 2_000_000,
             "delivery.report.only.error": not options.reports,
-            "error_cb": lambda _error: (
-                None
-            ),  # each record reports its own failure; librdkafka would write to stderr
+            "error_cb": self._expiry.on_error,  # each record reports any other failure
         }
         self.throttles: list[float] = []
         """The throttle delays, in seconds, that brokers have imposed; the caller removes them."""
@@ -188,7 +188,7 @@ class RecordProducer:
         self._bytes = 0
         self._sent = 0
         self.fatal: Any = None
-        """The fatal `KafkaError` that stopped the producer. It is also the cause of the failures of the
+        """The `KafkaError` or `ExpiredToken` that stopped the producer. It is also the cause of the failures of the
         records in flight.
         """
         self._waiting = run.waiting
@@ -221,6 +221,8 @@ class RecordProducer:
             with self._waiting(f"the transaction's {action}"):
                 step()
         except self._exception as failure:
+            self._poll(0)
+            self._expiry.check()
             raise library_error(
                 failure.args[0], f"cannot {action} the transaction of {self._options.transactional_id}"
             ) from failure
@@ -360,6 +362,10 @@ class RecordProducer:
             self._producer.poll(timeout_s)
         except self._exception as error:
             self.fatal = error.args[0]
+            self._producer.purge(in_queue=True, in_flight=True, blocking=False)
+        # An idle producer does not fail: its token may be renewed before the next record.
+        if (expired := self._expiry.failure()) is not None and len(self._producer):
+            self.fatal = self.fatal or ExpiredToken(expired)
             self._producer.purge(in_queue=True, in_flight=True, blocking=False)
 
     def _wait_for_first(self) -> None:

@@ -135,6 +135,26 @@ def test_an_invalid_token_is_not_quoted(serve):
     assert "sec" not in f"{error.message} {error.cause} {error.hint}"
 
 
+@both
+def test_a_token_is_called_expired_only_once_it_is_rejected(serve, api):
+    values = {"sasl.mechanism": "OAUTHBEARER", "pass": "e30.eyJleHAiOjF9.x"}
+    assert get(api(serve().address, values)) == ["a"]
+    address = serve(lambda request: request.reply(401, {"message": "no"})).address
+    assert failure(api(address, values), AuthError).cause == "the token expired at 1970-01-01T00:00:01Z"
+    assert "expired" not in failure(api(address, values | {"pass": "opaque"}), AuthError).cause
+
+
+@both
+def test_a_token_file_is_read_for_each_request(serve, api, tmp_path):
+    server, path = serve(), tmp_path / "token"
+    path.write_text("old")
+    with api(server.address, {"sasl.mechanism": "OAUTHBEARER", "pass": f"file:{path}"}) as client:
+        for text in ("", "new"):
+            path.write_text(text)
+            client.get("/x")
+    assert [each.login for each in server.seen] == ["Bearer old", "Bearer new"]
+
+
 def test_a_profile_keeps_the_url_and_the_registry_login(serve, invoke):
     server = serve()
     values = [

@@ -83,6 +83,12 @@ def test_a_login_replaces_every_credential_of_the_profile():
     assert None not in (own.kafka_tls, own.admin_tls, own.registry_tls)
 
 
+def test_a_login_cannot_name_a_token_file(tmp_path):
+    (tmp_path / "token").write_text("of-the-host")
+    login = ALICE._replace(password=f"file:{tmp_path}/token", mechanism="OAUTHBEARER")
+    assert Cluster("prod", Settings({}), ()).settings_for(login).sasl == login
+
+
 def test_sessions_expire_are_bounded_and_get_a_new_key_at_each_login(monkeypatch):
     gate = Access({}, login=True)
     assert gate.session("") is None
