@@ -62,7 +62,7 @@ class Freshness:
         self._lag = Lag()
         self._closed = False
         self.leader_report: Callable[[], LeaderReport | None] = lambda: None
-        """Returns the gossip of a controller leader on another broker, if one is heard."""
+        """Returns the gossip of a controller leader on another broker, if any arrives."""
         self.is_disk_hung: Callable[[], bool] = lambda: False
         self.is_peer_fenced: Callable[[int], bool] = lambda _node_id: False
         self.on_fenced: Callable[[], None] = lambda: None

@@ -61,7 +61,7 @@ class Lag:
     def __init__(self) -> None:
         self.standing = Standing.CURRENT
         self._pending: deque[tuple[int, int]] = deque()
-        """The offsets that are not reached yet, oldest first, each with `_waited_ms` when it was heard."""
+        """The offsets that are not reached yet, oldest first, each with `_waited_ms` when it was received."""
         self._waited_ms = self._unheard_ms = 0
 
     @property

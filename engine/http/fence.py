@@ -23,7 +23,7 @@ class Freshness(Protocol):
 
 
 class Need(Enum):
-    """What a request needs of this broker's metadata."""
+    """The state of this broker's metadata that a request requires."""
 
     NOTHING = auto()
     """Diagnoses or repairs this broker."""

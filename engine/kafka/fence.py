@@ -21,7 +21,7 @@ CLOSE_REASON = "this broker's metadata is outdated: use another broker"
 
 
 class Scope(Enum):
-    """What a request does with the cluster."""
+    """The effect of a request on the cluster."""
 
     LOOKUP = auto()
     """Reads metadata that every broker has."""

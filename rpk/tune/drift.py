@@ -63,7 +63,7 @@ def compare(
     journaled: dict[str, Value] = {}
     for entry in entries:
         recorded = _recorded(host, entry, intent.boot_id)
-        # Only --reboot-allowed plans the cpu tuner's files, so an empty plan says nothing about them.
+        # Only --reboot-allowed plans the cpu tuner's files, so an empty plan does not verify them.
         has_plan = entry.tuner in planned and not (entry.tuner == "cpu" and recorded.is_durable)
         if (value := values.get(recorded.path)) is not None:
             state = REVERTED if (value.state, recorded.state) == (DRIFTED, REVERTED) else value.state
@@ -109,7 +109,7 @@ def _missing_boot_service(host: HostReader) -> Iterator[Value]:
 
 
 def _recorded(host: HostReader, entry: Entry, boot_id: str) -> Value:
-    """Compare a value with what the journal says was written."""
+    """Compare a value with the write that the journal records."""
     reading = read_back(host, entry.action)
     if entry.lost(boot_id):
         state = LOST

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, WriteFile
 from rpk.tune.facts.files import FileText
-from rpk.tune.facts.state_file import in_force, parse_state, render_state
+from rpk.tune.facts.state_file import normalized, parse_state, render_state
 from rpk.tune.irq.irqbalance_file import AmbiguousOptions, ban, unban
 from rpk.tune.plan import Plan, Proposal, Refusal, Setting, Step, TunerPlan
 from rpk.tune.tuners.table import ORDER
@@ -202,7 +202,7 @@ def _shared_file_steps(
     before = dict(state)
     for _, part in state_updates:
         state.update(part or {})
-    if in_force(state) != in_force(before):
+    if normalized(state) != normalized(before):
         action = WriteFile(
             path=parameters.state_file,
             old=old,

@@ -69,7 +69,7 @@ def plan_revert(
         if owners.isdisjoint(names):
             continue
         if action.target in (STATE_FILE, intent.state_file) and (file := snapshot(host, action.target)):
-            state = state_file.in_force(state_file.parse_state(file.text))
+            state = state_file.normalized(state_file.parse_state(file.text))
             users = remaining | owners.difference(names, IRQ_TUNERS)
             kept = {
                 key: value

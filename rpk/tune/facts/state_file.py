@@ -22,7 +22,7 @@ def parse_state(text: str | None) -> dict[str, object]:
     return {str(name): value for name, value in data.items()} if isinstance(data, dict) else {}
 
 
-def in_force(state: Mapping[str, object]) -> dict[str, object]:
+def normalized(state: Mapping[str, object]) -> dict[str, object]:
     """Return the state without its empty sections, which mean the same as missing ones."""
     return {name: value for name, value in state.items() if value != {}}
 
