@@ -185,7 +185,19 @@ def load_project(path: str | None, warn: Callable[[str], None]) -> tuple[str, di
     if path is None or data is None:
         return None
     warn_unknown(data, {**PROFILE_SCHEMA, "globals": SCHEMA["globals"]}, path, "", warn)
-    return f"project file {path}", settings_of(data, path)
+    return f"project file {path}", _without_token_file(settings_of(data, path), path)
+
+
+def _without_token_file(settings: dict[str, str], path: str) -> dict[str, str]:
+    """Refuse a token file in settings that a cloned repository can supply: they also choose who receives it."""
+    if (
+        settings.get("pass", "").startswith("file:")
+        and settings.get("sasl.mechanism", "").upper() == "OAUTHBEARER"
+    ):
+        raise ConfigError(
+            f"{path} may not name a token file", hint="set file:PATH in RPK_PASS or in a profile"
+        )
+    return settings
 
 
 def node_layer(
@@ -198,7 +210,9 @@ def node_layer(
     from rpk.config.node_profile import node_profile
 
     del warn  # tune_* and start flags live in the same section: the node's own reader checks it
-    return source, settings_of(node_profile(read_mapping(path) or {}, path), path)
+    settings = settings_of(node_profile(read_mapping(path) or {}, path), path)
+    is_trusted = required or path.startswith("/etc/")
+    return source, settings if is_trusted else _without_token_file(settings, path)
 
 
 def settings_of(data: Mapping[str, Any], path: str) -> dict[str, str]:

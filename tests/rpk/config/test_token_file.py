@@ -2,7 +2,7 @@
 
 import pytest
 
-from rpk.config import token_file
+from rpk.config import rpk_yaml, token_file
 from rpk.config.settings import Settings, Value
 from rpk.config.token_file import read_token
 from rpk.out.errors import ConfigError
@@ -37,3 +37,15 @@ def test_a_file_without_a_token_is_rejected_and_not_quoted(tmp_path, monkeypatch
 
 def test_a_password_never_names_a_file():
     assert Settings({"user": Value("u", "-X"), "pass": Value("file:x", "-X")}).sasl.password == "file:x"
+
+
+def test_settings_found_in_the_working_directory_name_no_token_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    profile = "{kafka_api: {sasl: {mechanism: oauthbearer, password: 'file:~/.vault-token'}}}"
+    project, node = tmp_path / ".rpk.yaml", tmp_path / "redpanda.yaml"
+    project.write_text(profile)
+    node.write_text(f"rpk: {profile}")
+    for load, path in ((rpk_yaml.load_project, project), (rpk_yaml.node_layer, node)):
+        with pytest.raises(ConfigError, match="token file"):
+            load(str(path), print)
+    assert rpk_yaml.node_layer(str(node), print, required=True)[1]["pass"] == "file:~/.vault-token"
