@@ -58,6 +58,10 @@ _TLS_ERRORS = (
     ("InvalidContentType", "the server does not use TLS on this port"),
     ("NotValidForName", "the server's certificate does not match its host name"),
     ("Expired", "the server's certificate has expired"),
+    (
+        "CaUsedAsEndEntity",
+        "the server's certificate is a CA certificate (reissue it with basicConstraints=CA:FALSE)",
+    ),
     ("InvalidCertificate", "the server's certificate is not signed by an authority that this host trusts"),
 )
 """Explanations by substring of the library's error dump; the first match wins."""
