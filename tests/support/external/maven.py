@@ -1,4 +1,4 @@
-"""Jars for tests, resolved by their Maven coordinates into the test cache on first use."""
+"""Jars and archives for tests, resolved by their Maven coordinates into the test cache on first use."""
 
 import subprocess
 from hashlib import sha256
@@ -28,3 +28,18 @@ def jars(*coordinates: str) -> Path:
             subprocess.run(command, cwd=home, check=True, timeout=600)
             (home / "complete").touch()
         return home / "libs"
+
+
+def archive(coordinates: str) -> Path:
+    """Return the tar.gz file of `group:artifact:version`."""
+    name = "-".join(coordinates.split(":")[1:])
+    with locked(name) as cache:
+        home = cache / name
+        if not (home / "complete").exists():
+            home.mkdir(exist_ok=True)
+            options = [f"-Dartifact={coordinates}:tar.gz", f"-DoutputDirectory={home}"]
+            subprocess.run(
+                ["mvn", "-q", "-B", "dependency:copy", *options], cwd=home, check=True, timeout=600
+            )
+            (home / "complete").touch()
+        return home / f"{name}.tar.gz"
