@@ -1,11 +1,9 @@
 """The OCI runtime against a fake `docker` that records its calls, and against Docker and Podman if installed."""
 
-import json
 import os
 import shutil
 import stat
 import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,6 +13,7 @@ from rpk.container.brokers import FAILED, RUNNING, STOPPED
 from rpk.container.cluster import Cluster, Node, Ports, load
 from rpk.container.oci import IMAGE, OciRuntime
 from rpk.out.errors import NotFound, OperationFailed
+from tests.support.brokers.real_containers import check_life_cycle
 
 PORTS = Ports(kafka=19092, admin=19644, proxy=18082, schema_registry=18081, rpc=13145)
 
@@ -144,27 +143,7 @@ def _missing(binary):
 def test_three_real_containers(tmp_path, binary):
     if reason := _missing(binary):
         pytest.skip(reason)
-    environment = os.environ | {"HOME": str(tmp_path), "XDG_STATE_HOME": "", "XDG_CONFIG_HOME": ""}
-
-    def rpk(*words, **more):
-        tool = str(Path(sys.executable).with_name("rpk"))
-        run = subprocess.run(
-            [tool, *words], env=environment, capture_output=True, text=True, check=False, **more
-        )
-        assert run.returncode == 0, (words, run.stdout, run.stderr)
-        return run.stdout
-
-    try:
-        rpk("container", "start", "-n", "3", "--runtime", binary, "--any-port")
-        rpk("topic", "create", "t", "-r", "3")
-        rpk("topic", "produce", "t", input="one\ntwo\n")
-        rpk("container", "kill", "0")
-        assert rpk("topic", "consume", "t", "-o", ":end", "-f", "%v ") == "one two "
-        rpk("container", "start")
-        status = json.loads(rpk("container", "status", "--format", "json"))
-        assert [row["status"] for row in status] == ["running"] * 3
-    finally:
-        rpk("container", "purge")
+    check_life_cycle(tmp_path, binary)
 
 
 @pytest.mark.integration

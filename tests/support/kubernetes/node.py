@@ -5,6 +5,7 @@ Ending the first process of the namespaces ends everything in them, and the host
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -49,6 +50,16 @@ ip address add {API_ADDRESS}/32 dev pods
 ip link set pods up
 exec catatonit -- "$@"
 """
+
+
+def missing(tools: tuple[str, ...]) -> str | None:
+    """Return why `run_isolated` cannot run `tools` on this host, or None if it can."""
+    if os.geteuid() != 0:
+        return "needs root"
+    if not all((CGROUPS / name / "tasks").exists() for name in (*CONTROLLERS, "memory")):
+        return "no control groups of version 1"
+    absent = [tool for tool in tools if not shutil.which(tool)]
+    return f"{', '.join(absent)} is not installed" if absent else None
 
 
 def run_isolated(*argv, timeout_s: float) -> int:
