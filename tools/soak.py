@@ -57,6 +57,26 @@ PARTS = {
         ),
         packages=("postgresql", "seaweedfs"),
     ),
+    "infrastructure": Part(
+        (
+            "tests/interop/test_keycloak.py",
+            "tests/interop/test_minio.py",
+            "tests/rpk/container/test_podman.py",
+        ),
+        workers=0,
+        packages=(
+            "minio",
+            "debootstrap",
+            "debian-archive-keyring",
+            "buildah",
+            "podman",
+            "netavark",
+            "aardvark-dns",
+            "iptables",
+            "runc",
+            "catatonit",
+        ),
+    ),
     "servers": Part(
         ("tests/servers",),
         workers=0,

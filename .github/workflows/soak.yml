@@ -30,6 +30,7 @@ jobs:
           - clients
           - deployed
           - ecosystem
+          - infrastructure
           - servers
           - guest
           - real-host

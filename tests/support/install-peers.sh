@@ -1,16 +1,23 @@
 #!/usr/bin/env bash
 # Installs what tests talk to, where this user may: curl, kcat, the shells that completion is made for, a browser, and a Kerberos KDC. Tests of
-# what is missing are skipped, and fail in CI. Arguments are further packages of Debian, or `seaweedfs`.
+# what is missing are skipped, and fail in CI. Arguments are further packages of Debian, `seaweedfs` or `minio`.
 set -u
 export DEBIAN_FRONTEND=noninteractive
+cache="${RPK_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rpk-tests}"
+from_conda_forge() {
+    local prefix="$cache/$1" package=$2 program=$3
+    command -v "$program" >/dev/null || [ -x "$prefix/bin/$program" ] ||
+        micromamba create -y -p "$prefix" -c conda-forge "$package" >/dev/null 2>&1 ||
+        echo "$package could not be installed" >&2
+}
 missing=()
-s3_server=
 for peer in curl kcat zsh fish chromium; do
     command -v "$peer" >/dev/null || missing+=("$peer")
 done
 for package; do
     case $package in
-    seaweedfs) s3_server=1 ;;
+    seaweedfs) from_conda_forge seaweedfs seaweedfs weed ;;
+    minio) from_conda_forge minio minio-server minio ;;
     # Any installed version will do; the test runs a server of its own.
     postgresql) command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql) ;;
     *) dpkg-query --show --showformat '${Status}' "$package" 2>/dev/null | grep -q " installed$" || missing+=("$package") ;;
@@ -27,17 +34,11 @@ if command -v krb5-config >/dev/null && [ -x .venv/bin/python ] && ! .venv/bin/p
         echo "gssapi could not be installed" >&2
 fi
 # promtool alone: Debian's package would run a server.
-tools="${RPK_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rpk-tests}/prometheus"
+tools="$cache/prometheus"
 if ! command -v promtool >/dev/null && [ ! -x "$tools/usr/bin/promtool" ]; then
     mkdir -p "$tools"
     { (cd "$tools" && apt-get -qq download prometheus) && dpkg-deb -x "$tools"/prometheus_*.deb "$tools"; } >/dev/null 2>&1 ||
         echo "promtool could not be fetched" >&2
     rm -f "$tools"/*.deb
-fi
-# An S3 server, for `make soak` only: it is large.
-server="${RPK_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/rpk-tests}/seaweedfs"
-if [ -n "$s3_server" ] && ! command -v weed >/dev/null && [ ! -x "$server/bin/weed" ]; then
-    { command -v micromamba && micromamba create -y -p "$server" -c conda-forge seaweedfs; } >/dev/null 2>&1 ||
-        echo "SeaweedFS could not be installed" >&2
 fi
 exit 0
