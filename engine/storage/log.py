@@ -742,7 +742,12 @@ class Log:
         cursor = self._cursors.get(limit)
         if cursor is not None:
             return cursor
-        return self._locate(segment, limit, written, wait).position
+        located = self._locate(segment, limit, written, wait)
+        if located.base_offset < limit and not located.total_bytes:
+            # Ending the read there would pass the remaining records off as a gap.
+            self.check_soon(limit)
+            raise CorruptFile(f"damaged on disk: no valid batch at byte {located.position} of {segment.path}")
+        return located.position
 
     def _locate(self, segment: Segment, offset: int, end: int, wait: bool) -> read_plan.BatchPosition:
         file = self._open(segment, wait)

@@ -206,7 +206,7 @@ class BatchPosition(NamedTuple):
 
 def locate(read: Read, index: SegmentIndex, interval_bytes: int, end: int, offset: int) -> BatchPosition:
     """Return the first batch before position `end` that holds or follows `offset`, or `BatchPosition(end,
-    offset, 0)`.
+    offset, 0)`. If a damaged header ends the search, return its position with a size of 0.
 
     It reads at most from one index entry to the next.
     """
@@ -241,7 +241,7 @@ def locate(read: Read, index: SegmentIndex, interval_bytes: int, end: int, offse
             break
         position += at
     # A length that does not lead to the next known batch is damaged: the reader checks headers and finds out.
-    return fallback if position == fallback.position else BatchPosition(last_position, base_offset, total)
+    return fallback if position == fallback.position else BatchPosition(last_position, base_offset, 0)
 
 
 def batch_at(read: Read, position: int) -> BatchPosition:

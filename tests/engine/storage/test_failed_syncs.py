@@ -3,10 +3,11 @@
 import asyncio
 import errno
 import threading
+from itertools import pairwise
 
 import pytest
 
-from engine.storage.errors import SyncFailed
+from engine.storage.errors import CorruptFile, SyncFailed
 from engine.storage.sync_guard import SyncGuard
 from tests.engine.storage.faulty_disk import Fault
 from tests.engine.storage.sweep.shard import CONFIG, Shard
@@ -109,3 +110,17 @@ async def test_dropped_pages_that_were_read_before_the_sync_failed_do_not_stay_d
     assert log.damage
     await asyncio.sleep(2)
     assert not log.damage
+
+
+@scenario
+async def test_a_read_does_not_skip_records_whose_headers_are_zeroed(shard, log):
+    headers = [header for header, _ in log.batches(0, log.end_offset)]
+    first, second = next(pair for pair in pairwise(headers) if pair[1].base_offset not in log.bases)
+    segment = log.segments[log.segment_number(first.base_offset)]
+    file = shard.storage.context.files.get(segment.path)
+    intact = file.read(first.total_bytes, 0)
+    shard.disk.write(file.fd, [bytes(len(intact))], 0)
+    log._cursors.clear()
+    with pytest.raises(CorruptFile):
+        log.read(first.base_offset, 1 << 20, second.base_offset)
+    shard.disk.write(file.fd, [intact], 0)
