@@ -15,6 +15,7 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.redpanda.preparation import tuned_settings
 from rpk.system.host import HostReader
 from rpk.tune.facts.cpu import probe_cpu
+from rpk.tune.intent import IRQ_TUNERS
 from rpk.tune.intent_file import read_intent
 from rpk.tune.irq.masks import cpus, parse_list
 from rpk.tune.irq.modes import PlacementError
@@ -124,7 +125,7 @@ def automatic_count(resources: Resources, parameters: Parameters) -> int:
 
     def count_with(smp: int | None) -> int:
         compute, is_confined = resources.tuned or cpu.online, bool(resources.tuned)
-        if not is_confined and parameters.enabled & {"net", "disk_irq"}:
+        if not is_confined and parameters.enabled & IRQ_TUNERS:
             layout = cpu_layout(cpu, replace(parameters, smp=smp))
             is_confined = confines_broker(layout, parameters)
             if is_confined or "net" in parameters.enabled:
