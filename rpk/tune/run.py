@@ -208,8 +208,8 @@ def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], giv
     if not any(each.tuner in IRQ_TUNERS for each in selections):
         flags = replace(flags, mode="", cpu_set="")
     explicit = dict(_plan_flags(given))
-    if words := [word for pair in _plan_flags(flags) if pair[0] not in explicit for word in pair]:
-        run.out.notice(f"keeping {shlex.join(words)} from the stored tuning")
+    if stored := [arg for pair in _plan_flags(flags) if pair[0] not in explicit for arg in pair]:
+        run.out.notice(f"keeping {shlex.join(stored)} from the stored tuning")
 
 
 def show_plan(run: Run, session: Session, plan: Plan, *, named: bool, preview: Text | None = None) -> None:

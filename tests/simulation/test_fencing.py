@@ -133,7 +133,7 @@ async def test_a_fence_ends_when_the_controller_is_lost(cluster):
 
 
 @asynccontextmanager
-async def nobody_is_fenced(cluster):
+async def no_broker_is_fenced(cluster):
     """Change the metadata continuously during the enclosed steps."""
     acknowledged = 0
 
@@ -158,10 +158,10 @@ def slow_down(cluster, shards, delay_s):
 
 
 @pytest.mark.parametrize("delay_s", [0.3, 1, 3])
-def test_equally_slow_disks_fence_nobody(delay_s):
+def test_equally_slow_disks_fence_no_broker(delay_s):
     async def body(cluster):
         await prepare(cluster)
-        async with nobody_is_fenced(cluster):
+        async with no_broker_is_fenced(cluster):
             slow_down(cluster, cluster.world.shards, delay_s)
             for _ in range(3):
                 await cluster.admin.add_partition()
@@ -172,9 +172,9 @@ def test_equally_slow_disks_fence_nobody(delay_s):
 
 
 @schedule(seeds=[0], shards=(2, 1, 1))
-async def test_a_rolling_restart_fences_nobody(cluster):
+async def test_a_rolling_restart_fences_no_broker(cluster):
     await prepare(cluster)
-    async with nobody_is_fenced(cluster):
+    async with no_broker_is_fenced(cluster):
         for host in range(3):
             nodes = [shard.node for shard in cluster.world.on_host(host)]
             await cluster.stop(*nodes)
@@ -184,16 +184,16 @@ async def test_a_rolling_restart_fences_nobody(cluster):
 
 
 @schedule(seeds=[0])
-async def test_a_paused_process_fences_nobody(cluster):
+async def test_a_paused_process_fences_no_broker(cluster):
     leader, node, _ = await prepare(cluster)
-    async with nobody_is_fenced(cluster):
+    async with no_broker_is_fenced(cluster):
         for paused in (node, leader):
             await cluster.world.loop.pause(cluster.world.shards[paused].process, 6)
             await asyncio.sleep(3)
 
 
 @schedule(seeds=[0])
-async def test_opening_many_replicas_fences_nobody(cluster):
+async def test_opening_many_replicas_fences_no_broker(cluster):
     leader, node, _ = await prepare(cluster)
     topic = NewTopic(name="wide", assignments=tuple((index, (node,)) for index in range(100)))
     partitions = controller(cluster, node)._applier._effects._backend
@@ -206,7 +206,7 @@ async def test_opening_many_replicas_fences_nobody(cluster):
         await open_partition(*arguments)
 
     partitions.open_partition = open_slowly
-    async with nobody_is_fenced(cluster):
+    async with no_broker_is_fenced(cluster):
         on(cluster, leader, controller(cluster, leader).create_topics([topic]))
         await asyncio.sleep(6)
         assert controller(cluster, node).standing == "behind"

@@ -49,9 +49,9 @@ def record(alerts, invoke, tmp_path):
 
 @pytest.fixture
 def rpk(invoke):
-    def run(broker, *words):
+    def run(broker, *args):
         admin = f"admin.hosts={broker.address}:{broker.admin_port}"
-        result = invoke(*words, "-X", f"brokers={broker.bootstrap}", "-X", admin)
+        result = invoke(*args, "-X", f"brokers={broker.bootstrap}", "-X", admin)
         assert result.status == 0, result
 
     return run

@@ -26,8 +26,8 @@ def test_limit_of_each_cpu_is_applied_monitored_and_reverted(invoke, host):
     for cpu, value in enumerate(before):
         host.file(LIMIT.format(cpu), value)
 
-    def tune(*words):
-        status = invoke("redpanda", "tune", *words, "--root", host.root).status
+    def tune(*args):
+        status = invoke("redpanda", "tune", *args, "--root", host.root).status
         return status, [Path(host.root + LIMIT.format(cpu)).read_text().strip() for cpu in range(4)]
 
     assert tune("cpu_latency") == (0, ["1", "1", "n/a", "1"])

@@ -63,12 +63,12 @@ class FenceChecks:
             if not controller.replayed < self._awaited.get(shard, 0) <= offset:
                 self._awaited[shard] = offset
             is_slow = leader.cluster.fitness.sync_ms.get(leader.node, 0) >= SLOW_LEADER_MS
-            if controller.replayed < offset and not is_slow and self._hears(shard, leader):
+            if controller.replayed < offset and not is_slow and self._receives_gossip(shard, leader):
                 progress = self._awaited[shard], controller._applier.replicas_changed
                 return "behind but not fenced", FENCED_WITHIN_S, leader, progress
         return None
 
-    def _hears(self, shard: Shard, leader: Shard) -> bool:
+    def _receives_gossip(self, shard: Shard, leader: Shard) -> bool:
         """Return whether the leader's host is connected to the shard's, directly or through a third one."""
         return not self._world.hub.loss and any(
             self._are_connected(shard.host, host) and self._are_connected(host, leader.host)
