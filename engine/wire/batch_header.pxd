@@ -1,12 +1,12 @@
 cimport cython
 
 cimport engine.wire.buffers as buffers
+cimport engine.wire.checksum as checksum
 
 cdef bint _COMPILED
 # Sums with these have 64 bits: a batch length may be any i32.
-cdef long long _HEADER_BYTES, _OVERHEAD_BYTES, _CRC_MASK
+cdef long long _HEADER_BYTES, _OVERHEAD_BYTES, _ATTRIBUTES_AT, _CRC_MASK
 cdef int _MAGIC, _CODEC_MASK, _LOG_APPEND_TIME, _TRANSACTIONAL, _CONTROL
-cdef object _CRC_COVERS
 
 
 cdef class BatchHeader:
@@ -25,16 +25,17 @@ cdef class BatchHeader:
     cdef public int record_count
 
 
-@cython.locals(header="BatchHeader")
+@cython.locals(header="BatchHeader", fields=cython.p_const_uchar)
 cpdef BatchHeader parse_header(buf, Py_ssize_t at=*)
 
-@cython.locals(last="Py_ssize_t", base_offset="long long", length="int", delta="int", has_empty="bint")
+@cython.locals(last="Py_ssize_t", base_offset="long long", length="int", delta="int", has_empty="bint",
+               fields=cython.p_const_uchar)
 cpdef tuple scan_headers(buf, Py_ssize_t at, long long offset, long long offset_end)
 
 @cython.locals(end="Py_ssize_t")
 cpdef bint crc_matches(buf, Py_ssize_t at, BatchHeader header) except -1
 
-@cython.locals(size="Py_ssize_t", total="long long", view="object", header="BatchHeader")
+@cython.locals(size="Py_ssize_t", total="long long", header="BatchHeader")
 cpdef BatchHeader check_produce_batch(records, long long max_bytes, int produce_version=*)
 
 @cython.locals(attributes="int", codec="int")

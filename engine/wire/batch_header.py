@@ -22,9 +22,8 @@ sizes are in bytes.
 import struct
 from collections.abc import Iterator
 
-from crc32c import crc32c
-
 import engine.wire.buffers as buffers
+import engine.wire.checksum as checksum
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import DecodeError, RecordError
 
@@ -54,7 +53,6 @@ ZSTD_PRODUCE_VERSION = 7
 """The first Produce version that may carry zstd (KIP-110)."""
 
 _HEADER = struct.Struct(">qiiBIhiqqqhii")
-_CRC = struct.Struct(">I")
 _ATTRIBUTES = struct.Struct(">h")
 _OFFSET_MAX = 2**63 - 1
 
@@ -69,7 +67,7 @@ _LOG_APPEND_TIME = LOG_APPEND_TIME
 _TRANSACTIONAL = TRANSACTIONAL
 _CONTROL = CONTROL
 _CRC_MASK = 0xFFFFFFFF
-_CRC_COVERS = slice(ATTRIBUTES_AT, None)
+_ATTRIBUTES_AT = ATTRIBUTES_AT
 
 
 class BatchHeader:
@@ -194,19 +192,20 @@ def parse_header(buf: Buffer, at: int = 0) -> BatchHeader:
     if not _COMPILED:
         return BatchHeader(*_HEADER.unpack_from(buf, at))
     header = BatchHeader.__new__(BatchHeader)
-    header.base_offset = buffers.read_i64(buf, at)
-    header.batch_length = buffers.read_i32(buf, at + 8)
-    header.leader_epoch = buffers.read_i32(buf, at + 12)
-    header.magic = buffers.read_u8(buf, at + 16)
-    header.crc = buffers.read_i32(buf, at + 17) & _CRC_MASK
-    header.attributes = buffers.read_i16(buf, at + 21)
-    header.last_offset_delta = buffers.read_i32(buf, at + 23)
-    header.base_timestamp = buffers.read_i64(buf, at + 27)
-    header.max_timestamp = buffers.read_i64(buf, at + 35)
-    header.producer_id = buffers.read_i64(buf, at + 43)
-    header.producer_epoch = buffers.read_i16(buf, at + 51)
-    header.base_sequence = buffers.read_i32(buf, at + 53)
-    header.record_count = buffers.read_i32(buf, at + 57)
+    fields = buffers.span(buf, at, _HEADER_BYTES)
+    header.base_offset = buffers.span_i64(fields, 0)
+    header.batch_length = buffers.span_i32(fields, 8)
+    header.leader_epoch = buffers.span_i32(fields, 12)
+    header.magic = fields[16]
+    header.crc = buffers.span_i32(fields, 17) & _CRC_MASK
+    header.attributes = buffers.span_i16(fields, 21)
+    header.last_offset_delta = buffers.span_i32(fields, 23)
+    header.base_timestamp = buffers.span_i64(fields, 27)
+    header.max_timestamp = buffers.span_i64(fields, 35)
+    header.producer_id = buffers.span_i64(fields, 43)
+    header.producer_epoch = buffers.span_i16(fields, 51)
+    header.base_sequence = buffers.span_i32(fields, 53)
+    header.record_count = buffers.span_i32(fields, 57)
     return header
 
 
@@ -221,18 +220,19 @@ def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[in
     last = len(buf) - 61
     has_empty = False
     while at <= last:
-        base_offset = buffers.read_i64(buf, at)
-        length = buffers.read_i32(buf, at + 8)
-        delta = buffers.read_i32(buf, at + 23)
+        fields = buffers.span(buf, at, 61)
+        base_offset = buffers.span_i64(fields, 0)
+        length = buffers.span_i32(fields, 8)
+        delta = buffers.span_i32(fields, 23)
         if (
             base_offset < offset
             or delta < 0
             or base_offset >= offset_end - delta
             or length < 49
-            or buffers.read_u8(buf, at + 16) != 2
+            or fields[16] != 2
         ):
             return -1, base_offset, has_empty
-        if buffers.read_i32(buf, at + 57) == 0:
+        if buffers.span_i32(fields, 57) == 0:
             has_empty = True
         offset = base_offset + delta + 1
         at += length + 12
@@ -241,10 +241,10 @@ def scan_headers(buf: Buffer, at: int, offset: int, offset_end: int) -> tuple[in
 
 def crc_matches(buf: Buffer, at: int, header: BatchHeader) -> bool:
     """Return whether the batch at `at` is complete and matches its CRC."""
-    end = at + header.batch_length + LOG_OVERHEAD_BYTES
-    if header.batch_length < HEADER_BYTES - LOG_OVERHEAD_BYTES or end > len(buf):
+    end = at + header.batch_length + _OVERHEAD_BYTES
+    if header.batch_length < _HEADER_BYTES - _OVERHEAD_BYTES or end > len(buf):
         return False
-    return crc32c(memoryview(buf)[at + ATTRIBUTES_AT : end]) == header.crc
+    return checksum.of_range(buf, at + _ATTRIBUTES_AT, end, 0) == header.crc
 
 
 def check_produce_batch(records: Buffer | None, max_bytes: int, produce_version: int = 13) -> BatchHeader:
@@ -281,8 +281,7 @@ def check_produce_batch(records: Buffer | None, max_bytes: int, produce_version:
         raise RecordError(
             ErrorCode.INVALID_RECORD, f"exactly one record batch is allowed, {size - total} bytes follow it"
         )
-    view = records if type(records) is memoryview else memoryview(records)
-    if crc32c(view[_CRC_COVERS]) != header.crc:
+    if checksum.of_range(records, _ATTRIBUTES_AT, size, 0) != header.crc:
         raise RecordError(ErrorCode.CORRUPT_MESSAGE, "the record batch does not match its CRC")
     _check_fields(header, produce_version)
     return header
@@ -338,7 +337,7 @@ def stamp_max_timestamp(buf: bytearray | memoryview, at: int, timestamp_ms: int)
     """Set the max timestamp of the batch at `at`, and recompute its CRC."""
     end = at + buffers.read_i32(buf, at + LENGTH_AT) + _OVERHEAD_BYTES
     buffers.write_i64(buf, at + MAX_TIMESTAMP_AT, timestamp_ms)
-    _CRC.pack_into(buf, at + CRC_AT, crc32c(memoryview(buf)[at + ATTRIBUTES_AT : end]))
+    buffers.write_u32(buf, at + CRC_AT, checksum.of_range(buf, at + _ATTRIBUTES_AT, end, 0))
 
 
 def iter_headers(buf: Buffer, at: int = 0) -> Iterator[tuple[int, BatchHeader]]:

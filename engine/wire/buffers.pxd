@@ -1,9 +1,10 @@
 # What buffers.py does, for compiled modules: `cimport engine.wire.buffers as buffers` beside their plain import.
 
-from cpython.buffer cimport PyBUF_SIMPLE, PyBUF_WRITABLE
+from cpython.buffer cimport PyBUF_SIMPLE, PyBUF_WRITABLE, PyBuffer_Release, PyObject_GetBuffer
 from cpython.bytearray cimport PyByteArray_FromStringAndSize
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.unicode cimport PyUnicode_DecodeUTF8
+from libc.string cimport memmove
 
 cimport engine.wire.fixed as fixed
 
@@ -49,6 +50,22 @@ cdef extern from *:
     unsigned char *rpk_extend(object out, Py_ssize_t count) except NULL
 
 
+cdef inline const unsigned char *span(buf, Py_ssize_t at, Py_ssize_t count) except NULL:
+    return rpk_span(buf, at, count, PyBUF_SIMPLE)
+
+
+cdef inline int span_i16(const unsigned char *fields, Py_ssize_t at) noexcept:
+    return fixed.rpk_get16(fields + at)
+
+
+cdef inline int span_i32(const unsigned char *fields, Py_ssize_t at) noexcept:
+    return fixed.rpk_get32(fields + at)
+
+
+cdef inline long long span_i64(const unsigned char *fields, Py_ssize_t at) noexcept:
+    return fixed.rpk_get64(fields + at)
+
+
 cdef inline int read_u8(buf, Py_ssize_t at) except -1:
     return rpk_span(buf, at, 1, PyBUF_SIMPLE)[0]
 
@@ -73,6 +90,20 @@ cdef inline int write_i32(buf, Py_ssize_t at, int value) except -1:
 cdef inline int write_i64(buf, Py_ssize_t at, long long value) except -1:
     fixed.rpk_put64(rpk_span(buf, at, 8, PyBUF_WRITABLE), value)
     return 0
+
+
+cdef inline int write_u32(buf, Py_ssize_t at, unsigned int value) except -1:
+    return write_i32(buf, at, <int>value)
+
+
+cdef inline Py_ssize_t write_bytes(buf, Py_ssize_t at, data) except -1:
+    cdef Py_buffer source
+    PyObject_GetBuffer(data, &source, PyBUF_SIMPLE)
+    try:
+        memmove(rpk_span(buf, at, source.len, PyBUF_WRITABLE), source.buf, source.len)
+        return at + source.len
+    finally:
+        PyBuffer_Release(&source)
 
 
 cdef inline str read_text(buf, Py_ssize_t at, Py_ssize_t end):

@@ -12,6 +12,7 @@ from engine.wire.varint import Buffer
 
 _I16 = struct.Struct(">h")
 _I32 = struct.Struct(">i")
+_U32 = struct.Struct(">I")
 _I64 = struct.Struct(">q")
 _I32_PAIR = struct.Struct(">ii")
 
@@ -36,6 +37,35 @@ def read_i64(buf: Buffer, at: int) -> int:
 
 def read_u8(buf: Buffer, at: int) -> int:
     return buf[at]
+
+
+def span(buf: Buffer, at: int, count: int) -> Buffer:
+    """Return `count` bytes at `at`, to read several fields with one bounds check and one buffer export.
+
+    When compiled, this is a ``const unsigned char *``, valid until Python code runs. Indexing it and the `span_`
+    readers are unchecked, so use only constant positions.
+    """
+    if not 0 <= at <= at + count <= len(buf):
+        raise IndexError("the buffer ends early")
+    return buf[at : at + count]
+
+
+span_i16 = read_i16
+span_i32 = read_i32
+span_i64 = read_i64
+
+
+def write_u32(buf: bytearray | memoryview, at: int, value: int) -> None:
+    _U32.pack_into(buf, at, value)
+
+
+def write_bytes(buf: bytearray | memoryview, at: int, data: Buffer) -> int:
+    """Copy `data` into `buf` at `at`, and return the position after it. Raises `IndexError` if it does not fit."""
+    end = at + len(data)
+    if at < 0 or end > len(buf):
+        raise IndexError("the buffer ends early")
+    memoryview(buf)[at:end] = data
+    return end
 
 
 def read_text(buf: Buffer, at: int, end: int) -> str:

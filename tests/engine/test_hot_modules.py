@@ -48,6 +48,7 @@ def test_every_declaration_is_compiled_and_every_compiled_module_declared():
     with_declarations = {".".join(path.relative_to(ROOT).with_suffix("").parts) for path in DECLARATIONS} - {
         "engine.storage.cache_calls",
         "engine.wire.buffers",
+        "engine.wire.checksum",
         "engine.wire.fixed",
         "engine.wire.walk",
     }
