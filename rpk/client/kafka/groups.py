@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import (
     GROUP_ID_NOT_FOUND,
+    UNKNOWN_MEMBER_ID,
     UNKNOWN_TOPIC_OR_PARTITION,
     broker_error,
     is_retriable,
@@ -321,6 +322,19 @@ class Groups:
             ],
         )
         return self._partition_errors(response.topics, group, f"cannot commit for group {group}")
+
+    def leave(self, group: str, member_id: str) -> None:
+        """Remove a member from a classic group, unless it has already left. Raises RpkError."""
+        self._at_coordinator(
+            group,
+            "LeaveGroup",
+            2,
+            lambda response: 0 if response.error_code == UNKNOWN_MEMBER_ID else response.error_code,
+            f"cannot leave group {group}",
+            "read",
+            group_id=group,
+            member_id=member_id,
+        )
 
     def delete(self, names: Sequence[str]) -> dict[str, RpkError | None]:
         """Delete groups and return each one's error. Raises RpkError if the cluster is unreachable."""

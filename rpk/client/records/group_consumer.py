@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from typing import Any
@@ -25,6 +26,8 @@ _HEARTBEAT_S = 3.0
 _REQUEST_S = 3.0
 _COMMIT_S = 10.0
 _LEAVE_S = 5.0
+_MEMBER_ID_S = 1.0
+_MEMBER_ID_CHECK_S = 0.01
 
 
 class GroupConsumer(RecordConsumer):
@@ -49,6 +52,7 @@ class GroupConsumer(RecordConsumer):
         self._paused: set[TopicPartition] = set()
         self._assigned: set[TopicPartition] = set()
         self._failure: RpkError | None = None
+        self._subscribed = False
         self._closing = False
         self._revoking = False
         overrides = {
@@ -105,6 +109,7 @@ class GroupConsumer(RecordConsumer):
                     state.pop(key, None)
 
         self._consumer.subscribe(topics, on_assign=assigned, on_revoke=revoked)
+        self._subscribed = True
 
     def fetch(self, timeout_s: float) -> list[Message]:
         """Return the records that have arrived, except those of partitions that were revoked meanwhile."""
@@ -239,7 +244,30 @@ class GroupConsumer(RecordConsumer):
     def close(self) -> None:
         """Leave the group. If its coordinator is down, the membership expires with the session instead."""
         self._closing = True
-        _finishes(super().close, _LEAVE_S)
+        member_id = ""
+        close = super().close
+
+        def identify_and_close() -> None:
+            nonlocal member_id
+            member_id = self._member_id()
+            close()
+
+        is_closed = _finishes(identify_and_close, _LEAVE_S)
+        # librdkafka sends no LeaveGroup for a cooperative member without partitions, and a broker may queue one
+        # behind a JoinGroup. This request must follow the close, or the consumer would rejoin.
+        if member_id and not (is_closed and self._assigned):
+            try:
+                with connect(self._run, deadline=Deadline(_REQUEST_S)) as client:
+                    client.groups.leave(self._group, member_id)
+            except RpkError as error:
+                self._debug(f"the membership expires with its session: {error}")
+
+    def _member_id(self) -> str:
+        """Return the member id, or "". Waits briefly, since a JoinGroup in flight may have reserved one."""
+        deadline = Deadline(_MEMBER_ID_S)
+        while not (member_id := self._consumer.memberid()) and self._subscribed and not deadline.is_expired:
+            time.sleep(_MEMBER_ID_CHECK_S)
+        return member_id or ""
 
 
 def _finishes(call: Callable[[], None], timeout_s: float) -> bool:
