@@ -40,7 +40,7 @@ from engine.node.shards.directories import check_no_shard_omitted, mark_decommis
 from engine.node.shards.plan import shard_config
 from engine.node.shards.process import ShardReady
 from engine.node.shards.watchdog import send_heartbeats
-from engine.storage.disk import Buffer, Disk, HostDisk
+from engine.storage.disk import Buffer, Disk, HostDisk, PlainWrite
 from engine.storage.errors import StorageFailed
 from engine.storage.slow_disk import SlowableDisk
 from engine.tls.enrollment import enroll
@@ -60,7 +60,7 @@ INTERPRETED = Kind(
 GC_THRESHOLDS = (20_000, 20, 50)
 """Collections can be rare, because long-lived objects are frozen and the hot path creates no cycles."""
 SWITCH_INTERVAL_S = 0.0005
-"""How long the loop thread may withhold the GIL from the flusher thread; this wait adds to every ack's latency."""
+"""How long the loop thread may withhold the GIL from the storage's threads, for which a flush may wait."""
 STOP_SECONDS_MAX = 60.0
 
 
@@ -69,6 +69,9 @@ class UnsyncedDisk(HostDisk):
 
     def write_durable(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
         self.write(handle, buffers, position)
+
+    def plain_write(self) -> PlainWrite | None:
+        return None if super().plain_write() is None else PlainWrite.UNSYNCED
 
     def sync(self, handle: int) -> None:
         """Do nothing."""

@@ -14,6 +14,7 @@ import shutil
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from enum import Enum, auto
 from functools import cache
 from queue import SimpleQueue
 from typing import NamedTuple, Protocol
@@ -59,6 +60,18 @@ class FileStatus(NamedTuple):
     size: int
 
 
+class PlainWrite(Enum):
+    """The system calls that are equivalent to `Disk.write_durable`."""
+
+    SYNCED = auto()
+    """pwrite, then fdatasync."""
+    UNSYNCED = auto()
+    """pwrite alone."""
+
+
+_HOST_WRITE = PlainWrite.SYNCED if hasattr(os, "eventfd") and not platform.IS_MACOS else None
+
+
 class Disk(Protocol):
     """File operations. Each raises `OSError` as the system would. All may be called from any thread."""
 
@@ -98,6 +111,10 @@ class Disk(Protocol):
 
     def write_durable(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
         """Write the buffers, and sync them together with the metadata needed to read them after a power cut."""
+        ...
+
+    def plain_write(self) -> PlainWrite | None:
+        """Return the calls that `WalWriter` may now make in place of `write_durable`, or None if it may not."""
         ...
 
     def sync(self, handle: int) -> None:
@@ -231,6 +248,10 @@ class HostDisk:
             synced = os.open(f"/proc/self/fd/{handle}", os.O_WRONLY | os.O_DSYNC | os.O_CLOEXEC)
             self._synced[handle] = synced
         _write_all(synced, buffers, position, 0)
+
+    def plain_write(self) -> PlainWrite | None:
+        """Describe `write_durable`. A subclass overrides both or neither."""
+        return _HOST_WRITE
 
     def sync(self, handle: int) -> None:
         platform.sync_data(handle)

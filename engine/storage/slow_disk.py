@@ -3,7 +3,7 @@
 import time
 from collections.abc import Sequence
 
-from engine.storage.disk import Buffer, HostDisk
+from engine.storage.disk import Buffer, HostDisk, PlainWrite
 
 RECHECK_S = 0.25
 """How soon a waiting sync notices that the fault has ended."""
@@ -20,6 +20,9 @@ class SlowableDisk(HostDisk):
     def write_durable(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
         self._wait()
         super().write_durable(handle, buffers, position)
+
+    def plain_write(self) -> PlainWrite | None:
+        return None if self.sync_delay_s else super().plain_write()
 
     def sync(self, handle: int) -> None:
         self._wait()

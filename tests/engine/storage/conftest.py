@@ -229,6 +229,9 @@ class SimulatedDisk:
         _put(file.data, position, data)
         file.writes.append((position, data))
 
+    def plain_write(self):
+        return None
+
     def write_durable(self, handle, buffers, position):
         self.write(handle, buffers, position)
         self.sync(handle)

@@ -40,6 +40,9 @@ class FillingDisk(HostDisk):
         self._check_space()
         super().write(handle, buffers, position)
 
+    def plain_write(self):
+        return None
+
     def write_durable(self, handle, buffers, position):
         self._check_space()
         super().write_durable(handle, buffers, position)
