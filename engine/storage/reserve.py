@@ -2,11 +2,11 @@
 
 Clients' records are rejected below `storage_min_free_bytes`, but another process can still fill the disk. An
 essential write (the controller's log, group offsets, checkpoints, deletions, configuration) that finds no
-space then shrinks the file `reserve` and is retried. Clients' records never use it. It is refilled once there
+space then shrinks the file `reserve` and is retried. Clients' new records never use it. It is refilled once there
 is space.
 
-Offsets and transactions may use only half of it. The rest is for the controller and checkpoints, which an
-operator needs to delete topics or change settings.
+Offsets, transactions and the acknowledged records of the logs' tails may use only half of it. The rest is for
+recovery, and for the controller and checkpoints, which an operator needs to delete topics or change settings.
 """
 
 import os
@@ -19,7 +19,7 @@ from engine.storage.config import MIB
 from engine.storage.disk import Buffer, Disk
 from engine.storage.error_policy import Cause, cause_of
 
-RESERVE_BYTES = 16 * MIB
+RESERVE_BYTES = 32 * MIB
 _STEP_BYTES = 2 * MIB
 
 PROTECTED_FROM_CLIENTS = 1.0
@@ -56,6 +56,7 @@ class ReservedDisk:
         self.open_cached = disk.open_cached
         self.read_cached = disk.read_cached
         self.is_cached = disk.is_cached
+        self.plain_write = disk.plain_write
         self.sync = disk.sync
         self.write_back = disk.write_back
         self.begin_syncs = disk.begin_syncs
@@ -83,12 +84,7 @@ class ReservedDisk:
         self._retry_with_reserve(lambda: self.plain.write(handle, buffers, position), protected)
 
     def write_durable(self, handle: int, buffers: Sequence[Buffer], position: int) -> None:
-        try:  # every group commit comes through here, so the first attempt is a direct call
-            self.plain.write_durable(handle, buffers, position)
-        except OSError as error:
-            if cause_of(error) is not Cause.NO_SPACE or not self._shrink(0.0):
-                raise
-            self._retry_with_reserve(lambda: self.plain.write_durable(handle, buffers, position))
+        self._retry_with_reserve(lambda: self.plain.write_durable(handle, buffers, position))
 
     def truncate(self, handle: int, size: int) -> None:
         self._retry_with_reserve(lambda: self.plain.truncate(handle, size))
@@ -100,6 +96,11 @@ class ReservedDisk:
         self._retry_with_reserve(lambda: self.plain.rename(old, new))
 
     # The reserve.
+
+    @property
+    def is_filled(self) -> bool:
+        """Whether the reserve is known to have its full size. Never blocks."""
+        return self._held == self._size
 
     @property
     def missing_bytes(self) -> int:
