@@ -81,12 +81,15 @@ HOT_MODULES: list[str] = [
     "engine.storage.flush",
     "engine.storage.flusher",
     "engine.storage.log",
+    "engine.storage.log_tail",
     "engine.storage.open_files",
     "engine.storage.page_cache",
     "engine.storage.read_plan",
     "engine.storage.segment",
     "engine.storage.segment_index",
     "engine.storage.wal",
+    "engine.storage.wal_frame",
+    "engine.storage.wal_writer",
 ]
 SHARED_MODULE = "engine._cython"
 """Cython's support code for functions, generators and memory views, which every module would otherwise repeat."""

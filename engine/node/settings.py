@@ -217,7 +217,10 @@ def open_segments_max(open_file_limit: int) -> int:
 
 def storage_config(config: ClusterConfig, memory: MemoryPlan) -> StorageConfig:
     open_file_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    # An acknowledged record that exceeded the file size limit would fail every recovery.
+    can_grow = resource.getrlimit(resource.RLIMIT_FSIZE)[0] == resource.RLIM_INFINITY
     return StorageConfig(
+        tail_bytes_max=memory.tail_bytes if can_grow else 0,
         min_free_bytes=config.integer("storage_min_free_bytes"),
         pending_bytes_max=memory.pending_bytes,
         index_bytes_max=memory.index_bytes,

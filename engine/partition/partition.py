@@ -36,7 +36,6 @@ from engine.partition.transactions import AbortedTransaction, Transactions
 from engine.raft.errors import RaftRefusal, TooMuchInFlight
 from engine.storage.errors import DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.lookup import recover_timestamps
-from engine.storage.unsynced import with_unsynced
 from engine.wire.batch_header import stamp_append_time
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -558,7 +557,7 @@ class Partition:
                 if log.syncs.error is not None:  # pages that the failed sync dropped may have been evicted
                     read.copy_cached()
                     read.checked()
-                return read if upto <= log.durable_offset else with_unsynced(log, read, max_bytes, upto)
+                return read if upto <= log.durable_offset else log.with_unsynced(read, max_bytes, upto)
             except OffsetOutOfRange as error:
                 raise PartitionError(ErrorCode.OFFSET_OUT_OF_RANGE, str(error)) from error
             except DamagedRecords as error:

@@ -12,7 +12,6 @@ from engine.base.clock import Clock
 from engine.base.errors import OperatingError
 from engine.partition.partition import Partition
 from engine.storage.replay import replay
-from engine.storage.unsynced import all_batches
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import DecodeError, RecordError
@@ -62,7 +61,7 @@ class _Subscriber:
             return
         start = max(self._next_offset, partition.log_start_offset)
         self._next_offset = high_watermark
-        for header, batch in all_batches(partition.log, start, high_watermark):
+        for header, batch in partition.log.all_batches(start, high_watermark):
             for entry in _entries(partition, header, batch, start):
                 self._apply(*entry)
 
@@ -155,7 +154,7 @@ class RecordLog:
         """
         log = self._partition.log
         for start, upto in self._intact_ranges():
-            async for header, batch in replay(log, start, partial(all_batches, log, upto=upto, wait=False)):
+            async for header, batch in replay(log, start, partial(log.all_batches, upto=upto, wait=False)):
                 yield _entries(self._partition, header, batch, start)
 
     def _intact_ranges(self) -> Iterator[tuple[int, int]]:

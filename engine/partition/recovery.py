@@ -8,7 +8,6 @@ from engine.base.clock import Clock, stamp_ms
 from engine.partition.producer_state import ProducerStates, SnapshotError
 from engine.storage.errors import CorruptFile, StorageSuspended, UnreadableFile
 from engine.storage.replay import replay
-from engine.storage.unsynced import unsynced_batches
 
 if TYPE_CHECKING:
     from engine.storage.log import Log
@@ -42,7 +41,7 @@ def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
             break
         except CorruptFile as error:
             scan.skip_damage(error)
-    for header, batch in unsynced_batches(log, scan.offset, log.end_offset):
+    for header, batch in log.tail.unsynced_batches(scan.offset, log.end_offset):
         scan.add(header, batch)
     return scan.states
 

@@ -1,7 +1,7 @@
 """The storage's background threads and tasks. Closing the storage waits for them.
 
 One thread syncs files; on an overloaded disk its queue can take minutes, so reads use `readers` instead.
-Another examines files, and creates and removes directories.
+Another examines files, writes the logs' tails, and creates and removes directories.
 """
 
 import asyncio

@@ -1,9 +1,16 @@
+cimport engine.storage.segment as segment_room
+
+
 cdef class Chunk:
     cdef public object log
-    cdef public object segment
+    cdef public segment_room.Segment segment
     cdef public long long position
     cdef public long long base_offset
     cdef public list buffers
     cdef public long long size
     cdef public long long end_offset
+    cdef public bint is_open
+    cdef public bint deferred
     cdef public bint direct
+
+    cpdef tuple entry(self)

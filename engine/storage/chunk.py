@@ -1,12 +1,13 @@
 """`Chunk`, the unit of flushing: consecutive batches of one log and their position in a segment."""
 
-from typing import Protocol
+from typing import Any, Protocol
 
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.disk import Buffer
 from engine.storage.segment import Segment
 from engine.storage.sync_guard import SyncGuard
+from engine.storage.wal_frame import Entry
 
 
 class FlushedLog(Protocol):
@@ -21,16 +22,25 @@ class FlushedLog(Protocol):
     """Whether the directory entries that lead to the log are durable."""
     cached_paths: set[str]
     """Files with bytes that were written under write caching and may not be synced."""
-    open_chunk: "Chunk | None"
-    """The chunk that the loop is still appending to. Guarded by the flusher's lock."""
+    tail: Any
+    """Its `LogTail`, whose module imports this one."""
 
 
 class Chunk:
-    """Consecutive batches for one segment. The loop fills it under the flusher's lock, and reads it again
-    after the flush.
-    """
+    """Consecutive batches for one segment. The loop adds batches while it `is_open`, that is, until its flush starts."""
 
-    __slots__ = ("base_offset", "buffers", "direct", "end_offset", "log", "position", "segment", "size")
+    __slots__ = (
+        "base_offset",
+        "buffers",
+        "deferred",
+        "direct",
+        "end_offset",
+        "is_open",
+        "log",
+        "position",
+        "segment",
+        "size",
+    )
 
     def __init__(self, log: FlushedLog, segment: Segment, position: int, base_offset: int) -> None:
         self.log = log
@@ -40,4 +50,12 @@ class Chunk:
         self.buffers: list[Buffer] = []
         self.size = 0
         self.end_offset = base_offset
+        self.is_open = True
+        self.deferred = False
+        """Whether its flush writes only a frame, and leaves the segment to `LogTail.write`."""
         self.direct = False
+        """Whether its flush synced the segment instead of writing a frame."""
+
+    def entry(self) -> Entry:
+        """Return the content of the chunk's frame."""
+        return self.log.log_id, self.segment.base_offset, self.position, self.base_offset, self.buffers

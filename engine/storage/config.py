@@ -35,6 +35,8 @@ class StorageConfig:
     flush_bytes_max: int = 16 * MIB
     """The maximum size of one flush."""
     pending_bytes_max: int = 64 * MIB
+    tail_bytes_max: int = 8 * MIB
+    """Durable records that only memory and the write-ahead log have; see `log_tail`. Beyond it, flushes write segments."""
     index_interval_bytes: int = 4 * KIB
     index_bytes_max: int = 32 * MIB
     """Memory for the indexes of all segments; see `index_cache`."""

@@ -232,7 +232,7 @@ class FileWatch:
             log.generation,
             active,
             active.on_disk,
-            log.written_bytes(active),
+            log.tail.file_bytes(active, log.written_bytes(active)),
             self._context.files.peek(active.path),
             {segment.path: segment for segment in sealed if segment.on_disk and not segment.damage},
         )

@@ -22,7 +22,6 @@ cdef class Flush:
     cdef long long _direct_count
     cdef object _disk
     cdef list _done
-    cdef list _entries
     cdef list _failures
     cdef object _files
     cdef list _logged
@@ -32,16 +31,16 @@ cdef class Flush:
     cdef dict _unsynced
     cdef object _wal
 
-    @cython.locals(began=double, chunk=chunk_room.Chunk, result=FlushResult)
-    cpdef FlushResult run(self, list chunks, list puts, double waited_s)
+    @cython.locals(began=double, chunk=chunk_room.Chunk)
+    cpdef run(self, FlushResult result)
 
-    @cython.locals(buffers=list, cached=bint, direct=bint, segment=segment_room.Segment)
+    @cython.locals(cached=bint, direct=bint, segment=segment_room.Segment)
     cdef _write(self, chunk_room.Chunk chunk)
 
     cdef bint _goes_direct(self, chunk_room.Chunk chunk) except -1
 
     @cython.locals(segment=segment_room.Segment)
-    cdef _write_segment(self, chunk_room.Chunk chunk, list buffers)
+    cdef _write_segment(self, chunk_room.Chunk chunk)
 
     @cython.locals(entries=list, logged=list)
     cdef _log_entries(self, list puts)

@@ -1,5 +1,6 @@
-"""One group commit: write each chunk to its segment's page cache, then make all of them durable together.
+"""One group commit that may write segments, create files and handle errors.
 
+Each chunk that is not `deferred` is written to its segment's page cache, and then all become durable together.
 Small chunks go to the write-ahead log as frames, in one durable write. A large chunk is "direct": its segment
 is synced instead. All these syncs run concurrently, because the file system merges them into one journal
 commit.
@@ -10,19 +11,19 @@ A flush runs on the flusher thread, or on the event loop if it needs no sync (se
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from itertools import compress
 from pathlib import PurePosixPath
 
 from engine.storage.chunk import Chunk, FlushedLog
 from engine.storage.config import StorageConfig
-from engine.storage.disk import Buffer, Disk, Syncs, error_of
+from engine.storage.disk import Disk, Syncs, error_of
 from engine.storage.error_policy import Cause, cannot_grow, cause_of, write_error
 from engine.storage.errors import StorageError, StorageFailed, StorageFull
 from engine.storage.key_value import Put
 from engine.storage.open_files import OpenFile, OpenFiles
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
 from engine.storage.segment import Segment
-from engine.storage.wal import Entry, Wal
+from engine.storage.wal import Wal
+from engine.storage.wal_frame import Entry
 
 _PARALLEL_FROM = 16
 _DIRECTORY_THREADS = 8
@@ -55,7 +56,6 @@ class Flush:
         "_direct_count",
         "_disk",
         "_done",
-        "_entries",
         "_failures",
         "_files",
         "_logged",
@@ -80,9 +80,8 @@ class Flush:
         self._blocked = blocked
         self._done: list[Chunk] = []
         self._failures: list[tuple[FlushedLog, StorageError]] = []
-        self._entries: list[Entry] = []
-        """Frames for the write-ahead log. `_logged` holds the chunk of each."""
         self._logged: list[Chunk] = []
+        """The chunks for the write-ahead log."""
         self._segment_markers: list[Entry] = []
         """Empty frames for new segments that bypass the write-ahead log, so that recovery notices if their
         files disappear.
@@ -95,19 +94,18 @@ class Flush:
         """Direct chunks that are written but not yet synced, at most one per log."""
         self._direct_count = 0
 
-    def run(self, chunks: list[Chunk], puts: list[Put], waited_s: float) -> FlushResult:
-        """Make `chunks` and `puts` durable. Disk errors are reported in the result, not raised."""
+    def run(self, result: FlushResult) -> None:
+        """Make the chunks and puts of `result` durable, and record in it which of them failed."""
         began = time.perf_counter()
-        result = FlushResult(puts, waited_s)
+        chunks, puts = result.done, result.puts
         for chunk in chunks:
             self._write(chunk)
-            result.size += chunk.size
         if self._created:
             self._sync_created()
         if puts:
             puts = [put for put in puts if self._sync_before_put(put)]
         syncs = self._begin_syncs() if self._unsynced else None
-        if self._entries or self._segment_markers or puts:
+        if self._logged or self._segment_markers or puts:
             result.put_error = self._log_entries(puts)
         if syncs is not None:
             self._synced(syncs)
@@ -116,8 +114,7 @@ class Flush:
         result.done = _in_order(chunks, self._done)
         result.failures = self._failures
         result.lsn = self._wal.lsn
-        result.took_s = time.perf_counter() - began
-        return result
+        result.took_s += time.perf_counter() - began
 
     # --- writing
 
@@ -132,13 +129,13 @@ class Flush:
             self._sync_created()
         if log in self._blocked:
             return
+        if chunk.deferred:
+            self._logged.append(chunk)
+            return
         cached = log.config.write_caching
         direct = not cached and self._goes_direct(chunk)
-        buffers = chunk.buffers
-        if not direct and not cached and len(buffers) > 1:
-            buffers = [b"".join(buffers)]
         try:
-            file = self._write_segment(chunk, buffers)
+            file = self._write_segment(chunk)
             if cached:
                 log.cached_paths.add(segment.path)
             elif direct:
@@ -150,7 +147,7 @@ class Flush:
             self._created[log] = segment
             if direct or cached:
                 self._segment_markers.append(
-                    (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, b"")
+                    (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, [])
                 )
         if direct:
             self._direct_count += 1
@@ -158,8 +155,6 @@ class Flush:
         elif cached:
             self._done.append(chunk)
         else:
-            base = segment.base_offset
-            self._entries.append((log.log_id, base, chunk.position, chunk.base_offset, buffers[0]))
             self._logged.append(chunk)
 
     def _goes_direct(self, chunk: Chunk) -> bool:
@@ -170,17 +165,19 @@ class Flush:
             or bool(chunk.log.cached_paths)
         )
 
-    def _write_segment(self, chunk: Chunk, buffers: list[Buffer]) -> OpenFile:
-        segment = chunk.segment
+    def _write_segment(self, chunk: Chunk) -> OpenFile:
+        log, segment = chunk.log, chunk.segment
+        log.tail.write()
         file = self._files.get(segment.path, create=not segment.on_disk)
         disk = self._disk
         try:
-            self._plain_disk.write(file.fd, buffers, chunk.position)
+            self._plain_disk.write(file.fd, chunk.buffers, chunk.position)
         except OSError as error:
             if cause_of(error) is not Cause.NO_SPACE or not isinstance(disk, ReservedDisk):
                 raise
-            protected = protected_share(chunk.log.partition.topic)
-            disk.write_protecting(protected, file.fd, buffers, chunk.position)
+            disk.write_protecting(
+                protected_share(log.partition.topic), file.fd, chunk.buffers, chunk.position
+            )
         return file
 
     def _sync_cached(self, log: FlushedLog, path: str) -> None:
@@ -207,11 +204,8 @@ class Flush:
 
     def _log_entries(self, puts: list[Put]) -> StorageError | None:
         """Write the frames and `puts` to the write-ahead log. Return the error for the puts, or None."""
-        logged, entries = self._logged, self._entries
-        if self._lost:
-            kept = [chunk.log not in self._lost for chunk in logged]
-            logged, entries = list(compress(logged, kept)), list(compress(entries, kept))
-        entries = entries + self._segment_markers
+        logged = [chunk for chunk in self._logged if chunk.log not in self._lost]
+        entries = [chunk.entry() for chunk in logged] + self._segment_markers
         if puts:
             entries += [put.entry for put in puts]
         if not entries:
@@ -236,11 +230,7 @@ class Flush:
             else:
                 self._fail(chunk.log, error)
         if cannot_grow(error) and (own or puts):
-            chosen = set(map(id, own))
-            entries = [
-                entry for entry, chunk in zip(self._entries, self._logged, strict=True) if id(chunk) in chosen
-            ]
-            entries.extend(put.entry for put in puts)
+            entries = [chunk.entry() for chunk in own] + [put.entry for put in puts]
             try:
                 self._wal.write(entries, use_reserve=True)
             except (OSError, StorageFull) as again:

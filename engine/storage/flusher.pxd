@@ -2,46 +2,51 @@ cimport cython
 
 cimport engine.storage.chunk as chunk_room
 cimport engine.storage.flush as flush_room
+cimport engine.storage.log_tail as log_tail
+cimport engine.storage.wal as wal_module
 
 
 cdef class Flusher:
     cdef set _blocked
     cdef object _config
-    cdef object _disk
-    cdef object _files
-    cdef public list _jobs
+    cdef list _due_jobs
+    cdef tuple _in_flight
+    cdef bint _is_stopped
+    cdef list _jobs
     cdef public object _loop
     cdef object _on_crash
     cdef object _on_flushed
-    cdef long long _outcomes_delivered
-    cdef long long _outcomes_sent
-    cdef bint _stopping
+    cdef log_tail.Tails _tails
     cdef object _thread
     cdef public double _thread_only_until
     cdef double _waits_since
-    cdef object _wake
-    cdef object _wal
+    cdef wal_module.Wal _wal
+    cdef object _work
+    cdef object _writer
     cdef public bint idle
-    cdef public object lock
     cdef public list puts
     cdef public list queue
     cdef public bint wake_scheduled
 
-    @cython.locals(began=double, chunk=chunk_room.Chunk, flush=flush_room.Flush, flushed=flush_room.FlushResult)
+    cpdef wake_soon(self)
+
+    @cython.locals(began=double, flushed=flush_room.FlushResult)
     cpdef _end_turn(self)
 
     @cython.locals(chunk=chunk_room.Chunk, size="long long")
     cpdef bint _can_flush_on_loop(self) except -1
 
-    cpdef _wake_now(self)
+    cdef _start_next(self)
 
-    cpdef wake(self)
+    cdef _start_flush(self)
 
-    @cython.locals(chunks=list, jobs=list, puts=list)
-    cpdef bint flush_once(self) except -1
+    @cython.locals(began=double, chunk=chunk_room.Chunk, result=flush_room.FlushResult, available="long long",
+                   bytes_max="long long", deferred_max="long long", needed="long long")
+    cdef flush_room.FlushResult _take(self)
 
-    @cython.locals(chunk=chunk_room.Chunk, queue=list, count=Py_ssize_t, total="long long", bytes_max="long long")
-    cdef list _take(self)
+    cdef bint _can_defer(self, chunk_room.Chunk chunk) except -1
 
-    @cython.locals(began=double, waited_s=double, flush=flush_room.Flush)
-    cdef _flush(self, list chunks, list puts)
+    @cython.locals(chunk=chunk_room.Chunk)
+    cdef wal_module.WalWrite _plan_write(self, flush_room.FlushResult result)
+
+    cdef flush_room.FlushResult _flush(self, flush_room.FlushResult result)

@@ -1,33 +1,36 @@
-"""The flusher thread, which group-commits everything that was appended during the previous flush.
+"""Group commit: each flush takes what was appended during the previous one. The loop starts one at a time (ADR 70).
 
-`flush` implements one flush. Its outcome returns to the loop with one `call_soon_threadsafe`.
-
-While the thread is idle, a small flush that only writes to the page cache (write caching) runs on the loop,
-because a round trip to the thread costs several times as much. Such a write can still block, when the kernel
-throttles writers or the journal is busy; the thread then takes all flushes for a while. A flush that syncs
-always runs on the thread (ADR 57).
-
-The loop may use `wake_soon`, `run`, and `queue` and `puts` (under `lock` unless the thread is `idle`; see
-`Log.append`). All other state belongs to the thread while it is not `idle`.
+- Usually a flush is one write to the active write-ahead file. The loop builds the frames, and `WalWriter` writes them.
+  For a `Disk` that must see the call, the flusher thread does.
+- A small flush under write caching only writes to the page cache, and runs on the loop, because a round trip to a
+  thread costs several times as much. If it blocks, the flusher thread takes such flushes for a while.
+- Any other `Flush`, including the retry of a failed write, runs on the flusher thread.
 """
 
 import asyncio
 import threading
 import time
 from collections.abc import Callable
-from typing import TypeVar
+from functools import partial
+from queue import SimpleQueue
+from typing import Any, TypeVar
 
+# A module, not names: its .pxd file binds the same names to C when compiled.
+import engine.storage.log_tail as log_tail
 from engine.storage.chunk import Chunk, FlushedLog
-from engine.storage.config import KIB, StorageConfig
-from engine.storage.disk import Disk
+from engine.storage.config import KIB, MIB, StorageConfig
+from engine.storage.disk import PlainWrite, error_of
 from engine.storage.errors import StorageError
 from engine.storage.flush import Flush, FlushResult
 from engine.storage.key_value import Put
-from engine.storage.open_files import OpenFiles
-from engine.storage.wal import Wal
+from engine.storage.wal import Wal, WalWrite
+from engine.storage.wal_writer import WalWriter
 
 T = TypeVar("T")
+_Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
 
+LOOP_FRAME_BYTES_MAX = 2 * MIB
+"""The most records that the loop copies into the frames of one flush."""
 LOOP_BYTES_MAX = 128 * KIB
 LOOP_CHUNKS_MAX = 64
 """The most that one flush on the loop writes."""
@@ -37,30 +40,30 @@ LOOP_PAUSE_FACTOR = 100
 """After a blocked flush, the thread takes over for this multiple of its duration, so a slow disk costs the
 loop 1 % of its time.
 """
+_SYNCED = PlainWrite.SYNCED
 
 
 class Flusher:
-    """The flusher thread of one shard. It drains its queue before it stops."""
+    """The write queue of one shard. Loop thread only; the flush in progress owns `_blocked` and the active file."""
 
     __slots__ = (
         "_blocked",
         "_config",
-        "_disk",
-        "_files",
+        "_due_jobs",
+        "_in_flight",
+        "_is_stopped",
         "_jobs",
         "_loop",
         "_on_crash",
         "_on_flushed",
-        "_outcomes_delivered",
-        "_outcomes_sent",
-        "_stopping",
+        "_tails",
         "_thread",
         "_thread_only_until",
         "_waits_since",
-        "_wake",
         "_wal",
+        "_work",
+        "_writer",
         "idle",
-        "lock",
         "puts",
         "queue",
         "wake_scheduled",
@@ -68,54 +71,54 @@ class Flusher:
 
     def __init__(
         self,
-        disk: Disk,
         wal: Wal,
-        files: OpenFiles,
+        tails: log_tail.Tails,
         config: StorageConfig,
         loop: asyncio.AbstractEventLoop,
         on_flushed: Callable[[FlushResult], None],
         on_crash: Callable[[Exception], None],
     ) -> None:
-        self.lock = threading.Lock()
         self.queue: list[Chunk] = []
         self.puts: list[Put] = []
         self.idle = True
-        self._disk = disk
+        """Whether no flush or job is in progress."""
+        self.wake_scheduled = False
         self._wal = wal
-        self._files = files
+        self._tails = tails
         self._config = config
         self._loop = loop
         self._on_flushed = on_flushed
         self._on_crash = on_crash
-        self._jobs: list[Callable[[], None]] = []
+        self._jobs: list[_Job] = []
+        self._due_jobs: list[_Job] = []
+        """The jobs that wait only for the flush in progress."""
         self._blocked: set[FlushedLog] = set()
-        self._wake = threading.Lock()
-        """Held while the thread is idle; releasing it wakes the thread. A semaphore would cost the loop 50 % more."""
-        self._wake.acquire()
-        self.wake_scheduled = False
+        self._in_flight: tuple[WalWrite, FlushResult] | None = None
+        """The frames that the loop has submitted, and the result if their write succeeds."""
         self._waits_since = 0.0
         """The earliest time (`time.perf_counter`) at which data for the next flush can have been queued."""
-        self._outcomes_sent = 0
-        self._outcomes_delivered = 0
-        """Outcomes sent by the thread and received by the loop. A flush on the loop must not overtake an
-        undelivered one.
-        """
         self._thread_only_until = 0.0
         """No flush runs on the loop before this reading of `time.perf_counter`."""
-        self._stopping = False
-        self._thread = threading.Thread(target=self._run, name="storage-flusher", daemon=True)
-
-    # --- the loop's side ---
+        self._is_stopped = False
+        self._writer: WalWriter | None = None
+        self._work: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        """At most one call for the flusher thread, or None to end it."""
+        self._thread = threading.Thread(target=self._serve, name="storage-flusher", daemon=True)
 
     def start(self) -> None:
+        """Start the threads. Raises `OSError`."""
+        if self._tails.disk.plain_write() is not None:
+            self._writer = WalWriter(self._loop, self._written)
         self._thread.start()
 
-    def stop(self, timeout_seconds: float) -> bool:
-        """Flush the queue and stop the thread. Return whether it stopped in time."""
-        self._stopping = True
-        self._wake_now()
-        self._thread.join(timeout_seconds)
-        return not self._thread.is_alive()
+    async def stop(self, timeout_seconds: float) -> bool:
+        """Flush the queue and end the threads. Return False if they may still use the files."""
+        await asyncio.wait((self.run(lambda: None),), timeout=timeout_seconds)
+        self._is_stopped = True
+        self._work.put(None)
+        if self._writer is not None and self._in_flight is None:
+            self._writer.close()
+        return self.idle
 
     def wake_soon(self) -> None:
         """Schedule a flush for the end of this event loop iteration, so that it covers all of the iteration's
@@ -125,137 +128,185 @@ class Flusher:
             self.wake_scheduled = True
             self._loop.call_soon(self._end_turn)
 
-    def _end_turn(self) -> None:
-        began = time.perf_counter()
-        if began < self._thread_only_until or not self._can_flush_on_loop():
-            self._wake_now()
-            return
-        self.wake_scheduled = False
-        with self.lock:
-            chunks, self.queue = self.queue, []
-            for chunk in chunks:
-                chunk.log.open_chunk = None
-        flush = Flush(self._disk, self._wal, self._files, self._config, self._blocked)
-        try:
-            flushed = flush.run(chunks, [], 0.0)
-        except Exception as error:  # noqa: BLE001  # as in `_run`
-            self.idle = False
-            self._on_crash(error)
-            return
-        if flushed.took_s > LOOP_SLOW_S:
-            self._thread_only_until = began + flushed.took_s * LOOP_PAUSE_FACTOR
-        self._on_flushed(flushed)
-
-    def _can_flush_on_loop(self) -> bool:
-        """Return whether the flush can run on the loop: the thread is idle, and only small cached writes to
-        open files are queued.
-        """
-        if not self.idle or self._outcomes_sent != self._outcomes_delivered or self.puts or self._stopping:
-            return False
-        size = 0
-        for chunk in self.queue:
-            segment = chunk.segment
-            if not (chunk.log.config.write_caching and segment.on_disk and self._files.peek(segment.path)):
-                return False
-            size += chunk.size
-        return 0 < size <= LOOP_BYTES_MAX and len(self.queue) <= LOOP_CHUNKS_MAX
-
-    def _deliver(self, flushed: FlushResult) -> None:
-        self._outcomes_delivered += 1
-        self._on_flushed(flushed)
-
-    def _wake_now(self) -> None:
-        self.wake_scheduled = False
-        if self.idle:
-            self.idle = False
-            self._waits_since = time.perf_counter()
-            self.wake()
-
-    def wake(self) -> None:
-        self._wake.release()
-
-    async def run(self, job: Callable[[], T]) -> T:
-        """Run `job` on the thread after everything enqueued before; its result or exception comes back."""
+    def run(self, job: Callable[[], T]) -> "asyncio.Future[T]":
+        """Run `job` on the thread after everything enqueued before, and return its result or exception."""
         future: asyncio.Future[T] = self._loop.create_future()
-
-        def settle(result: T | None, error: BaseException | None) -> None:
-            if future.cancelled():
-                return
-            if error is not None:
-                future.set_exception(error)
-            else:
-                future.set_result(result)  # type: ignore[arg-type]  # None only when T is None
-
-        def work() -> None:
-            result: T | None = None
-            error: BaseException | None = None
-            try:
-                result = job()
-            except (OSError, StorageError) as found:
-                error = found
-            self._loop.call_soon_threadsafe(settle, result, error)
-
-        with self.lock:
-            self._jobs.append(work)
-        self._wake_now()
-        return await future
+        self._jobs.append((job, future))
+        self.wake_soon()
+        return future
 
     def unblock(self, log: FlushedLog) -> None:
         """Accept the log's chunks again after a failure. To be called through `run`."""
         self._blocked.discard(log)
 
-    # --- the thread ---
+    # --- starting a flush ---
 
-    def _run(self) -> None:
+    def _end_turn(self) -> None:
+        self.wake_scheduled = False
+        self._waits_since = began = time.perf_counter()
+        if began < self._thread_only_until or not self._can_flush_on_loop():
+            self._start_next()
+            return
         try:
-            self._work()
+            flushed = self._flush(self._take())
+        except Exception as error:  # noqa: BLE001  # as in `_serve`
+            self.idle = False
+            self._on_crash(error)
+            return
+        if flushed.took_s > LOOP_SLOW_S:
+            self._thread_only_until = began + flushed.took_s * LOOP_PAUSE_FACTOR
+        if self.queue:
+            self.wake_soon()
+        self._on_flushed(flushed)
+
+    def _can_flush_on_loop(self) -> bool:
+        """Return whether only small cached writes to the ends of open files are queued."""
+        if self.puts or self._jobs or self._is_stopped or len(self.queue) > LOOP_CHUNKS_MAX:
+            return False
+        size = 0
+        for chunk in self.queue:
+            log, segment = chunk.log, chunk.segment
+            if not log.config.write_caching or log.tail.has_unwritten:
+                return False
+            if not (segment.on_disk and self._tails.files.peek(segment.path)):
+                return False
+            size += chunk.size
+        return 0 < size <= LOOP_BYTES_MAX
+
+    def _start_next(self) -> None:
+        self.idle = self._is_stopped or not (self.queue or self.puts or self._jobs or self._due_jobs)
+        if self.idle:
+            return
+        if not self._due_jobs:
+            self._due_jobs, self._jobs = self._jobs, []
+            if self.queue or self.puts:
+                try:
+                    self._start_flush()
+                except Exception as error:  # noqa: BLE001  # as in `_serve`
+                    self._on_crash(error)
+                return
+        jobs, self._due_jobs = self._due_jobs, []
+        self.hand_over(partial(self._run_jobs, jobs))
+
+    def _start_flush(self) -> None:
+        result = self._take()
+        write = self._plan_write(result)
+        if write is None:
+            self.hand_over(partial(self._flush_on_thread, result))
+            return
+        self._in_flight = write, result
+        plain_write = self._tails.disk.plain_write()
+        if self._writer is None or plain_write is None:
+            self.hand_over(partial(self._write_on_thread, write))
+        else:
+            self._writer.submit(write.handle, write.data, write.position, plain_write is _SYNCED)
+
+    def _take(self) -> FlushResult:
+        """Dequeue the puts, and chunks up to `flush_bytes_max` unless a job waits. Return the result if all succeed."""
+        began = time.perf_counter()
+        result = FlushResult(self.puts, began - self._waits_since)
+        self.puts, self._waits_since = [], began
+        bytes_max, deferred_max = self._config.flush_bytes_max, self._config.direct_write_bytes
+        available = self._tails.available_bytes()
+        for chunk in self.queue:
+            chunk.is_open = False
+            needed = log_tail.block_bytes(chunk.position, chunk.size)
+            if needed < available and chunk.size < deferred_max and self._can_defer(chunk):
+                chunk.deferred = True
+                available -= needed
+            result.done.append(chunk)
+            result.size += chunk.size
+            if result.size >= bytes_max and not self._due_jobs:
+                break
+        del self.queue[: len(result.done)]
+        return result
+
+    def _can_defer(self, chunk: Chunk) -> bool:
+        """Return whether a frame alone can hold the chunk. That of an active segment is its log's last in the flush."""
+        log, segment = chunk.log, chunk.segment
+        if not segment.is_active or not segment.on_disk or log in self._blocked:
+            return False
+        return not log.cached_paths and not log.config.write_caching
+
+    def _plan_write(self, result: FlushResult) -> WalWrite | None:
+        """Return the one write that the flush consists of, or None if it needs other calls too."""
+        if result.size > LOOP_FRAME_BYTES_MAX:
+            return None
+        entries = []
+        for chunk in result.done:
+            if not chunk.deferred:
+                return None
+            entries.append(chunk.entry())
+        for put in result.puts:
+            if put.synced is not None:
+                return None
+            entries.append(put.entry)
+        return self._wal.plan(entries)
+
+    def _flush(self, result: FlushResult) -> FlushResult:
+        Flush(self._tails.disk, self._wal, self._tails.files, self._config, self._blocked).run(result)
+        return result
+
+    # --- completing it ---
+
+    def _written(self, error: OSError | None, took_s: float) -> None:
+        assert self._in_flight is not None
+        write, result = self._in_flight
+        self._in_flight = None
+        result.took_s = took_s
+        if error is None:
+            result.lsn = self._wal.complete(write)
+            self._deliver(result)
+        else:
+            self.hand_over(partial(self._retry_on_thread, result))
+
+    def _deliver(self, flushed: FlushResult) -> None:
+        try:
+            self._on_flushed(flushed)
+        finally:
+            self._start_next()  # only now do the tails have the chunks that precede the next ones
+
+    def _settle(self, outcomes: list[tuple["asyncio.Future[Any]", object, Exception | None]]) -> None:
+        for future, value, error in outcomes:
+            if future.cancelled():
+                continue
+            if error is None:
+                future.set_result(value)
+            else:
+                future.set_exception(error)
+        self._start_next()
+
+    # --- the flusher thread ---
+
+    def hand_over(self, work: Callable[[], None]) -> None:
+        """Have the thread call `work`. The simulator, which has no threads, overrides this."""
+        self._work.put(work)
+
+    def _serve(self) -> None:
+        try:
+            while (work := self._work.get()) is not None:
+                work()
+                del work  # or its records would stay in memory while the thread waits
         except Exception as error:  # noqa: BLE001  # whatever it is, the loop must hear of it: nothing is flushed any more
             self._loop.call_soon_threadsafe(self._on_crash, error)
 
-    def _work(self) -> None:
-        while True:
-            self._wake.acquire()
-            while self.flush_once():
-                pass
-            if self._stopping:
-                return
-
-    def flush_once(self) -> bool:
-        """Flush the queue, then run the queued jobs. If there is no work, become idle and return False."""
-        with self.lock:
-            chunks, jobs, puts = self._take(), self._jobs, self.puts
-            if not (chunks or jobs or puts):
-                self.idle = True
-                return False
-            self._jobs = []
-            self.puts = []
-        if chunks or puts:
-            self._flush(chunks, puts)
-        for job in jobs:
-            job()
-        return True
-
-    def _take(self) -> list[Chunk]:
-        """Dequeue chunks up to `flush_bytes_max`, or all of them if a job is waiting. Call it under the lock."""
-        queue = self.queue
-        if not queue:
-            return []
-        bytes_max = self._config.flush_bytes_max
-        count = total = 0
-        for chunk in queue:
-            if chunk.log.open_chunk is chunk:
-                chunk.log.open_chunk = None
-            count += 1
-            total += chunk.size
-            if total >= bytes_max and not self._jobs:
-                break
-        self.queue = queue[count:]
-        return queue[:count]
-
-    def _flush(self, chunks: list[Chunk], puts: list[Put]) -> None:
+    def _write_on_thread(self, write: WalWrite) -> None:
         began = time.perf_counter()
-        waited_s, self._waits_since = began - self._waits_since, began
-        flush = Flush(self._disk, self._wal, self._files, self._config, self._blocked)
-        flushed = flush.run(chunks, puts, waited_s)
-        self._outcomes_sent += 1
-        self._loop.call_soon_threadsafe(self._deliver, flushed)
+        error = error_of(partial(self._tails.disk.write_durable, write.handle, [write.data], write.position))
+        self._loop.call_soon_threadsafe(self._written, error, time.perf_counter() - began)
+
+    def _retry_on_thread(self, result: FlushResult) -> None:
+        self._wal.abandon()
+        self._flush_on_thread(result)
+
+    def _flush_on_thread(self, result: FlushResult) -> None:
+        self._loop.call_soon_threadsafe(self._deliver, self._flush(result))
+
+    def _run_jobs(self, jobs: list[_Job]) -> None:
+        outcomes: list[tuple[asyncio.Future[Any], object, Exception | None]] = []
+        for job, future in jobs:
+            try:
+                outcomes.append((future, job(), None))
+            except (OSError, StorageError) as error:
+                outcomes.append((future, None, error))
+        self._loop.call_soon_threadsafe(self._settle, outcomes)

@@ -12,19 +12,17 @@ value``.
 import base64
 import binascii
 import struct
-import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Protocol
 
 from engine.base.errors import invariant
 from engine.storage.errors import CorruptFile, StorageError
-from engine.storage.wal_frame import KEY_VALUE_BASE
+from engine.storage.wal_frame import KEY_VALUE_BASE, Entry
 
 if TYPE_CHECKING:
     from engine.storage.chunk import FlushedLog
     from engine.storage.disk import Buffer
-    from engine.storage.wal import Entry
 
 VALUE_BYTES_MAX = 1 << 20
 """The size limit of a value. Larger data belongs in a log."""
@@ -62,8 +60,8 @@ class Put:
         self.payload = encode_changes(changes, reset=reset)
 
     @property
-    def entry(self) -> "Entry":
-        return self.log_id, KEY_VALUE_BASE, 0, 0, self.payload
+    def entry(self) -> Entry:
+        return self.log_id, KEY_VALUE_BASE, 0, 0, [self.payload]
 
 
 def encode_changes(changes: Mapping[int, bytes | None], *, reset: bool = False) -> bytes:
@@ -148,7 +146,6 @@ class KeyValueTable:
 class PutQueue(Protocol):
     """The part of the flusher's interface that puts use."""
 
-    lock: threading.Lock
     puts: list[Put]
     idle: bool
 
@@ -156,7 +153,7 @@ class PutQueue(Protocol):
 
 
 class KeyValueStore:
-    """The key-value store of one shard. Loop thread only; the flusher thread writes its `Put`s."""
+    """The key-value store of one shard. Loop thread only; the flusher writes its `Put`s."""
 
     __slots__ = ("_durable", "_flusher", "_latest", "_refusal", "_rows", "_waiting", "puts")
 
@@ -228,8 +225,7 @@ class KeyValueStore:
         self._waiting.append(put)
         self.puts += 1
         flusher = self._flusher
-        with flusher.lock:
-            flusher.puts.append(put)
+        flusher.puts.append(put)
         if flusher.idle:
             flusher.wake_soon()
 

@@ -1,6 +1,8 @@
 cimport cython
 
 cimport engine.storage.chunk as chunk_room
+cimport engine.storage.flusher as flusher_module
+cimport engine.storage.log_tail as log_tail
 cimport engine.storage.open_files as open_files
 cimport engine.storage.read_plan as read_plan
 cimport engine.storage.segment as segment_room
@@ -14,7 +16,7 @@ cdef class Log:
     cdef public dict _cursors
     cdef public long long _interval_bytes
     cdef open_files.OpenFiles _files
-    cdef object _flusher
+    cdef flusher_module.Flusher _flusher
     cdef object _space
     cdef public segment_room.Segment active
     cdef public long long archive_start
@@ -46,7 +48,6 @@ cdef class Log:
     cdef public object on_durable
     cdef public object on_failure
     cdef public object on_start_moved
-    cdef public chunk_room.Chunk open_chunk
     cdef public object partition
     cdef public object pinned_lsn
     cdef public long long recovery_base
@@ -65,7 +66,7 @@ cdef class Log:
     cdef public object transactions
     cdef public object copies
     cdef public set unread
-    cdef public list unsynced
+    cdef public log_tail.LogTail tail
     cdef long long _ahead_bytes
 
     @cython.locals(base_offset="long long", next_offset="long long", size="long long", max_timestamp="long long",
@@ -91,6 +92,8 @@ cdef class Log:
 
     cdef _open(self, segment_room.Segment segment, bint wait)
 
+    cdef _view(self, segment_room.Segment segment, file, bint wait)
+
     cdef _locate(self, segment_room.Segment segment, long long offset, long long end, bint wait)
 
     cpdef Py_ssize_t segment_number(self, long long offset) except -1
@@ -106,3 +109,7 @@ cdef class Log:
     cdef tuple _read_stop(self, segment_room.Segment segment, file, long long start, long long end, long long remaining_bytes, bint first, bint wait)
 
     cdef _cache_cursor(self, long long offset, segment_room.Segment segment, long long position)
+
+
+@cython.locals(chunk=chunk_room.Chunk, log=Log)
+cpdef dict advance_logs(list chunks, wrote_cached)

@@ -29,8 +29,9 @@ from engine.storage.epochs import EpochCache
 from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
+from engine.storage.log_tail import LogTail, SegmentView, Tails
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.scan import CachedView, Readable, checked_batches
+from engine.storage.scan import Readable, checked_batches
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.snapshot_writer import SnapshotWriter
@@ -102,6 +103,7 @@ class LogContext:
     indexes: IndexCache
     index_interval_bytes: int
     flusher: Flusher
+    tails: Tails
     space: Space
     snapshots: SnapshotWriter
     truncator: LogTruncator
@@ -158,7 +160,6 @@ class Log:
         "on_durable",
         "on_failure",
         "on_start_moved",
-        "open_chunk",
         "partition",
         "pinned_lsn",
         "recovery_base",
@@ -172,10 +173,10 @@ class Log:
         "start_offset",
         "suspended",
         "syncs",
+        "tail",
         "take_snapshot",
         "transactions",
         "unread",
-        "unsynced",
     )
 
     def __init__(
@@ -272,9 +273,7 @@ class Log:
         """The newest snapshot found when the log was opened."""
         self.snapshot_bytes = 0
         """The size of the last snapshot that was taken."""
-        self.open_chunk: Chunk | None = None
-        self.unsynced: list[Chunk] = []
-        """The chunks from `durable_offset` to `end_offset`."""
+        self.tail = LogTail(context.tails, partition.topic)
         self._ahead_bytes = 0
         self.cached_paths: set[str] = set()
         """Files with bytes that were written under write caching and may not be synced. The flusher adds."""
@@ -288,10 +287,10 @@ class Log:
         if not self.start_offset <= self.local_start_offset <= self.durable_offset <= self.end_offset:
             broken = "start ≤ local start ≤ durable ≤ end"
         elif (
-            self.unsynced
+            self.tail.unsynced
             and not self.durable_offset
-            <= self.unsynced[0].base_offset
-            < self.unsynced[-1].end_offset
+            <= self.tail.unsynced[0].base_offset
+            < self.tail.unsynced[-1].end_offset
             == self.end_offset
         ):
             broken = "the unsynced chunks lie between the durable offset and the end"
@@ -340,12 +339,7 @@ class Log:
         if index is None:
             raise InvariantError(f"{self.partition}: the active segment has no index")
         next_offset = base_offset + header.last_offset_delta + 1
-        flusher = self._flusher
-        if flusher.idle:  # only the loop can wake the thread
-            self._enqueue(batch, segment, base_offset, next_offset, size)
-        else:
-            with flusher.lock:
-                self._enqueue(batch, segment, base_offset, next_offset, size)
+        self._enqueue(batch, segment, base_offset, next_offset, size)
         max_timestamp = header.max_timestamp
         if max_timestamp <= 0:
             max_timestamp = newest_timestamp(batch, header)
@@ -359,8 +353,6 @@ class Log:
         space.pending_bytes += size
         if space.pending_bytes >= space.pending_bytes_hard_max:
             space.refusing = True
-        if flusher.idle and not flusher.wake_scheduled:
-            flusher.wake_soon()
 
     def _enqueue(
         self,
@@ -370,12 +362,13 @@ class Log:
         next_offset: int,
         size: int,
     ) -> None:
-        chunk = self.open_chunk
-        if chunk is None or chunk.segment is not segment:
+        unsynced = self.tail.unsynced
+        chunk = unsynced[-1] if unsynced else None
+        if chunk is None or not chunk.is_open or chunk.segment is not segment:
             chunk = Chunk(self, segment, segment.size, base_offset)
-            self.open_chunk = chunk
-            self.unsynced.append(chunk)
+            unsynced.append(chunk)
             self._flusher.queue.append(chunk)
+            self._flusher.wake_soon()
         chunk.buffers.append(batch)
         chunk.size += size
         chunk.end_offset = next_offset
@@ -428,7 +421,7 @@ class Log:
     def reserve_ahead(self) -> bool:
         """Return whether all unsynced batches may be acknowledged, and if so charge them to the shard's bound (ADR 62)."""
         size = 0
-        for chunk in self.unsynced:
+        for chunk in self.tail.unsynced:
             size += chunk.size
         available = self._space.ahead_bytes_left + self._ahead_bytes
         if size > self._ahead_bytes and 2 * size > available:
@@ -442,12 +435,12 @@ class Log:
 
     def forget_unsynced(self) -> None:
         """Drop the chunks that will never be reported as flushed."""
-        self.unsynced = []
+        self.tail.unsynced = []
         self._release_ahead(self._ahead_bytes)
 
     def flushed(self, chunk: Chunk) -> None:
         """Advance the durable position past a flushed `chunk`. Called in append order."""
-        del self.unsynced[:1]
+        self.tail.flushed(chunk)
         if self._ahead_bytes:
             self._release_ahead(min(chunk.size, self._ahead_bytes))
         segment = chunk.segment
@@ -576,7 +569,7 @@ class Log:
             return read_plan.LogRead((), 0, -1, offset)
         if self.damage:
             limit = self._intact_limit(offset, limit)
-        slices: list[read_plan.FileSlice] = []
+        slices: list[read_plan.FileSlice | bytes] = []
         data = None
         total = 0
         first_base_offset = -1
@@ -596,7 +589,7 @@ class Log:
                     if not slices:
                         first_base_offset = base_offset
                     data = head[: stop - start] if not slices and stop - start <= len(head) else None
-                    slices.append(read_plan.FileSlice(file, start, stop - start))
+                    slices += self.tail.slices(segment, file, start, stop)
                     total += stop - start
                     self._cache_cursor(offset, segment, stop)
                 if stop < end or total >= max_bytes:
@@ -606,12 +599,34 @@ class Log:
                 offset = limit
                 break
             offset = max(offset, self.bases[number])
+        if len(slices) == 1 and isinstance(slices[0], bytes):
+            data = slices[0]
         result = read_plan.LogRead(tuple(slices), total, first_base_offset, offset, data)
         if self._files.are_scarce and 0 < total <= read_plan.COPIED_BYTES_MAX:
             if wait:
                 result.data = result.read()
             result.release_files()
         return result
+
+    def with_unsynced(self, read: read_plan.LogRead, max_bytes: int, upto: int) -> read_plan.LogRead:
+        """Return `read`, continued into the unsynced batches if it reached the durable end. The limits are its own."""
+        return (
+            self.tail.extend(read, max_bytes, upto)
+            if self.durable_offset <= read.next_offset < upto
+            else read
+        )
+
+    def all_batches(
+        self, offset: int, upto: int, *, wait: bool = True
+    ) -> Iterator[tuple[BatchHeader, memoryview]]:
+        """Like `batches`, but continue into the unsynced batches."""
+        durable = self.durable_offset
+        if upto > self.end_offset:  # the queued writes have failed
+            raise OffsetOutOfRange(upto, self.local_start_offset, self.end_offset)
+        queued = list(self.tail.unsynced_batches(offset, upto)) if upto > durable else []
+        if offset < durable:
+            yield from self.batches(offset, min(upto, durable), wait=wait)
+        yield from queued
 
     def batches(
         self, offset: int, upto: int, *, wait: bool = True
@@ -666,9 +681,26 @@ class Log:
         return self._files.get(segment.path) if wait else self._files.get_cached(segment.path)
 
     def readable(self, segment: Segment, *, wait: bool) -> Readable:
-        """Return the segment's file for a scan. Without `wait`, opening and reading it raise `NotCached`."""
-        file = self._open(segment, wait)
-        return file if wait else CachedView(file)
+        """Return the segment's durable bytes for a scan. Without `wait`, opening and reading raise `NotCached`."""
+        return self._view(segment, self._open(segment, wait), wait)
+
+    def readable_on_thread(self, segment: Segment) -> Readable:
+        """Like `readable`, for the loop to pass to a thread: opening raises `NotCached`, and reading waits."""
+        return self._view(segment, self._open(segment, wait=False), wait=True)
+
+    def _view(self, segment: Segment, file: OpenFile, wait: bool) -> SegmentView:
+        return SegmentView(self.tail, segment, file.read if wait else file.read_cached)
+
+    async def write_segments(self, upto: int) -> int:
+        """Have the files hold the durable batches below `upto`, for another process. Return their end offset.
+
+        Raises `OSError`.
+        """
+        upto = min(upto, self.durable_offset)
+        segment = self.segment_of(upto - 1)
+        if self.tail.file_bytes(segment, segment.size) < segment.size:
+            await self.context.files.readers.run(self, self.tail.write)
+        return upto
 
     def verify(self, read: read_plan.LogRead, offset: int) -> None:
         """Verify the checksums of `read`, made at `offset`, if they were not verified since the start.
@@ -727,7 +759,7 @@ class Log:
         return last if offset >= self.bases[last] else max(bisect_right(self.bases, offset) - 1, 0)
 
     def written_bytes(self, segment: Segment) -> int:
-        """Return the number of durable bytes in the segment."""
+        """Return the number of durable bytes in the segment. The last of them may be in `tail` only."""
         if segment is self.durable_segment:
             return self.durable_position
         return segment.size if segment.base_offset < self.durable_segment.base_offset else 0
@@ -753,7 +785,7 @@ class Log:
         file = self._open(segment, wait)
         index = segment.index or self.context.indexes.index_of(segment, wait=wait)
         return read_plan.locate(
-            file.read if wait else file.read_cached, index, self._interval_bytes, end, offset
+            self._view(segment, file, wait).read, index, self._interval_bytes, end, offset
         )
 
     def position_of(self, segment: Segment, offset: int, end: int, wait: bool = True) -> tuple[int, int]:
@@ -790,7 +822,7 @@ class Log:
         if end - start <= remaining_bytes:
             return end, -1, b""
         index = segment.index or self.context.indexes.index_of(segment, wait=wait)
-        read = file.read if wait else file.read_cached
+        read = self._view(segment, file, wait).read
         entry = index.entry_at_or_below(start + remaining_bytes)
         if entry < 0 or index.positions[entry] <= start:
             return read_plan.boundary_within(read, start, end, remaining_bytes, first)
@@ -853,3 +885,16 @@ class Log:
         Raises as `truncate` does.
         """
         await self.context.truncator.restart_at(self, offset)
+
+
+def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) -> dict[Log, None]:
+    """Advance the durable offsets past flushed chunks, and return the logs. `wrote_cached` gets unsynced sizes."""
+    advanced: dict[Log, None] = {}
+    for chunk in chunks:
+        log: Log = chunk.log  # type: ignore[assignment]  # only a `Log` queues chunks
+        if not log.deleted and log.failed is None:
+            log.flushed(chunk)
+            advanced[log] = None
+            if log.cached_paths:
+                wrote_cached(log, chunk.size)
+    return advanced

@@ -1,6 +1,7 @@
 """Changes of a log's end other than appends, in memory. The caller makes the files match; see `log_faults`."""
 
 from engine.base.clock import stamp_ms
+from engine.base.errors import invariant
 from engine.storage.damage import Damage
 from engine.storage.epochs import EpochCache
 from engine.storage.log import Log
@@ -28,6 +29,7 @@ def cut(log: Log, offset: int) -> None:
     """
     if log.failed is not None:
         raise type(log.failed)(*log.failed.args)
+    invariant(not log.tail.has_unwritten, "a log is synced before it is cut")
     number = log.segment_number(offset)
     segment = log.segments[number]
     position, _ = log.position_of(segment, offset, segment.size, wait=False)

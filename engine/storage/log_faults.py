@@ -10,7 +10,6 @@ from functools import partial
 from engine.base.os_conditions import report_cause
 from engine.storage import layout, log_end
 from engine.storage.checkpointer import Checkpointer
-from engine.storage.chunk import Chunk
 from engine.storage.context import StorageContext
 from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
 from engine.storage.error_policy import Cause, Operation, cause_of, log_error
@@ -60,7 +59,7 @@ class LogFaults:
             log.on_failure(log, error)
 
     def sync_failed(self, log: Log, error: StorageError) -> None:
-        """Suspend or stop a log that a background sync left unsynced. Appends in flight complete unless it stops."""
+        """Suspend or stop a log that a background write or sync left unsynced. Appends in flight complete unless it stops."""
         if not isinstance(error, StorageSuspended):
             self.appends_lost(log, error)
         elif not log.deleted and log.failed is None and log not in self.suspended:
@@ -81,15 +80,8 @@ class LogFaults:
     def drop_queued(self, log: Log) -> None:
         """Drop the log's chunks that the flusher has not taken yet."""
         flusher = self._context.flusher
-        with flusher.lock:
-            kept: list[Chunk] = []
-            for chunk in flusher.queue:
-                if chunk.log is log:
-                    self._space.pending_bytes -= chunk.size
-                else:
-                    kept.append(chunk)
-            flusher.queue = kept
-            log.open_chunk = None
+        self._space.pending_bytes -= sum(chunk.size for chunk in flusher.queue if chunk.log is log)
+        flusher.queue = [chunk for chunk in flusher.queue if chunk.log is not log]
         log.forget_unsynced()
 
     def forget(self, log: Log) -> None:
@@ -245,6 +237,7 @@ class LogFaults:
                 files.forget(f"{log.directory}/{name}")
                 disk.unlink(f"{log.directory}/{layout.numbered(base, 'index')}")
                 disk.unlink(f"{log.directory}/{name}")
+        log.tail.write()  # or the truncation would extend the file with zeros
         if active.on_disk:
             disk.unlink(active.index_path)
             file = files.get(active.path)  # the reference keeps an evicted file open

@@ -10,10 +10,8 @@ from itertools import islice, takewhile
 from typing import NamedTuple
 
 from engine.storage.log import Log
-from engine.storage.open_files import OpenFile
-from engine.storage.scan import scan_batches, scan_headers
+from engine.storage.scan import Readable, scan_batches, scan_headers
 from engine.storage.segment import Segment
-from engine.storage.unsynced import unsynced_batches
 from engine.wire.batch_header import BatchHeader
 from engine.wire.errors import DecodeError
 from engine.wire.records import first_record_at_timestamp, iter_records, newest_timestamp
@@ -44,7 +42,7 @@ async def recover_timestamps(log: Log) -> None:
 
 async def find_timestamp(log: Log, timestamp: int, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) whose timestamp is at least `timestamp` ms."""
-    queued = list(unsynced_batches(log, 0, upto))
+    queued = list(log.tail.unsynced_batches(0, upto))
     match = await _find_durable_timestamp(log, timestamp, min(upto, log.durable_offset), run)
     return match or await _first_queued_match(log, queued, timestamp, run)
 
@@ -65,7 +63,7 @@ async def _find_durable_timestamp(log: Log, timestamp: int, limit: int, run: Run
         return None
     searched = 0
 
-    def next_range() -> tuple[OpenFile, int, int, int] | None:
+    def next_range() -> tuple[Readable, int, int, int] | None:
         for segment in _segments(log, searched, limit):
             if segment.max_timestamp >= timestamp:
                 index = log.context.indexes.index_of(segment, wait=False)
@@ -75,7 +73,7 @@ async def _find_durable_timestamp(log: Log, timestamp: int, limit: int, run: Run
                     else index.entry_before_unknown_times
                 )
                 start = index.positions[entry_for(timestamp)] if len(index.positions) else 0
-                file = log.context.files.get_cached(segment.path)
+                file = log.readable_on_thread(segment)
                 return file, start, log.written_bytes(segment), segment.next_offset
         return None
 
@@ -88,7 +86,7 @@ async def _find_durable_timestamp(log: Log, timestamp: int, limit: int, run: Run
 
 async def find_max_timestamp(log: Log, upto: int, run: Run = None) -> Found:
     """The first record in [local_start_offset, upto) with the largest timestamp (KIP-734)."""
-    queued = list(unsynced_batches(log, 0, upto))
+    queued = list(log.tail.unsynced_batches(0, upto))
     best = await _find_durable_max_timestamp(log, min(upto, log.durable_offset), run)
     newest = max(
         (newest_timestamp(batch, header) for header, batch in queued if header.record_count), default=-1
@@ -102,12 +100,12 @@ async def _find_durable_max_timestamp(log: Log, limit: int, run: Run) -> Found:
     best: Found = None
     searched: set[Segment] = set()
 
-    def next_range() -> tuple[OpenFile, int, int, int] | None:
+    def next_range() -> tuple[Readable, int, int, int] | None:
         left = (each for each in _segments(log, 0, limit) if each not in searched)
         segment = max(left, key=lambda each: each.max_timestamp, default=None)
         if segment is None or (segment.max_timestamp, -segment.base_offset) < _rank(best):
             return None
-        file, end = log.context.files.get_cached(segment.path), log.written_bytes(segment)
+        file, end = log.readable_on_thread(segment), log.written_bytes(segment)
         position, _ = log.position_of(segment, segment.max_timestamp_offset, end, wait=False)
         searched.add(segment)
         return file, position, end, segment.max_timestamp
@@ -149,7 +147,7 @@ def _rank(match: Found) -> tuple[int, int]:
 
 
 async def _newest_record(
-    log: Log, file: OpenFile, position: int, end: int, timestamp: int, limit: int, run: Run
+    log: Log, file: Readable, position: int, end: int, timestamp: int, limit: int, run: Run
 ) -> Found:
     """Search one segment. Its largest `timestamp` is at `position`, unless a trim or compaction removed the record."""
     start_offset = log.local_start_offset

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from engine.storage.errors import CorruptFile
-from engine.storage.open_files import OpenFile
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
 from engine.wire.batch_header import (
     CODEC_MAX,
@@ -27,13 +26,6 @@ class Readable(Protocol):
 
     def read(self, length: int, position: int, /) -> bytes:
         """Up to `length` bytes from `position`; fewer only at the end."""
-
-
-class CachedView:
-    """A file as a `Readable` for the event loop: it raises `NotCached` instead of waiting."""
-
-    def __init__(self, open_file: OpenFile) -> None:
-        self.read = open_file.read_cached
 
 
 def plausible(header: BatchHeader, offset_min: int) -> bool:

@@ -16,7 +16,7 @@ from engine.storage.context import StorageContext
 from engine.storage.damage import Damage, MaskedFile, Unreadable, describe, merged, scan_for_damage
 from engine.storage.disk import Disk
 from engine.storage.log import Log
-from engine.storage.open_files import OpenFile, OpenFiles
+from engine.storage.open_files import OpenFile
 from engine.storage.scan import WINDOW_BYTES
 from engine.storage.segment import Segment
 from engine.storage.segment_index import NO_TIMESTAMP, SegmentIndex
@@ -144,7 +144,7 @@ class Scrubber:
         interval_bytes = self._context.config.index_interval_bytes
         files, path = self._context.files, segment.path
         result = await files.readers.run(
-            self, lambda: _scan_segment(files, segment, size, next_offset, interval_bytes)
+            self, lambda: _scan_segment(log, segment, size, next_offset, interval_bytes)
         )
         if log.deleted or log.generation != generation or segment not in log.segments:
             return
@@ -226,13 +226,13 @@ def _is_readable(disk: Disk, path: str, part: Damage) -> bool:
 
 
 def _scan_segment(
-    files: OpenFiles, segment: Segment, size: int, next_offset: int, interval_bytes: int
+    log: Log, segment: Segment, size: int, next_offset: int, interval_bytes: int
 ) -> _ScanResult:
     """Scan a segment file, and return its corrupt ranges and an index of its intact batches."""
     index, largest, largest_offset = SegmentIndex(interval_bytes), NO_TIMESTAMP, -1
     damage: list[Damage] = []
     try:
-        file = MaskedFile(files.get(segment.path))
+        file = MaskedFile(log.readable(segment, wait=True))
     except FileNotFoundError:
         return _ScanResult((Damage(segment.base_offset, next_offset, 0, size),) if size else (), index)
     for item in scan_for_damage(file, size, base_offset=segment.base_offset, next_offset=next_offset):

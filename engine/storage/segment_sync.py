@@ -40,7 +40,8 @@ def unsynced_segments(log: Log) -> list[Unsynced]:
 
 
 def sync_files(log: Log, unsynced: Iterable[Unsynced], *, paced: bool = False) -> None:
-    """Sync the files of segments; files removed meanwhile are skipped. Raises `OSError`, which may be `SyncFailed`."""
+    """Write the log's tail, and sync those of the segments that still exist. Raises `OSError`, such as `SyncFailed`."""
+    log.tail.write()
     disk, files = log.context.disk, log.context.files
     for segment, path, size in unsynced:
         try:

@@ -79,6 +79,7 @@ class SetAside:
         def make_safe() -> str:
             # Nothing rewrites a stopped log, so an earlier failed sync must not keep it here.
             syncs = log.syncs if log.failed is None else SyncGuard()
+            log.tail.write()
             for path in segments:
                 file = context.files.get(path)
                 syncs.run(disk.sync, file.fd)

@@ -41,8 +41,9 @@ from engine.storage.flusher import Flusher
 from engine.storage.housekeeping import STANDALONE, DeletionAuthority, Housekeeper, HousekeepingReport
 from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
-from engine.storage.log import Log, LogContext
+from engine.storage.log import Log, LogContext, advance_logs
 from engine.storage.log_faults import LogFaults
+from engine.storage.log_tail import Tails
 from engine.storage.lost_logs import LostLogs
 from engine.storage.open_files import OpenFiles
 from engine.storage.own_name import write_name
@@ -59,6 +60,7 @@ from engine.storage.space import Space
 from engine.storage.swaps import Swapper
 from engine.storage.truncation import Truncator
 from engine.storage.wal import Wal
+from engine.storage.write_behind import WriteBehind
 
 RELEASES_PER_ITERATION = 50
 """Deleted logs whose open files and indexes are released per event loop iteration."""
@@ -97,7 +99,8 @@ class Storage:
         self.disk = disk
         self.directory = directory
         self.wal = Wal(disk, f"{directory}/{layout.WAL_DIRECTORY}", config, recovered.next_sequence)
-        self.flusher = flusher(disk, self.wal, files, config, loop, self._flushed, self._flusher_crashed)
+        self.tails = Tails(disk, files, config.tail_bytes_max)
+        self.flusher = flusher(self.wal, self.tails, config, loop, self._flushed, self._flusher_crashed)
         self.context = StorageContext(
             directory=directory,
             config=config,
@@ -144,6 +147,7 @@ class Storage:
         )
         self.checkpointer.before_write = self._check_directory
         self.cached_sync = CachedSync(self.context, self._sync_failed)
+        self._write_behind = WriteBehind(self.context, self.tails, self.changes, self._sync_failed)
         self._snapshots = SnapshotWriter(disk, background)
         self.start_moves = 0
         """How often the start offset of a log has changed."""
@@ -154,6 +158,7 @@ class Storage:
             indexes=self.context.indexes,
             index_interval_bytes=config.index_interval_bytes,
             flusher=self.flusher,
+            tails=self.tails,
             space=self.space,
             snapshots=self._snapshots,
             truncator=self.truncator,
@@ -349,8 +354,8 @@ class Storage:
         await self.context.background.finish_tasks(self.config.close_timeout_ms / 1000)
         if clean:
             clean = await self._close_clean()
-        stopped = await self.in_background(lambda: self.flusher.stop(self.config.close_timeout_ms / 1000))
-        await asyncio.sleep(0)
+        stopped = await self.flusher.stop(self.config.close_timeout_ms / 1000)
+        await self.in_background(lambda: None)  # or stopping the thread would block the loop
         self.key_value.abandon(StorageFailed("the storage is closed"))
         self.context.background.stop(wait=stopped)
         self.context.files.readers.stop(wait=stopped)
@@ -546,6 +551,8 @@ class Storage:
             targets = dict.fromkeys(target.rpartition("/")[0] for target in moves.values())
 
             def move() -> dict[Log, OSError | None]:
+                for log in moves:
+                    log.tail.discard()
                 errors = {
                     log: error_of(partial(self._move_directory, log.directory, to))
                     for log, to in moves.items()
@@ -622,6 +629,7 @@ class Storage:
                     )
                 else:
                     await self.set_aside.move_remaining_files(log, reason)
+                await self.in_background(log.tail.discard)
                 log.deleted = True
                 self._forget(log)
                 self.context.files.forget_under(log.directory)
@@ -696,6 +704,7 @@ class Storage:
 
     def _poll(self) -> None:
         self.space.poll()
+        self._write_behind.start()
         self._snapshots.retry()
         self.context.background.poll()
         self._report_failures()
@@ -754,20 +763,14 @@ class Storage:
         self.space.flushed(flushed.size)
         if flushed.puts:
             self.key_value.flushed(flushed.puts, flushed.put_error)
-        advanced: dict[Log, None] = {}
-        for chunk in flushed.done:
-            log: Log = chunk.log  # type: ignore[assignment]  # only a `Log` queues chunks
-            if not log.deleted and log.failed is None:
-                log.flushed(chunk)
-                advanced[log] = None
-                if log.cached_paths:
-                    self.cached_sync.wrote(log, chunk.size)
+        advanced = advance_logs(flushed.done, self.cached_sync.wrote)
         self.changes.recent.update(advanced)
         for log in advanced:
             if log.on_durable is not None:
                 log.on_durable(log)
         for failed, error in flushed.failures:
             self.fail(cast("Log", failed), error)
+        self._write_behind.start_if_due()
         if self.wal.needs_checkpoint:
             self.checkpointer.request()
         if self.wal.needs_spare() and not self.context.closed:

@@ -9,6 +9,13 @@ cdef class WalFile:
     cdef public long long size
 
 
+cdef class WalWrite:
+    cdef public bytearray data
+    cdef public long long end
+    cdef public object handle
+    cdef public long long position
+
+
 cdef class Wal:
     cdef WalFile _active
     cdef object _config
@@ -26,9 +33,7 @@ cdef class Wal:
     cdef public object lsn
     cdef public long long rotations
 
-    @cython.locals(file=WalFile, total="long long", position="long long", buffers=list)
-    cdef _write(self, list entries, use_reserve)
+    @cython.locals(file=WalFile, position="long long", start="long long", end="long long", stop="long long")
+    cpdef WalWrite plan(self, list entries)
 
-
-@cython.locals(total="long long", entry=tuple)
-cdef long long _bytes_of(list entries) except -1
+    cpdef complete(self, WalWrite write)

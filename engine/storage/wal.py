@@ -1,7 +1,7 @@
 """The write-ahead log of a shard: a few pre-zeroed files that are filled in sequence and then recycled.
 
-The flusher thread calls `write`, and a background thread calls `prepare`. The event loop calls `recycle` once
-a checkpoint has synced the segments, so that a file's frames are no longer needed.
+The flush in progress owns the active file: the loop calls `plan` and `complete`, or the flusher thread calls `write`.
+The background thread calls `prepare`, and `recycle` once a checkpoint has synced the segments.
 """
 
 import threading
@@ -11,23 +11,21 @@ from mmap import PAGESIZE
 
 from engine.storage import layout
 from engine.storage.config import MIB, StorageConfig
-from engine.storage.disk import Buffer, Disk, error_of
+from engine.storage.disk import Disk, error_of
 from engine.storage.error_policy import Cause, cause_of
 from engine.storage.errors import StorageFull
 from engine.storage.reserve import without_reserve
 from engine.storage.wal_frame import (
     FILE_HEADER_BYTES,
-    FRAME_HEADER_BYTES,
+    Entry,
     FileHeader,
     encode_file_header,
-    encode_frame_header,
+    encode_frames,
+    frame_bytes,
     lsn_of,
 )
 
 _ZEROS = bytes(MIB)
-
-Entry = tuple[int, int, int, int, Buffer]
-"""The content of a frame: log id, segment base offset, position in the segment, base offset and payload."""
 
 
 class WalFile:
@@ -41,6 +39,18 @@ class WalFile:
         self.size = size
         self.sequence = 0
         self.end = 0
+
+
+class WalWrite:
+    """The bytes to write at `position` of the active file. Its frames then end at `end`, before any padding."""
+
+    __slots__ = ("data", "end", "handle", "position")
+
+    def __init__(self, handle: int, data: bytearray, position: int, end: int) -> None:
+        self.handle = handle
+        self.data = data
+        self.position = position
+        self.end = end
 
 
 class Wal:
@@ -153,6 +163,8 @@ class Wal:
                 disk.write(handle, [_ZEROS[: size - position]], position)
             disk.write_back(handle, 0, size)
             disk.sync(handle)
+            # The zeros left large folios, of which each small write would dirty a whole one.
+            disk.evict(handle, 0, 0)
             disk.sync_directory(self._directory)
         except OSError:
             disk.close(handle)
@@ -169,41 +181,53 @@ class Wal:
         left. Raises `OSError` if the retry fails, or `StorageFull` if no file becomes free in time.
         """
         try:
-            return self._write(entries, use_reserve)
+            return self._write(entries, use_reserve=use_reserve)
         except OSError:
-            return self._write(entries, use_reserve)
+            return self._write(entries, use_reserve=use_reserve)
 
-    def _write(self, entries: list[Entry], use_reserve: bool) -> int:  # noqa: FBT001  # a C method has no keyword-only arguments
-        total = _bytes_of(entries)
-        file = self._active
-        if file is None or max(file.end, FILE_HEADER_BYTES) + total > file.size:
-            file = self._rotate(total, use_reserve=use_reserve)
-        buffers: list[Buffer] = []
-        position = file.end
-        if position == 0:
-            previous_end, previous_sequence = self._previous
-            buffers.append(encode_file_header(FileHeader(file.sequence, previous_end, previous_sequence)))
-            total += FILE_HEADER_BYTES
-        for log_id, segment_base, segment_position, base_offset, payload in entries:
-            buffers.append(
-                encode_frame_header(
-                    file.sequence, log_id, segment_base, segment_position, base_offset, payload
-                )
-            )
-            buffers.append(payload)
-        padding = -(position + total) % PAGESIZE
-        if total + padding >= PAGESIZE:
-            # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
-            buffers.append(_ZEROS[: min(padding, file.size - position - total)])
+    def _write(self, entries: list[Entry], *, use_reserve: bool) -> int:
+        write = self.plan(entries)
+        if write is None:
+            self._rotate(frame_bytes(entries), use_reserve=use_reserve)
+            write = self.plan(entries)
+            assert write is not None
         try:
-            self._disk.write_durable(file.handle, buffers, position)
+            self._disk.write_durable(write.handle, [write.data], write.position)
         except OSError:
-            self.failed_below = lsn_of(self._next_sequence, 0)
-            self._seal()
+            self.abandon()
             raise
-        file.end = position + total
-        self.lsn = lsn_of(file.sequence, file.end)
+        return self.complete(write)
+
+    def plan(self, entries: list[Entry]) -> WalWrite | None:
+        """Return the write of the entries' frames, or None if they need another file. Then `complete` or `abandon` it."""
+        file = self._active
+        if file is None:
+            return None
+        position = file.end
+        start = position or FILE_HEADER_BYTES
+        end = stop = start + frame_bytes(entries)
+        if end > file.size:
+            return None
+        if (page_end := end + -end % PAGESIZE) - position >= PAGESIZE:
+            # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
+            stop = min(page_end, file.size)
+        data = bytearray(stop - position)
+        if not position:
+            data[:start] = encode_file_header(FileHeader(file.sequence, *self._previous))
+        encode_frames(data, start - position, file.sequence, entries)
+        return WalWrite(file.handle, data, position, end)
+
+    def complete(self, write: WalWrite) -> int:
+        """Record that the planned write is durable, and return the LSN after it."""
+        assert self._active is not None
+        self._active.end = write.end
+        self.lsn = lsn_of(self._active.sequence, write.end)
         return self.lsn
+
+    def abandon(self) -> None:
+        """Seal the active file after the planned write failed, because a part of it may be on the disk."""
+        self.failed_below = lsn_of(self._next_sequence, 0)
+        self._seal()
 
     def _seal(self) -> None:
         with self._lock:
@@ -214,7 +238,7 @@ class Wal:
                 self._active = None
                 self.rotations += 1
 
-    def _rotate(self, total: int, *, use_reserve: bool) -> WalFile:
+    def _rotate(self, total: int, *, use_reserve: bool) -> None:
         self._seal()
         file = self._take_spare(total + FILE_HEADER_BYTES, use_reserve=use_reserve)
         with self._lock:
@@ -222,7 +246,6 @@ class Wal:
             file.end = 0
             self._next_sequence += 1
             self._active = file
-        return file
 
     def _take_spare(self, min_bytes: int, *, use_reserve: bool) -> WalFile:
         with self._lock:
@@ -286,10 +309,3 @@ class Wal:
 
 def _overlaps(lsns: range, others: Collection[range]) -> bool:
     return any(max(lsns.start, other.start) < min(lsns.stop, other.stop) for other in others)
-
-
-def _bytes_of(entries: list[Entry]) -> int:
-    total = FRAME_HEADER_BYTES * len(entries)
-    for entry in entries:
-        total += len(entry[4])
-    return total

@@ -26,6 +26,9 @@ from typing import NamedTuple
 
 from crc32c import crc32c
 
+# Modules, not names: their .pxd files bind the same names to C when compiled.
+import engine.wire.buffers as buffers
+import engine.wire.checksum as checksum
 from engine.storage.disk import Buffer
 from engine.storage.errors import UnsupportedVersion
 
@@ -41,6 +44,10 @@ _FRAME = struct.Struct(">4sHHQQqQqI")
 _CRC = struct.Struct(">I")
 FILE_HEADER_BYTES = _FILE.size + _CRC.size
 FRAME_HEADER_BYTES = _FRAME.size + _CRC.size
+_FRAME_START = int.from_bytes(FRAME_MAGIC) << 32 | VERSION << 16
+
+Entry = tuple[int, int, int, int, list[Buffer]]
+"""The content of a frame: log id, segment base offset, position in the segment, base offset and the payload's parts."""
 
 
 class FileHeader(NamedTuple):
@@ -84,13 +91,31 @@ def decode_file_header(data: Buffer, name: str) -> FileHeader | None:
     return FileHeader(sequence, previous_end, previous_sequence)
 
 
-def encode_frame_header(
-    sequence: int, log_id: int, segment_base: int, position: int, base_offset: int, payload: Buffer
-) -> bytes:
-    head = _FRAME.pack(
-        FRAME_MAGIC, VERSION, 0, sequence, log_id, segment_base, position, base_offset, len(payload)
-    )
-    return head + _CRC.pack(crc32c(payload, crc32c(head)))
+def frame_bytes(entries: list[Entry]) -> int:
+    """Return the size of the entries' frames."""
+    total = FRAME_HEADER_BYTES * len(entries)
+    for entry in entries:
+        for part in entry[4]:
+            total += len(part)
+    return total
+
+
+def encode_frames(out: bytearray, at: int, sequence: int, entries: list[Entry]) -> None:
+    """Write the entries' frames into `out`, from position `at` on."""
+    for log_id, segment_base, position, base_offset, parts in entries:
+        start = end = at + 56
+        for part in parts:
+            end = buffers.write_bytes(out, end, part)
+        buffers.write_i64(out, at, _FRAME_START)
+        buffers.write_i64(out, at + 8, sequence)
+        buffers.write_i64(out, at + 16, log_id)
+        buffers.write_i64(out, at + 24, segment_base)
+        buffers.write_i64(out, at + 32, position)
+        buffers.write_i64(out, at + 40, base_offset)
+        buffers.write_i32(out, at + 48, end - start)
+        crc = checksum.of_range(out, start, end, checksum.of_range(out, at, at + 52, 0))
+        buffers.write_i32(out, at + 52, crc - (crc >> 31 << 32))
+        at = end
 
 
 def iter_frames(data: bytes, sequence: int) -> Iterator[Frame]:

@@ -17,7 +17,7 @@ def declared_attributes(text):
             current = classes.setdefault(found[1], set())
         elif line and not line.startswith((" ", "\t")):
             current = None
-        elif current is not None and (found := re.match(r"\s+cdef (?:public )?[\w. ]+ (\w+)$", line)):
+        elif current is not None and (found := re.match(r"\s+cdef (?:public )?[\w. ]+ \*?(\w+)$", line)):
             current.add(found[1])
     return classes
 
@@ -47,6 +47,7 @@ def test_every_declaration_is_compiled_and_every_compiled_module_declared():
     listed = re.findall(r'^    "(engine\.[\w.]+)",$', (ROOT / "setup.py").read_text(), re.MULTILINE)
     with_declarations = {".".join(path.relative_to(ROOT).with_suffix("").parts) for path in DECLARATIONS} - {
         "engine.storage.cache_calls",
+        "engine.storage.writer_calls",
         "engine.wire.buffers",
         "engine.wire.checksum",
         "engine.wire.fixed",

@@ -65,17 +65,8 @@ class LoopFlusher(Flusher):
     def start(self):
         return
 
-    def stop(self, timeout_seconds):
-        while self.flush_once():
-            pass
-        return True
-
-    def wake(self):
-        self._loop.call_later(self._loop.io_delay_s(), self._work_a_while)
-
-    def _work_a_while(self):
-        if self.flush_once():
-            self.wake()
+    def hand_over(self, work):
+        self._loop.call_later(self._loop.io_delay_s(), work)
 
 
 class VirtualClock(ManualClock):

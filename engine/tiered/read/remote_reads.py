@@ -31,7 +31,6 @@ from engine.partition.timestamps import (
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import CorruptFile, StorageError
 from engine.storage.lookup import BatchSearch, Found
-from engine.storage.unsynced import with_unsynced
 from engine.tiered.cloud_topics.placeholder import stored_bytes
 from engine.tiered.cloud_topics.reader import SharedReader
 from engine.tiered.manifest import PartitionManifest
@@ -298,8 +297,8 @@ class ArchivedReads:
         offset = max(offset, log.local_start_offset)
         while offset < upto:
             try:
-                read = with_unsynced(
-                    log, await log.load(self, offset, SIZE_SCAN_BYTES, upto), SIZE_SCAN_BYTES, upto
+                read = log.with_unsynced(
+                    await log.load(self, offset, SIZE_SCAN_BYTES, upto), SIZE_SCAN_BYTES, upto
                 )
             except StorageError as error:
                 raise StoreError(str(error)) from error
@@ -370,7 +369,7 @@ class ArchivedReads:
             read = await partition.log.load(self, offset, PLACEHOLDER_SCAN_BYTES, partition.high_watermark)
         except StorageError as error:
             raise StoreError(str(error)) from error
-        read = with_unsynced(partition.log, read, PLACEHOLDER_SCAN_BYTES, partition.high_watermark)
+        read = partition.log.with_unsynced(read, PLACEHOLDER_SCAN_BYTES, partition.high_watermark)
         batches = await self._shared.read(read, offset, min(bytes_max, PLACEHOLDER_READ_BYTES_MAX))
         self.read_bytes += batches.bytes
         return ArchivedRead(batches=batches, is_recent=True)

@@ -98,7 +98,7 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
     first = max(start, log.local_start_offset)
     parts, written_ms, next_offset, first_offset = [], 0, first, -1
     held = []  # keep the files open so that their inodes are not reused
-    for local, read in await local_reads(log, first, end):
+    for local, read in await local_reads(log, first, await log.write_segments(end)):
         next_offset = read.next_offset
         for part in read.slices:
             if isinstance(part, bytes):

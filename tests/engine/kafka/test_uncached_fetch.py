@@ -41,13 +41,13 @@ async def fetch_from(client, partitions, offset=0, **limits):
 def test_cached_partitions_do_not_wait_for_the_disk(with_engine, disk, size):
     async def scenario(engine, connect):
         client, log = await filled(engine, connect, size)
-        disk.evict(log)
+        disk.evict_log(log)
         disk.ready.clear()
         result = await fetch_from(client, (0, 1))
         assert [(each.error_code, len(values(each))) for each in result.values()] == [(0, 0), (0, 3)]
         disk.ready.set()
         assert len(values((await fetch_from(client, (0,)))[0])) == 3
-        disk.evict(log)
+        disk.evict_log(log)
         assert len(values((await fetch_from(client, (0,)))[0])) == 3, "max_wait_ms=0 still waits for the disk"
 
     with_engine(scenario)
@@ -56,7 +56,7 @@ def test_cached_partitions_do_not_wait_for_the_disk(with_engine, disk, size):
 def test_the_next_records_are_read_ahead(with_engine, disk):
     async def scenario(engine, connect):
         client, log = await filled(engine, connect, 900_000)
-        disk.evict(log)
+        disk.evict_log(log)
         assert len(values((await fetch_from(client, (0,), partition_max_bytes=1))[0])) == 1
         file = log.context.files.get(log.active.path)
         await until(lambda: file.is_cached(1_800_000, 0), "the second batch is loaded")
@@ -67,7 +67,7 @@ def test_the_next_records_are_read_ahead(with_engine, disk):
 def test_a_backlog_that_is_partly_cached_does_not_wait_for_min_bytes(with_engine, disk):
     async def scenario(engine, connect):
         client, log = await filled(engine, connect, 900_000)
-        disk.evict(log)
+        disk.evict_log(log)
         await asyncio.to_thread(log.context.files.get(log.active.path).load, 2 << 20, 0)
         body = fetch(
             [(0, 0, {"partition_max_bytes": 8 << 20})],
@@ -100,7 +100,7 @@ def test_a_response_pauses_while_its_evicted_records_are_loaded(with_engine, dis
         _, log = await filled(engine, connect, size)
         read = log.read(0, 1 << 20, 3)
         expected = read.read() + b"tail"
-        disk.evict(log)
+        disk.evict_log(log)
         ours, theirs = socket.socketpair()
         with ours, theirs:
 

@@ -15,7 +15,6 @@ from engine.rpc.config import RpcConfig
 from engine.rpc.hello import Identity
 from engine.rpc.network import RpcNetwork
 from engine.storage.storage import Storage
-from engine.storage.unsynced import all_batches
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch, iter_records
 from tests.support.fakes.memory_network import MemoryHub
@@ -171,8 +170,7 @@ class Node:
         records = []
         if start > log.end_offset:  # the log was emptied for a reset to a later offset
             return records
-        for _, batch in all_batches(
-            log,
+        for _, batch in log.all_batches(
             max(start, log.start_offset),
             min(log.end_offset, group.high_watermark if upto is None else upto),
         ):

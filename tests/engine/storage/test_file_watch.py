@@ -74,7 +74,9 @@ def test_only_the_affected_log_refuses_appends(tmp_path, fault):
 
 
 async def test_a_write_that_finds_the_directory_gone_fails_only_that_log(tmp_path):
-    storage = await open_test_storage(tmp_path, open_files_max=1, free_bytes_poll_ms=3_600_000)
+    storage = await open_test_storage(
+        tmp_path, open_files_max=1, tail_bytes_max=0, free_bytes_poll_ms=3_600_000
+    )
     log = storage.create_log(1, PARTITION, TopicConfig())
     other = storage.create_log(2, TopicPartition("other", 0), TopicConfig())
     await append_durably(log, b"a")

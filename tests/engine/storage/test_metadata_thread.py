@@ -35,6 +35,7 @@ async def test_a_change_during_a_check_is_no_failure(tmp_path, monkeypatch, chan
     log = storage.create_log(1, TopicPartition("t", 0), TopicConfig())
     await append_durably(log, b"a")
     await append_durably(log, b"b")
+    log.tail.write()
     monkeypatch.setattr(storage.context.background, "run_metadata", change_first)
     await storage.watch._check_logs([(log, 0)])
     assert (storage.watch.missing, storage.failures()) == ({}, [])

@@ -62,7 +62,6 @@ async def test_a_failure_in_the_last_step_of_a_resumption_does_not_block_the_log
         storage.context.files.clear()
         shard.disk.inject(Fault(errno.EMFILE))
         storage.key_value.put(99, {0: b"mark"}, synced=log)
-        storage.flusher.flush_once()
 
     def unblock(_log):
         del storage.flusher.unblock
@@ -85,13 +84,14 @@ async def test_a_late_resumption_waits_for_the_appends_in_flight(shard, log):
         await asyncio.sleep(0.1)
         await faults._resume([log])  # an attempt that got the lock earlier
         await asyncio.sleep(0.1)
-        storage.flusher.wake = lambda: None  # a slow flush
+        held = []
+        storage.flusher.hand_over = held.append  # a slow flush
         await shard.write_some()
         faults.sync_failed(log, StorageSuspended("second"))
-        log.before_resume = lambda: in_flight.append(len(log.unsynced))
+        log.before_resume = lambda: in_flight.append(len(log.tail.unsynced))
     await asyncio.sleep(0.5)
-    del storage.flusher.wake
-    storage.flusher.wake()
+    del storage.flusher.hand_over
+    storage.flusher.hand_over(*held)
     await asyncio.sleep(3)
     assert in_flight == [0]
 

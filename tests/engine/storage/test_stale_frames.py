@@ -49,7 +49,7 @@ async def test_frame_of_a_failed_write_does_not_overwrite_newer_data():
     await until(lambda: log.durable_offset == 1)
     failures = []
     log.on_failure = lambda log, error: failures.append(error)
-    disk.refusals = 2  # the second try, in a fresh file, fails too
+    disk.refusals = 3  # the retries, in fresh files, fail too
     append(log, b"lost" * 50)
     await until(lambda: failures, "the failure")
     await until(lambda: log.suspended is None and not storage.space.refusing, "room")

@@ -66,19 +66,19 @@ async def test_reads_lookups_replays_and_truncations_load_on_other_threads(tmp_p
     disk, draw = ColdDisk(), random.Random(FIRST_SEED)
     storage, log, batches = await filled(tmp_path, disk)
     for offset in draw.sample(range(300), 20):
-        disk.evict(log)
+        disk.evict_log(log)
         data = await load(log, offset, draw.choice([1, 50_000, 2 << 20]))
         assert data.startswith(batches[offset])
         assert b"".join(batches[offset:]).startswith(data)
-        disk.evict(log)
+        disk.evict_log(log)
         assert (await find_timestamp(log, 1000 + offset, 300)).offset == offset
-    disk.evict(log)
+    disk.evict_log(log)
     assert (await find_max_timestamp(log, 250)).offset == 249
-    disk.evict(log)
+    disk.evict_log(log)
     assert [batch async for _, batch in replay(log, 7, partial(log.stored_batches, wait=False))] == batches[
         7:
     ]
-    disk.evict(log)
+    disk.evict_log(log)
     await log.truncate(150)
     assert (log.end_offset, log.active.max_timestamp) == (150, 1149)
     await storage.close()
@@ -188,6 +188,6 @@ def test_the_write_ahead_log_overwrites_each_block_whole_when_it_enters_it(tmp_p
     wal = Wal(disk, str(tmp_path), StorageConfig(), 1)
     wal.create_first()
     for _ in range(50):
-        wal.write([(1, 0, 0, 0, bytes(draw.randrange(6000)))])
+        wal.write([(1, 0, 0, 0, [bytes(draw.randrange(6000))])])
         assert max(ends) % 4096 == 0
     wal.close()

@@ -20,7 +20,7 @@ from tests.engine.storage.helpers import (
 )
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
 from tests.support.virtual_time import LoopFlusher, VirtualClock, run_virtually
-from tests.support.waiting import until, wait_until
+from tests.support.waiting import until
 
 NEVER_MS = 3_600_000
 CONFIG = StorageConfig(checkpoint_interval_ms=NEVER_MS, compaction_in_process=False, close_timeout_ms=5000)
@@ -254,6 +254,7 @@ def test_only_small_cached_writes_to_an_existing_segment_run_on_the_loop(simulat
             (synced, 9),
         ):
             await put_when_idle(storage, log, size)
+        await storage.checkpointer.run()
         assert on_loop == [False, True, False, False, False]
         assert [header.base_offset for header, _ in cached.batches(0, 3)] == [0, 1, 2]
 
@@ -281,13 +282,10 @@ def test_a_write_on_the_loop_does_not_overtake_an_outcome_of_the_thread(simulate
         await until(lambda: storage.flusher.idle)
         reported = []
         log.on_durable = lambda _: reported.append(log.durable_offset)
-        for _ in range(2):
-            batch = build_batch([(None, b"x")], base_offset=log.end_offset)
+        for size in (flusher.LOOP_BYTES_MAX, 1):
+            batch = build_batch([(None, bytes(size))], base_offset=log.end_offset)
             log.append(batch, parse_header(batch))
-            if log.end_offset == 2:
-                # The thread flushes while the loop is blocked, so its result is queued for the next iteration.
-                storage.flusher._wake_now()
-                wait_until(lambda: storage.flusher.idle)
+            await asyncio.sleep(0)  # the first flush starts, on the thread
         await until(lambda: len(reported) == 2)
         assert reported == [2, 3]
 

@@ -65,22 +65,20 @@ class _Flusher(LoopFlusher):
     def _can_flush_on_loop(self) -> bool:
         return not self._device.is_stalled and super()._can_flush_on_loop()
 
-    def wake(self) -> None:
+    def hand_over(self, work) -> None:
         self._woken_at = self._loop.time()
-        super().wake()
+        super().hand_over(partial(self._submit, partial(self._complete, work)))
 
-    def _work_a_while(self) -> None:
+    def _submit(self, work) -> None:
         device = self._device
-        if not (self.queue or self.puts or self._jobs):
-            self._complete()
-        elif device.sync_delay_s:
-            self._loop.call_later(device.sync_delay_s, device.run, self._complete)
+        if device.sync_delay_s:
+            self._loop.call_later(device.sync_delay_s, device.run, work)
         else:
-            device.run(self._complete)
+            device.run(work)
 
-    def _complete(self) -> None:
+    def _complete(self, work) -> None:
         self._took_s = self._loop.time() - self._woken_at
-        super()._work_a_while()
+        work()
 
     def _deliver(self, flushed: FlushResult) -> None:
         flushed.took_s = self._took_s

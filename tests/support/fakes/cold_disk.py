@@ -22,7 +22,8 @@ class ColdDisk(HostDisk):
         self._evicted = set()
         self._loop_thread = threading.current_thread()
 
-    def evict(self, log):
+    def evict_log(self, log):
+        log.tail.write()
         for segment in log.segments:
             if segment.size:
                 self._evicted |= _pages(segment.path, segment.size, 0)

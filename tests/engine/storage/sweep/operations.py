@@ -39,8 +39,26 @@ async def append(shard, *_owners):
 
 
 @operation("plain", "follower")
-async def large_append(shard, *owners):
+async def write_behind(shard, *owners):
+    await shard.write_some(2)
+    assert all(owner.log.tail.has_unwritten for owner in owners)
+    yield
+    shard.storage._write_behind.start()
     await shard.write_some()
+
+
+@operation("plain")
+async def exhausted_tail_budget(shard, owner):
+    await shard.write_some(2)
+    assert owner.log.tail.has_unwritten
+    yield
+    shard.storage.tails.bytes_max = 0
+    await shard.write_some(2)
+
+
+@operation("plain", "follower")
+async def large_append(shard, *owners):
+    await shard.write_some(2)
     yield
     for owner in owners:
         owner.write(size=LARGE_BYTES)
@@ -64,7 +82,7 @@ async def end_of_write_caching(shard, owner):
 
 @operation("plain")
 async def roll(shard, owner):
-    await shard.write_some()
+    await shard.write_some(2)
     yield
     for size in (20, 1_000, 150, 1_000, 20):  # several segments in one flush
         owner.write(size=size, producer=1)
@@ -83,7 +101,7 @@ async def create_log(shard):
 
 @operation("plain", "follower")
 async def checkpoint(shard, *_owners):
-    await shard.write_some()
+    await shard.write_some(2)
     yield
     running = shard.storage.context.background.spawn(shard.storage.checkpointer.run)
     await asyncio.sleep(0.001)
@@ -94,7 +112,7 @@ async def checkpoint(shard, *_owners):
 @operation("plain")
 async def resumption(shard, owner):
     """Each fault is the second one: it meets the rollback and the rewrite after a failed sync."""
-    await shard.write_some()
+    await shard.write_some(2)
     shard.disk.inject(Fault(errno.ENOSPC, evicts=True))
     async with shard.storage.context.files_lock:
         owner.write(size=LARGE_BYTES)
@@ -214,7 +232,7 @@ async def delete_log(shard, _other, owner):
 
 @operation("plain", "follower")
 async def shutdown(shard, *_owners):
-    await shard.write_some()
+    await shard.write_some(2)
     yield
     await shard.stop()
     yield
@@ -234,6 +252,7 @@ async def recovery(shard, *owners):
 
     async def write_and_tear_the_last_batch():
         await shard.write_some()
+        owners[1].log.tail.write()
         disk.tree[owners[1].log.active.path].data += b"torn"
 
     disk.unlink = crash_during_the_swap
