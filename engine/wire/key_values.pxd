@@ -1,5 +1,7 @@
 cimport cython
 
+cimport engine.wire.buffers as buffers
+cimport engine.wire.checksum as checksum
 cimport engine.wire.varint as varint
 cimport engine.wire.walk as walk
 
@@ -12,8 +14,16 @@ cpdef list read_entries(header, batch)
                time_delta="long long", offset_delta="long long", _="long long")
 cdef list _read_checked(bytes body, long long count, base_offset, base_timestamp)
 
-@cython.locals(batch="bytearray", count="long long", key_bytes="long long", value_bytes="long long", length="long long")
+@cython.locals(batch="bytearray", count="long long", delta="long long", size="Py_ssize_t", at="Py_ssize_t", length="long long")
 cpdef bytearray build_entries(records, timestamp_ms)
+
+cdef Py_ssize_t _record_length(long long offset_delta, key, value) except -1
+
+cdef Py_ssize_t _field_bytes(field) except -1
+
+cdef Py_ssize_t _write_field(bytearray batch, Py_ssize_t at, field) except -1
+
+cdef Py_ssize_t _write_varint(bytearray batch, Py_ssize_t at, long long value) except -1
 
 @cython.locals(size="int")
 cdef int _varint_bytes(long long value)

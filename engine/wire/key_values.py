@@ -7,9 +7,9 @@ See `records` for the record layout.
 import struct
 from collections.abc import Sequence
 
-from crc32c import crc32c
-
 # Import modules, not names: when compiled, their .pxd files bind the same calls to C.
+import engine.wire.buffers as buffers
+import engine.wire.checksum as checksum
 import engine.wire.varint as varint
 import engine.wire.walk as walk
 from engine.wire.batch_header import (
@@ -29,7 +29,6 @@ Entry = tuple[int, bytes | None, bytes | None, int]
 """Offset, key, value, timestamp in ms."""
 
 _HEADER = struct.Struct(">qiibIhiqqqhii")
-_CRC = struct.Struct(">I")
 
 
 def read_entries(header: BatchHeader, batch: Buffer) -> list[Entry]:
@@ -69,31 +68,51 @@ def build_entries(records: Sequence[tuple[bytes | None, bytes | None]], timestam
     """Build the same batch as `records.build_batch` from at least one (key, value) pair."""
     if not records:
         raise ValueError("a batch has at least one record")
-    batch = bytearray(HEADER_BYTES)
-    count = 0
+    size, count = HEADER_BYTES, 0
     for key, value in records:
-        key_bytes = -1 if key is None else len(key)
-        value_bytes = -1 if value is None else len(value)
-        # The attributes, the timestamp delta and the header count take one byte each.
-        length = 3 + _varint_bytes(count) + _varint_bytes(key_bytes) + _varint_bytes(value_bytes)
-        varint.write_varint(batch, length + max(key_bytes, 0) + max(value_bytes, 0))
-        batch.append(0)
-        batch.append(0)
-        varint.write_varint(batch, count)
-        varint.write_varint(batch, key_bytes)
-        if key is not None:
-            batch += key
-        varint.write_varint(batch, value_bytes)
-        if value is not None:
-            batch += value
-        batch.append(0)
+        length = _record_length(count, key, value)
+        size += _varint_bytes(length) + length
         count += 1
-    length = len(batch) - LOG_OVERHEAD_BYTES
+    batch = bytearray(size)
+    length = size - LOG_OVERHEAD_BYTES
     _HEADER.pack_into(
         batch, 0, 0, length, -1, MAGIC, 0, 0, count - 1, timestamp_ms, timestamp_ms, -1, -1, -1, count
     )
-    _CRC.pack_into(batch, CRC_AT, crc32c(memoryview(batch)[ATTRIBUTES_AT:]))
+    at = HEADER_BYTES
+    for delta, (key, value) in enumerate(records):
+        at = _write_varint(batch, at, _record_length(delta, key, value))
+        at = _write_varint(batch, at + 2, delta)
+        at = _write_field(batch, at, key)
+        at = _write_field(batch, at, value) + 1
+    buffers.write_u32(batch, CRC_AT, checksum.of_range(batch, ATTRIBUTES_AT, size, 0))
     return batch
+
+
+def _record_length(offset_delta: int, key: bytes | None, value: bytes | None) -> int:
+    # The attributes, the timestamp delta and the header count are one zero byte each.
+    return 3 + _varint_bytes(offset_delta) + _field_bytes(key) + _field_bytes(value)
+
+
+def _field_bytes(field: bytes | None) -> int:
+    return 1 if field is None else _varint_bytes(len(field)) + len(field)
+
+
+def _write_field(batch: bytearray, at: int, field: bytes | None) -> int:
+    """Write a key or value with its length, and return the position after it."""
+    if field is None:
+        return _write_varint(batch, at, -1)
+    return buffers.write_bytes(batch, _write_varint(batch, at, len(field)), field)
+
+
+def _write_varint(batch: bytearray, at: int, value: int) -> int:
+    """Write a length or delta, which must be at least -1, and return the position after it."""
+    value = 1 if value < 0 else value << 1
+    while value > 0x7F:
+        batch[at] = value & 0x7F | 0x80
+        value >>= 7
+        at += 1
+    batch[at] = value
+    return at + 1
 
 
 def _varint_bytes(value: int) -> int:
