@@ -3,11 +3,13 @@ cimport cython
 cimport engine.kafka.call as kafka_call
 cimport engine.metrics.kafka as kafka_metrics
 cimport engine.net.connection as net_connection
+cimport engine.wire.message_codec as message_codec
 
-cdef int _SASL_HANDSHAKE
-cdef object _codec, _REQUEST, _RESPONSE, _PEER_CLOSED
+cdef int _SASL_HANDSHAKE, _REQUEST, _RESPONSE
+cdef object _PEER_CLOSED
+cdef dict _SCOPES, _codecs
 
-cdef _encode_if_small(kafka_call.Call call, body)
+cdef message_codec.MessageCodec _codec(kafka_call.Call call, int kind)
 
 
 cdef class KafkaConnection(net_connection.FrameConnection):

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 # Import modules, not names: when compiled, their .pxd files bind the same names to C.
 import engine.kafka.call as kafka_call
 import engine.net.connection as net_connection
+import engine.wire.message_codec as message_codec
 from engine.base.errors import InvariantError
 from engine.kafka import authorization, fence, large_messages
 from engine.kafka.certificate_login import identify
@@ -50,7 +51,8 @@ TASK_COST_S = 0.0001
 _SASL_HANDSHAKE = int(ApiKey.SASL_HANDSHAKE)
 _SCOPES = fence.SCOPES
 _PEER_CLOSED = State.PEER_CLOSED
-_codec, _REQUEST, _RESPONSE = cold.codec, cold.REQUEST, cold.RESPONSE
+_REQUEST, _RESPONSE = cold.REQUEST, cold.RESPONSE
+_codecs: dict[int, message_codec.MessageCodec] = {}
 
 
 class KafkaConnection(net_connection.FrameConnection):
@@ -329,7 +331,7 @@ class KafkaConnection(net_connection.FrameConnection):
         large = len(call.frame) > large_messages.REQUEST_BYTES_MAX and not self.login_required
         request = None
         if not large:
-            request = _codec(call.api_key, _REQUEST, call.api_version).decode(call.frame, call.body_at)
+            request = _codec(call, _REQUEST).decode(call.frame, call.body_at)
         exchange: Any = call  # untyped, because Cython cannot bind a method of a typed object
         context = RequestContext(
             services=services,
@@ -372,7 +374,7 @@ class KafkaConnection(net_connection.FrameConnection):
             body = await (response if throttle is None else self._serve_throttled(throttle, call, response))
             if body is None:
                 return
-            encoded = _encode_if_small(call, body)
+            encoded = _codec(call, _RESPONSE).encode_if_small(body, large_messages.ELEMENTS_MAX)
             if encoded is None:
                 await large_messages.respond(call, body, context)
             else:
@@ -430,11 +432,13 @@ class KafkaConnection(net_connection.FrameConnection):
         )
 
 
-def _encode_if_small(call: kafka_call.Call, body: Mapping[str, Any]) -> bytes | None:
-    """Encode the response, or return None if it is too large to encode on the event loop."""
-    return _codec(call.api_key, _RESPONSE, call.api_version).encode_if_small(
-        body, large_messages.ELEMENTS_MAX
-    )
+def _codec(call: kafka_call.Call, kind: int) -> message_codec.MessageCodec:
+    """Return `cold.codec` for the call's request or response, without building and hashing a tuple."""
+    key = call.api_key << 17 | (call.api_version & 0xFFFF) << 1 | (kind == _RESPONSE)
+    codec = _codecs.get(key)
+    if codec is None:
+        codec = _codecs[key] = cold.codec(call.api_key, kind, call.api_version)
+    return codec
 
 
 def _needs_no_response(frame: bytearray) -> bool:

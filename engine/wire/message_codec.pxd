@@ -187,5 +187,7 @@ cdef class MessageCodec:
     @cython.locals(reader=_Reader)
     cpdef decode(self, buf, at=*)
 
+    cpdef bytes encode_if_small(self, body, long long elements_max)
+
     @cython.locals(writer=_Writer, out=_Output)
     cdef _encode(self, body, long long elements_max)

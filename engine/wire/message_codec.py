@@ -378,7 +378,7 @@ class _Output:
     __slots__ = ("at", "buf", "remaining")
 
     def __init__(self, elements_max: int) -> None:
-        self.buf = bytearray(_INITIAL_OUTPUT)
+        self.buf = buffers.copy(_INITIAL_OUTPUT, 0, len(_INITIAL_OUTPUT))
         self.at = 0
         self.remaining = elements_max
 
@@ -414,7 +414,7 @@ class _Output:
         count = len(data)
         if count:
             at = self.reserve(count)
-            self.buf[at : at + count] = data
+            buffers.write_bytes(self.buf, at, data)
 
     def content(self) -> bytes:
         """Return the bytes written."""
