@@ -48,6 +48,8 @@ HOT_MODULES: list[str] = [
     "engine.kafka.call",
     "engine.kafka.connection",
     "engine.coordinator.groups.records",
+    "engine.coordinator.outbox",
+    "engine.coordinator.shard_driver",
     "engine.kafka.handlers.fetch",
     "engine.kafka.handlers.produce",
     "engine.metrics.histogram",

@@ -12,39 +12,14 @@ request that conflicts with a pending write must therefore wait, be rejected, or
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
-from typing import Generic, Protocol, TypeVar
+from collections.abc import Callable
+from typing import Protocol
 
-from msgspec import Struct
-
+from engine.coordinator.outbox import Ready
 from engine.wire.error_codes import ErrorCode
 
 Record = tuple[bytes | None, bytes | None]
 """A record's key and value. A value of None is a tombstone."""
-
-PurposeT_co = TypeVar("PurposeT_co", covariant=True)
-ResponseT_co = TypeVar("ResponseT_co", covariant=True)
-
-
-class Write(Struct, Generic[PurposeT_co], frozen=True):
-    """Records to append, in order. Up to `append_bytes_max` they are one batch, which is written atomically."""
-
-    number: int
-    """Identifies the write in `StateMachine.written` and `StateMachine.write_failed`."""
-    records: Sequence[Record]
-    purpose: PurposeT_co
-    """The reason for the write, for the shard's own use."""
-    apply: Callable[[], None] | None = None
-    """Has the effect of replaying all the records, without decoding them. The runtime may call it instead."""
-
-
-class Ready(Struct, Generic[PurposeT_co, ResponseT_co], frozen=True):
-    """The output of a step: responses to send, records to append and side effects to perform, each in order."""
-
-    replies: Sequence[tuple[int, ResponseT_co]]
-    writes: Sequence[Write[PurposeT_co]]
-    effects: Sequence[object] = ()
-    """Side effects for the runtime's `on_effect`, which reports each outcome to the shard in a later step."""
 
 
 class ExpiringShard(ABC):
@@ -72,7 +47,7 @@ class StateMachine(Protocol):
         """Finish loading, and resume the operations that the previous leader did not complete."""
         ...
 
-    def take_ready(self) -> Ready[object, object]:
+    def take_ready(self) -> Ready:
         """Return all output since the last call. The runtime calls this after every step."""
         ...
 

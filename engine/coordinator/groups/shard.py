@@ -356,7 +356,7 @@ class GroupShard(ExpiringShard):
         timer, write = self._state.timers.next_deadline(), self._state.outbox.next_deadline()
         if timer is None or write is None:
             return write if timer is None else timer
-        return min(timer, write)
+        return timer if timer < write else write
 
     def expire(self, now_ms: int) -> None:
         """Delete the offsets that had expired at `now_ms`, empty groups, and the state of deleted topics."""

@@ -62,8 +62,8 @@ class ShardState:
         self.timers: Timers[TimerKey] = Timers()
         self.is_share_group: Callable[[str], bool] = lambda _group_id: False
         """Returns whether an id belongs to a share group, which members of other protocols cannot join."""
-        self.outbox: Outbox[WritePurpose, Response] = Outbox(clock)
-        self.reply = self.outbox.reply
+        self.outbox = Outbox(clock)
+        self.reply: Callable[[int | None, Response], None] = self.outbox.reply
         self.monitor = GroupMonitor(clock)
         self.rebalances = 0
         """The number of generations since the start, for metrics."""

@@ -118,6 +118,8 @@ class TransactionalOffsets:
 
     def apply_ready_markers(self) -> None:
         """Apply the queued markers that no longer conflict with a write in flight."""
+        if not self._queued_markers:
+            return
         for _ in range(len(self._queued_markers)):
             end = self._queued_markers.popleft()
             if self._must_wait(end):

@@ -94,7 +94,7 @@ class TransactionShard(ExpiringShard):
         self.replay = self.table.replay
         self._config = config
         self._clock = clock
-        self._outbox: Outbox[_Change, Response] = Outbox(clock)
+        self._outbox = Outbox(clock)
         self.take_ready = self._outbox.take_ready
         self._pending: set[str] = set()
         """Ids whose record is being written."""

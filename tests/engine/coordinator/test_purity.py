@@ -17,6 +17,7 @@ EFFECTFUL = {
     "partition_runtime",
     "topic_patterns",
     "runtime",
+    "shard_driver",
     "store",
 }
 FORBIDDEN = {"asyncio", "os", "pathlib", "random", "socket", "subprocess", "threading", "time"}

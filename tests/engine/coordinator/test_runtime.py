@@ -289,6 +289,25 @@ def test_append_that_is_rejected_at_once_fails_only_its_own_request(monkeypatch)
     run_virtually(scenario)
 
 
+def test_failing_appends_are_a_condition_until_one_succeeds(monkeypatch):
+    async def scenario(loop):
+        monkeypatch.setattr(TABLE, "_monotonic", asyncio.get_running_loop().time)
+        log = FakeLog()
+        runtime = await loaded_runtime(loop, log)
+        with monkeypatch.context() as patch:
+            rejection = FakeLogError(ErrorCode.NOT_ENOUGH_REPLICAS)
+            patch.setattr(log, "start_append", lambda _records, done: done(rejection))
+            for _ in range(3):
+                await asyncio.sleep(10)
+                await runtime.request(Counted, runtime.shard.add, "a", 1)
+        assert list(active_conditions()) == ["coordinator_cannot_write"]
+        await runtime.request(Counted, runtime.shard.add, "a", 1)
+        assert not active_conditions()
+        await runtime.close()
+
+    run_virtually(scenario)
+
+
 @pytest.mark.parametrize("broken", ["start_append", "replay"])
 def test_unexpected_exception_around_an_append_stops_the_runtime(broken):
     async def scenario(loop):

@@ -7,7 +7,7 @@ import pytest
 from engine.base.clock import SystemClock
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskPool, end_tasks
-from engine.coordinator import partition_runtime
+from engine.coordinator import shard_driver
 from engine.coordinator.groups import coordinator as group_coordinator
 from engine.coordinator.groups.classic.member import MemberProtocol
 from engine.coordinator.groups.classic.states import GroupState
@@ -347,7 +347,7 @@ def test_cancelled_request_leaks_no_future():
 
 
 def test_requests_beyond_the_pending_limit_are_rejected(monkeypatch):
-    monkeypatch.setattr(partition_runtime, "WAITING_REQUESTS_MAX", 2)
+    monkeypatch.setattr(shard_driver, "WAITING_REQUESTS_MAX", 2)
 
     async def scenario():
         groups = coordinator(initial_rebalance_delay_ms=60_000)

@@ -6,7 +6,6 @@ import pytest
 from msgspec.structs import replace
 
 from engine.coordinator.groups.messages import HeartbeatRequest, SyncRequest
-from engine.coordinator.shard import Ready
 from tests.engine.coordinator.groups import simulation
 from tests.engine.coordinator.groups.consumer_driver import World, heartbeat_message, join
 
@@ -50,7 +49,8 @@ class ComparingWorld(simulation.World):
         memory = deepcopy((membership._reports, membership._checked_versions))
         deadlines.update(before)
         consumer.heartbeat(0, request)
-        assert self.shard.take_ready() == Ready([(0, response)], [], [])
+        ready = self.shard.take_ready()
+        assert (ready.replies, ready.writes, ready.effects) == ([(0, response)], [], [])
         assert (deadlines, self.shard.next_deadline()) == (renewed, next_deadline)
         assert (membership._reports, membership._checked_versions) == memory
 

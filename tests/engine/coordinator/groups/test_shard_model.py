@@ -26,7 +26,6 @@ from engine.coordinator.groups.messages import (
 )
 from engine.coordinator.groups.shard import GroupShard
 from engine.coordinator.groups.table import GroupTable
-from engine.coordinator.shard import Ready
 from engine.model.ids import TopicPartition
 from engine.wire.error_codes import ErrorCode
 from tests.support.properties import examples
@@ -214,7 +213,8 @@ class ShardModel(RuleBasedStateMachine):
                 renewed = dict(deadlines)
                 deadlines.update(before)
                 self.shard.heartbeat(0, request)
-                assert self.shard.take_ready() == Ready([(0, ErrorCode.NONE)], [], [])
+                ready = self.shard.take_ready()
+                assert (ready.replies, ready.writes, ready.effects) == ([(0, ErrorCode.NONE)], [], [])
                 assert (deadlines, self.shard.next_deadline()) == (renewed, next_deadline)
 
     @rule(group_id=GROUPS, client=CLIENTS, by_instance=st.booleans())
