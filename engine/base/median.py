@@ -3,6 +3,6 @@
 from collections.abc import Collection
 
 
-def median_high(values: Collection[float]) -> float:
+def median_high(values: Collection[int]) -> int:
     """Return the middle of at least one value, or the higher of the two middle ones."""
     return sorted(values)[len(values) // 2]
