@@ -31,6 +31,15 @@ async def write_segments(shard, count):
     await shard.storage.checkpointer.run()
 
 
+async def leave_tails(shard):
+    """Write until every log has records that are not in its segment."""
+    await shard.write_some()
+    while written := [owner for owner in shard.owners.values() if not owner.log.tail.has_unwritten]:
+        for owner in written:
+            owner.write()
+        await asyncio.sleep(0.05)
+
+
 @operation("plain", "follower")
 async def append(shard, *_owners):
     await shard.write_some()
@@ -39,18 +48,16 @@ async def append(shard, *_owners):
 
 
 @operation("plain", "follower")
-async def write_behind(shard, *owners):
-    await shard.write_some(2)
-    assert all(owner.log.tail.has_unwritten for owner in owners)
+async def write_behind(shard, *_owners):
+    await leave_tails(shard)
     yield
     shard.storage._write_behind.start()
     await shard.write_some()
 
 
 @operation("plain")
-async def exhausted_tail_budget(shard, owner):
-    await shard.write_some(2)
-    assert owner.log.tail.has_unwritten
+async def exhausted_tail_budget(shard, _owner):
+    await leave_tails(shard)
     yield
     shard.storage.tails.bytes_max = 0
     await shard.write_some(2)
@@ -58,7 +65,7 @@ async def exhausted_tail_budget(shard, owner):
 
 @operation("plain", "follower")
 async def large_append(shard, *owners):
-    await shard.write_some(2)
+    await leave_tails(shard)
     yield
     for owner in owners:
         owner.write(size=LARGE_BYTES)
@@ -82,7 +89,7 @@ async def end_of_write_caching(shard, owner):
 
 @operation("plain")
 async def roll(shard, owner):
-    await shard.write_some(2)
+    await leave_tails(shard)
     yield
     for size in (20, 1_000, 150, 1_000, 20):  # several segments in one flush
         owner.write(size=size, producer=1)
@@ -101,7 +108,7 @@ async def create_log(shard):
 
 @operation("plain", "follower")
 async def checkpoint(shard, *_owners):
-    await shard.write_some(2)
+    await leave_tails(shard)
     yield
     running = shard.storage.context.background.spawn(shard.storage.checkpointer.run)
     await asyncio.sleep(0.001)
@@ -112,7 +119,7 @@ async def checkpoint(shard, *_owners):
 @operation("plain")
 async def resumption(shard, owner):
     """Each fault is the second one: it meets the rollback and the rewrite after a failed sync."""
-    await shard.write_some(2)
+    await leave_tails(shard)
     shard.disk.inject(Fault(errno.ENOSPC, evicts=True))
     async with shard.storage.context.files_lock:
         owner.write(size=LARGE_BYTES)
@@ -156,7 +163,7 @@ async def retention(shard, owner):
 @operation("plain")
 async def trim(shard, owner):
     await write_segments(shard, 1)
-    await shard.write_some()
+    await leave_tails(shard)
     yield
     owner.model.may_lack_snapshot = True
     for offset in (7, owner.log.end_offset):
@@ -171,7 +178,7 @@ async def trim(shard, owner):
 @operation("follower")
 async def truncation(shard, owner):
     await write_segments(shard, 2)
-    await shard.write_some()
+    await leave_tails(shard)
     yield
     owner.write()
     owner.truncate(2)
@@ -188,7 +195,7 @@ async def producer_snapshot(shard, owner):
 
 @operation("follower")
 async def leader_snapshot(shard, owner):
-    await shard.write_some()
+    await leave_tails(shard)
     yield
     owner.reset(100, b"state")
 
@@ -219,7 +226,7 @@ async def repair(shard, owner):
 @operation("plain", "follower")
 async def delete_log(shard, _other, owner):
     await write_segments(shard, 1)
-    await shard.write_some()
+    await leave_tails(shard)
     yield
     await shard.owners.pop("follower").close()
     owner.model.must_exist = False
@@ -232,7 +239,7 @@ async def delete_log(shard, _other, owner):
 
 @operation("plain", "follower")
 async def shutdown(shard, *_owners):
-    await shard.write_some(2)
+    await leave_tails(shard)
     yield
     await shard.stop()
     yield
