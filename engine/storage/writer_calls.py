@@ -5,6 +5,7 @@ Compiled modules use the C in `writer_calls.pxd`, which does not need the GIL.
 
 import errno
 import os
+import sys
 import time
 
 from engine.base import platform
@@ -29,7 +30,7 @@ def notify(event: int) -> None:
 def wait(event: int) -> int:
     """Consume a notification, waiting for one if the eventfd is blocking."""
     try:
-        return os.eventfd_read(event)
+        return int.from_bytes(os.read(event, 8), sys.byteorder)  # eventfd_read fails after a signal
     except OSError as error:
         return -(error.errno or errno.EIO)
 
