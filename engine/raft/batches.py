@@ -16,17 +16,19 @@ from engine.wire.empty_batches import empty_batches
 Buffer = bytes | bytearray | memoryview
 Batches = list[tuple[BatchHeader, memoryview]]
 
+# C numbers when compiled.
+_HEADER_BYTES, _OVERHEAD_BYTES, _MAGIC = HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC
+
 
 def split_run(payload: memoryview, run: Run) -> Batches | None:
     """Split `payload` into the batches of `run`, or return None if its offsets, term or size do not match."""
     batches = split(payload, run.base_offset)
     if not batches or len(payload) != run.bytes:
         return None
-    term = run.term
     for header, _ in batches:
-        if header.leader_epoch != term:
+        if header.leader_epoch != run.term:
             return None
-    return batches if batches[-1][0].next_offset == run.next_offset else None
+    return batches if header.base_offset + header.last_offset_delta + 1 == run.next_offset else None
 
 
 def split(payload: memoryview, offset_min: int, checked: bool = False) -> Batches | None:  # noqa: FBT001, FBT002  # C functions have no keyword-only arguments
@@ -38,13 +40,13 @@ def split(payload: memoryview, offset_min: int, checked: bool = False) -> Batche
     at = 0
     end = len(payload)
     while at < end:
-        if end - at < HEADER_BYTES:
+        if end - at < _HEADER_BYTES:
             return None
         header = batch_header.parse_header(payload, at)
-        size = header.batch_length + LOG_OVERHEAD_BYTES
+        size = header.batch_length + _OVERHEAD_BYTES
         if (
-            header.magic != MAGIC
-            or size < HEADER_BYTES
+            header.magic != _MAGIC
+            or size < _HEADER_BYTES
             or at + size > end
             or header.base_offset < offset_min
             or header.last_offset_delta < 0
@@ -52,7 +54,7 @@ def split(payload: memoryview, offset_min: int, checked: bool = False) -> Batche
         ):
             return None
         batches.append((header, payload if size == end else payload[at : at + size]))
-        offset_min = header.next_offset
+        offset_min = header.base_offset + header.last_offset_delta + 1
         at += size
     return batches
 

@@ -1,7 +1,7 @@
 """The wire format of Raft messages. One frame carries the messages of many groups between two nodes.
 
 A frame is ``version u8, incarnation u64, count u32``, then `count` messages. A message is ``type u8, group
-u64`` and the fields of its struct below. An AppendRequest with data is followed by its batches, and a
+u64`` and its fields, as laid out below. An AppendRequest with data is followed by its batches, and a
 ResetRequest by a length (u32) and the owner's state snapshot. `sender` and `to` come from the connection.
 Numbers are big-endian; a position is ``offset i64, marks i32``, and a configuration is ``voters u16, learners
 u16`` and their ids, i32 each.
@@ -13,11 +13,14 @@ non-durable state.
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, final
 
+# Modules, not names: their .pxd files bind the same calls to C when compiled.
+import engine.raft.entries as entries
+import engine.wire.buffers as buffers
 from engine.base.errors import OperatingError
 from engine.model.ids import NodeId
-from engine.raft.entries import Mark, Position, Run
+from engine.raft.entries import Mark, Position
 from engine.raft.integrity import Integrity
 from engine.raft.membership import Configuration
 from engine.raft.messages import (
@@ -43,8 +46,8 @@ _FRAME = struct.Struct(">BQI")
 _HEAD = struct.Struct(">BQ")
 _VOTE_REQUEST = struct.Struct(">qqqiB")
 _VOTE_RESPONSE = struct.Struct(">qBi")
-_RUN = struct.Struct(">qqqI")
 _MARK = struct.Struct(">qiqB")
+_MARK_COUNT = struct.Struct(">H")
 _RESET = struct.Struct(">qqiqqi")
 _REJECTION = struct.Struct(">qiqqi")
 _COMMIT = struct.Struct(">qqi")
@@ -55,9 +58,13 @@ _TRIM = struct.Struct(">qq")
 _CONFIGURATION = struct.Struct(">HH")
 _LENGTH = struct.Struct(">I")
 
-# The two messages of every batch include the head, which saves a call.
-_APPEND = struct.Struct(_HEAD.format + "qqqiqiqHB")
-_APPENDED = struct.Struct(_HEAD.format + "qqiqiB")
+# The two messages of every batch are accessed field by field, which boxes no numbers when compiled. After the head:
+#   AppendRequest   9 term, 17 prev_term, 25 prev, 37 commit, 49 log_start, 57 marks u16, 59 has_run u8; marks, run
+#   its run         0 base_offset, 8 next_offset, 16 term, 24 bytes u32
+#   AppendResponse  9 term, 17 matched, 29 durable, 41 flags u8; rejection
+_APPEND_BYTES, _RUN_BYTES, _APPENDED_BYTES = 60, 28, 42
+_U32_MASK, _U64_MASK = 2**32 - 1, 2**64 - 1
+_BLANK_APPEND, _BLANK_RUN, _BLANK_APPENDED = bytes(_APPEND_BYTES), bytes(_RUN_BYTES), bytes(_APPENDED_BYTES)
 
 _VOTE_REQUEST_TYPE, _VOTE_RESPONSE_TYPE, _APPEND_TYPE, _APPENDED_TYPE, _RESET_TYPE = 1, 2, 3, 4, 5
 _HEARTBEAT_TYPE, _HEARTBEAT_RESPONSE_TYPE, _TIMEOUT_NOW_TYPE, _TRIM_TYPE, _COMMIT_TYPE = 6, 7, 8, 9, 10
@@ -77,6 +84,7 @@ class CodecError(OperatingError):
     """Malformed bytes."""
 
 
+@final
 class Trim(NamedTuple):
     """Sent by the driver: the leader's log start offset, below which followers may delete too."""
 
@@ -106,10 +114,33 @@ def encode(group: int, message: Message | Trim, log_start: int = 0, payload_byte
     `payload_bytes` is the size of a ResetRequest's payload. `log_start` is sent with an AppendRequest so that
     followers can trim.
     """
+    out = bytearray()
+    write(out, group, message, log_start, payload_bytes)
+    return bytes(out)
+
+
+def write(out: bytearray, group: int, message: Message | Trim, log_start: int, payload_bytes: int) -> None:
+    """Append a message without its payload to `out`; see `encode`."""
     if isinstance(message, AppendRequest):
-        return _encode_append(group, message, log_start)
-    if isinstance(message, AppendResponse):
-        return _encode_append_response(group, message)
+        _write_append(out, group, message, log_start)
+    elif isinstance(message, AppendResponse):
+        _write_append_response(out, group, message)
+    else:
+        out += _encode_other(group, message, payload_bytes)
+
+
+def _encode_other(
+    group: int,
+    message: Heartbeat
+    | HeartbeatResponse
+    | VoteRequest
+    | VoteResponse
+    | ResetRequest
+    | CommitNotice
+    | TimeoutNow
+    | Trim,
+    payload_bytes: int,
+) -> bytes:
     match message:
         case Heartbeat():
             return _HEAD.pack(_HEARTBEAT_TYPE, group) + _HEARTBEAT.pack(
@@ -147,43 +178,53 @@ def encode(group: int, message: Message | Trim, log_start: int = 0, payload_byte
             return _HEAD.pack(_TRIM_TYPE, group) + _TRIM.pack(message.term, message.offset)
 
 
-def _encode_append(group: int, request: AppendRequest, log_start: int) -> bytes:
-    prev, commit, run = request.prev, request.commit, request.run
-    out = _APPEND.pack(
-        _APPEND_TYPE,
-        group,
-        request.term,
-        request.prev_term,
-        prev.offset,
-        prev.marks,
-        commit.offset,
-        commit.marks,
-        log_start,
-        len(request.marks),
-        run is not None,
-    )
+def _write_head(out: bytearray, at: int, kind: int, group: int) -> None:
+    out[at] = kind
+    buffers.write_u32(out, at + 1, group >> 32)
+    buffers.write_u32(out, at + 5, group & _U32_MASK)
+
+
+def _write_position(out: bytearray, at: int, position: Position) -> None:
+    buffers.write_i64(out, at, position.offset)
+    buffers.write_i32(out, at + 8, position.marks)
+
+
+def _write_append(out: bytearray, group: int, request: AppendRequest, log_start: int) -> None:
+    at = len(out)
+    out += _BLANK_APPEND
+    _write_head(out, at, _APPEND_TYPE, group)
+    buffers.write_i64(out, at + 9, request.term)
+    buffers.write_i64(out, at + 17, request.prev_term)
+    _write_position(out, at + 25, request.prev)
+    _write_position(out, at + 37, request.commit)
+    buffers.write_i64(out, at + 49, log_start)
     if request.marks:
+        _MARK_COUNT.pack_into(out, at + 57, len(request.marks))
         out += b"".join(map(encode_mark, request.marks))
-    return out if run is None else out + _RUN.pack(run.base_offset, run.next_offset, run.term, run.bytes)
+    run = request.run
+    if run is not None:
+        out[at + 59] = 1
+        at = len(out)
+        out += _BLANK_RUN
+        buffers.write_i64(out, at, run.base_offset)
+        buffers.write_i64(out, at + 8, run.next_offset)
+        buffers.write_i64(out, at + 16, run.term)
+        buffers.write_u32(out, at + 24, run.bytes)
 
 
-def _encode_append_response(group: int, response: AppendResponse) -> bytes:
-    matched, durable, rejection = response.matched, response.durable, response.rejection
+def _write_append_response(out: bytearray, group: int, response: AppendResponse) -> None:
+    rejection = response.rejection
     flags = (0 if rejection is None else _REJECTED) | (_WANTS_COMMITS if response.wants_commits else 0)
     flags |= _LOST_LOG if response.lost_log else 0
-    out = _APPENDED.pack(
-        _APPENDED_TYPE,
-        group,
-        response.term,
-        matched.offset,
-        matched.marks,
-        durable.offset,
-        durable.marks,
-        flags,
-    )
+    at = len(out)
+    out += _BLANK_APPENDED
+    _write_head(out, at, _APPENDED_TYPE, group)
+    buffers.write_i64(out, at + 9, response.term)
+    _write_position(out, at + 17, response.matched)
+    _write_position(out, at + 29, response.durable)
+    out[at + 41] = flags
     if rejection is not None:
         out += _REJECTION.pack(*rejection.prev, rejection.hint_term, *rejection.hint)
-    return out
 
 
 def encode_configuration(configuration: Configuration) -> bytes:
@@ -214,7 +255,15 @@ class Reader:
         """The next byte, which stays unread."""
         if self.at >= len(self.view):
             raise CodecError("truncated message")
-        return self.view[self.at]
+        return buffers.read_u8(self.view, self.at)
+
+    def skip(self, length: int) -> int:
+        """Advance by `length` bytes, and return their position."""
+        at = self.at
+        if len(self.view) - at < length:
+            raise CodecError("truncated message")
+        self.at = at + length
+        return at
 
     def take(self, layout: struct.Struct) -> tuple[int, ...]:
         at = self.at
@@ -227,10 +276,7 @@ class Reader:
 
     def data(self, length: int) -> memoryview:
         """The next `length` bytes, uncopied."""
-        at = self.at
-        if len(self.view) - at < length:
-            raise CodecError("truncated message data")
-        self.at = at + length
+        at = self.skip(length)
         return self.view[at : at + length]
 
     def configuration(self) -> Configuration:
@@ -290,33 +336,34 @@ def _other_message(reader: Reader, sender: NodeId, to: NodeId) -> Received:
 
 
 def _append_request(reader: Reader, sender: NodeId, to: NodeId) -> Received:
-    _, group, term, prev_term, prev, prev_marks, commit, commit_marks, log_start, mark_count, has_run = (
-        reader.take(_APPEND)
-    )
-    marks = tuple([reader.mark() for _ in range(mark_count)]) if mark_count else ()
-    run = None
+    request = AppendRequest.__new__(AppendRequest)  # as in `entries.new_position`
+    request.sender, request.to = sender, to
+    fields = buffers.span(reader.view, reader.skip(_APPEND_BYTES), _APPEND_BYTES)
+    group = buffers.span_i64(fields, 1) & _U64_MASK
+    request.term = buffers.span_i64(fields, 9)
+    request.prev_term = buffers.span_i64(fields, 17)
+    request.prev = _position(buffers.span_i64(fields, 25), buffers.span_i32(fields, 33))
+    request.commit = _position(buffers.span_i64(fields, 37), buffers.span_i32(fields, 45))
+    log_start = buffers.span_i64(fields, 49)
+    mark_count = buffers.span_i16(fields, 57) & 0xFFFF
+    has_run = fields[59] != 0
+    request.marks = tuple([reader.mark() for _ in range(mark_count)]) if mark_count else ()
+    request.run = None
     payload = _NOTHING
     if has_run:
-        base_offset, next_offset, run_term, size = reader.take(_RUN)
-        run = Run(base_offset, next_offset, run_term, size)
+        fields = buffers.span(reader.view, reader.skip(_RUN_BYTES), _RUN_BYTES)
+        size = buffers.span_i32(fields, 24) & _U32_MASK
+        request.run = entries.new_run(
+            buffers.span_i64(fields, 0), buffers.span_i64(fields, 8), buffers.span_i64(fields, 16), size
+        )
         payload = reader.data(size)
-    request = AppendRequest(
-        sender=sender,
-        to=to,
-        term=term,
-        prev_term=prev_term,
-        prev=_position(prev, prev_marks),
-        marks=marks,
-        run=run,
-        commit=_position(commit, commit_marks),
-    )
     return Received(group, request, payload, log_start)
 
 
 def _position(offset: int, marks: int) -> Position:
     if offset < 0 or marks < 0:
         raise CodecError("negative position")
-    return Position(offset, marks)
+    return entries.new_position(offset, marks)
 
 
 def _vote_request(reader: Reader, sender: NodeId, to: NodeId) -> Message:
@@ -346,21 +393,20 @@ def _vote_response(reader: Reader, sender: NodeId, to: NodeId) -> Message:
 
 
 def _append_response(reader: Reader, sender: NodeId, to: NodeId) -> Received:
-    _, group, term, offset, marks, durable, durable_marks, flags = reader.take(_APPENDED)
-    rejection = None
+    response = AppendResponse.__new__(AppendResponse)  # as in `entries.new_position`
+    response.sender, response.to = sender, to
+    fields = buffers.span(reader.view, reader.skip(_APPENDED_BYTES), _APPENDED_BYTES)
+    group = buffers.span_i64(fields, 1) & _U64_MASK
+    response.term = buffers.span_i64(fields, 9)
+    response.matched = _position(buffers.span_i64(fields, 17), buffers.span_i32(fields, 25))
+    response.durable = _position(buffers.span_i64(fields, 29), buffers.span_i32(fields, 37))
+    flags = fields[41]
+    response.wants_commits = flags & _WANTS_COMMITS != 0
+    response.lost_log = flags & _LOST_LOG != 0
+    response.rejection = None
     if flags & _REJECTED:
         prev, prev_marks, hint_term, hint, hint_marks = reader.take(_REJECTION)
-        rejection = Rejection(_position(prev, prev_marks), hint_term, _position(hint, hint_marks))
-    response = AppendResponse(
-        sender=sender,
-        to=to,
-        term=term,
-        matched=_position(offset, marks),
-        durable=_position(durable, durable_marks),
-        rejection=rejection,
-        wants_commits=bool(flags & _WANTS_COMMITS),
-        lost_log=bool(flags & _LOST_LOG),
-    )
+        response.rejection = Rejection(_position(prev, prev_marks), hint_term, _position(hint, hint_marks))
     return Received(group, response, _NOTHING, 0)
 
 

@@ -25,6 +25,12 @@ cdef class RaftCore(Replica):
 
     cpdef refusal(self, long long size)
 
+    cdef _next_deadline_tick(self)
+
+    @cython.locals(tick="long long")
+    cpdef bint needs_earlier_tick(self, long long scheduled_tick) except -1
+
+    @cython.locals(term="long long")
     cpdef step(self, message)
 
     cpdef propose(self, long long base_offset, long long next_offset, long long size)

@@ -103,9 +103,18 @@ class RaftCore(Replica):
     @property
     def next_deadline_tick(self) -> int | None:
         """The next tick at which `tick` must be called; None: no timer is running."""
-        if self.leading is not None:
-            return self.leading.next_deadline_tick
-        return self.election_deadline
+        return self._next_deadline_tick()
+
+    def _next_deadline_tick(self) -> int | None:
+        return self.election_deadline if self.leading is None else self.leading.next_deadline_tick()
+
+    def needs_earlier_tick(self, scheduled_tick: int) -> bool:
+        """Return whether a timer expires before `scheduled_tick`, which is negative if no tick is scheduled."""
+        deadline = self._next_deadline_tick()
+        if deadline is None:
+            return False
+        tick = deadline  # a C number when compiled
+        return not 0 <= scheduled_tick <= tick
 
     def refusal(self, size: int) -> RaftRefusal | None:
         """The reason why `size` bytes cannot be proposed now, or None."""
@@ -163,17 +172,18 @@ class RaftCore(Replica):
         """Process a message from a peer. Stale, duplicate and invalid messages are ignored."""
         if message.to != self.node or message.sender == self.node:
             return
-        if isinstance(message, VoteRequest):
+        term = message.term
+        if type(message) is VoteRequest:  # an `isinstance` that fails is several times slower
             self._step_vote_request(message)
-        elif message.term < self.term:
+        elif term < self.term:
             self._step_stale(message)
-        elif isinstance(message, VoteResponse):
-            if message.term > self.term and not (message.prevote and message.granted):
-                self._enter_term(message.term)
+        elif type(message) is VoteResponse:
+            if term > self.term and not (message.prevote and message.granted):
+                self._enter_term(term)
             self._step_vote_response(message)
         else:
-            if message.term > self.term:
-                self._enter_term(message.term)
+            if term > self.term:
+                self._enter_term(term)
             self._step_current(message)
         self._drop_stale_role_state()
 
@@ -403,9 +413,11 @@ class RaftCore(Replica):
         leading = self.leading
         if leading is not None:
             leading.fill()
-        ready = Ready(run=self.run, messages=tuple(self.messages))
-        self.run = None
-        self.messages.clear()
+        ready = Ready()
+        ready.run, self.run = self.run, None
+        if self.messages:
+            ready.messages = tuple(self.messages)
+            self.messages.clear()
         if self.commit is not self._reported_commit:
             ready.commit = self._reported_commit = self.commit
         self._take_infrequent_outputs(ready)

@@ -71,5 +71,23 @@ class Run:
     """Total size of the batches."""
 
 
+def new_position(offset: int, marks: int) -> Position:
+    """Return a `Position`. When compiled, this avoids the boxing of a constructor call."""
+    position = Position.__new__(Position)
+    position.offset = offset
+    position.marks = marks
+    return position
+
+
+def new_run(base_offset: int, next_offset: int, term: int, size: int) -> Run:
+    """Return a `Run`; see `new_position`."""
+    run = Run.__new__(Run)
+    run.base_offset = base_offset
+    run.next_offset = next_offset
+    run.term = term
+    run.bytes = size
+    return run
+
+
 ORIGIN = Position(0, 0)
 """The position at which a new group's log starts."""

@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.raft.entries as entries
 from engine.raft.entries cimport Position, Run
 from engine.raft.log_view cimport LogView
 from engine.raft.messages cimport AppendRequest, AppendResponse

@@ -6,6 +6,8 @@ committed.
 
 from dataclasses import replace
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.entries as entries
 from engine.base.errors import InvariantError, invariant
 from engine.model.ids import NodeId
 from engine.raft.entries import ORIGIN, Position, Run
@@ -63,7 +65,7 @@ def receive(replica: Replica, request: AppendRequest) -> None:
     if run is not None:
         if not _receive_run(replica, position, run):
             return
-        position = Position(run.next_offset, position.marks)
+        position = entries.new_position(run.next_offset, position.marks)
     replica.matched = max(replica.matched, position)
     _learn_commit(replica, request.commit)
     if replica.run is None:

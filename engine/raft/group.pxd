@@ -50,7 +50,7 @@ cdef class Group:
 
     cpdef refusal(self, long long size)
 
-    @cython.locals(core=RaftCore)
+    @cython.locals(core=RaftCore, base_offset="long long", next_offset="long long")
     cpdef append(self, batch, BatchHeader header)
 
     cpdef step(self, message, payload, sender, long long log_start=*)

@@ -200,7 +200,8 @@ class Group:
         """
         self.log.append(batch, header)
         core = self.core
-        base_offset, next_offset = header.base_offset, header.next_offset
+        base_offset = header.base_offset
+        next_offset = base_offset + header.last_offset_delta + 1
         core.propose(base_offset, next_offset, len(batch))
         if core.has_ready:
             self.recent.add(base_offset, next_offset, batch, self.log.durable_offset)
@@ -296,7 +297,7 @@ class Group:
             return
         if self._lost is not None:
             self._truncate_lost(*self._lost)
-        if isinstance(message, Trim):
+        if type(message) is Trim:
             log_start = message.offset
         else:
             self._step_core(message, payload, sender)
@@ -308,7 +309,7 @@ class Group:
             if not self._accepts_run(message, payload, sender):
                 self._payload = None
                 return
-        elif isinstance(message, ResetRequest):
+        elif type(message) is ResetRequest:
             self._state = bytes(payload)
         elif self._earlier_waiver is not None or type(message) is VoteResponse:
             self._count_earlier_waiver(message)
@@ -431,8 +432,7 @@ class Group:
         core = self.core
         while core.has_ready and self.error is None:
             self._apply_ready(core.ready())
-        deadline = core.next_deadline_tick
-        if deadline is not None and not 0 <= self.scheduled_tick <= deadline:
+        if core.needs_earlier_tick(self.scheduled_tick):
             self._manager.watch(self)
 
     def _apply_ready(self, ready: Ready) -> None:
@@ -490,7 +490,7 @@ class Group:
     def _send(self, message: Message) -> None:
         if isinstance(message, AppendRequest):
             self._send_append(message)
-        elif isinstance(message, ResetRequest):
+        elif type(message) is ResetRequest:
             try:
                 state = self.owner.group_state(message.start.offset)
             except (StorageError, OSError) as error:
@@ -720,8 +720,9 @@ class Group:
 
     # Storage events.
 
-    def durability_advanced(self) -> None:
-        self._manager.schedule(self)
+    def durability_advanced(self, _log: "Log | None" = None) -> None:
+        if not self.is_scheduled:
+            self._manager.schedule(self)
 
     def batch_appended(self, header: BatchHeader, batch: Buffer) -> None:
         self.owner.group_appended(header, batch)

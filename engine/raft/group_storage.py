@@ -50,7 +50,7 @@ RETRY_S = 0.5
 class StorageEvents(Protocol):
     """Callbacks from the storage to the group."""
 
-    def durability_advanced(self) -> None:
+    def durability_advanced(self, log: "Log | None" = None, /) -> None:
         """`generation`, `marks_durable`, `hard_state_durable` or the log's durable offset changed."""
 
     def batch_appended(self, header: BatchHeader, batch: Batch) -> None:
@@ -77,6 +77,27 @@ class StorageEvents(Protocol):
 
 class GroupStorage:
     """The storage of one group."""
+
+    __slots__ = (
+        "_closed",
+        "_events",
+        "_hard_number",
+        "_loop",
+        "_queue",
+        "_records_lost",
+        "_remaining_end",
+        "_retry",
+        "_storage",
+        "_stored",
+        "_task",
+        "_unsynced_data_lost",
+        "busy",
+        "generation",
+        "hard_state_durable",
+        "integrity",
+        "log",
+        "marks_durable",
+    )
 
     def __init__(
         self,
@@ -110,7 +131,7 @@ class GroupStorage:
         self._task: asyncio.Task[None] | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._closed = False
-        log.on_durable = self._log_durable
+        log.on_durable = events.durability_advanced
         log.on_failure = self._log_failed
 
     @property
@@ -431,9 +452,6 @@ class GroupStorage:
         raise StorageFailed(f"{self.log.partition} is closed")
 
     # Log callbacks.
-
-    def _log_durable(self, log: "Log") -> None:
-        self._events.durability_advanced()
 
     def _log_failed(self, log: "Log", error: StorageError) -> None:
         if log.failed is not None:

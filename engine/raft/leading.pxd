@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.raft.entries as entries
 from engine.raft.entries cimport Position, Run
 from engine.raft.log_view cimport LogView
 from engine.raft.messages cimport AppendRequest, AppendResponse
@@ -58,7 +59,7 @@ cdef class LeaderState:
     @cython.locals(end=Position)
     cdef bint _may_need_request(self, Progress progress) except -1
 
-    @cython.locals(log=LogView, next_position=Position, marks=tuple, run=Run, offset="long long")
+    @cython.locals(log=LogView, next_position=Position, marks=tuple, run=Run, offset="long long", end=Position)
     cdef bint _send_next(self, Progress progress) except -1
 
     @cython.locals(log=LogView, offset="long long", limit="long long", loaded=Run, run=Run)
@@ -73,7 +74,7 @@ cdef class LeaderState:
     @cython.locals(progress=Progress, replica=Replica)
     cdef _send_heartbeats(self)
 
-    @cython.locals(replica=Replica, committed=Position, run=Run)
+    @cython.locals(replica=Replica, committed=Position, run=Run, is_first="bint")
     cpdef count(self)
 
     @cython.locals(commit=Position, own=Position, ahead=list, progress=Progress)
@@ -83,6 +84,9 @@ cdef class LeaderState:
     cpdef long long replicated_offset(self) except? -1
 
     cdef _transfer_if_caught_up(self)
+
+    @cython.locals(deadline="long long")
+    cpdef next_deadline_tick(self)
 
     cpdef tick(self, long long now)
 

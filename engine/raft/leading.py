@@ -5,6 +5,8 @@ One `LeaderState` for each term led. To step down it makes the replica a followe
 
 from collections import deque
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.entries as entries
 from engine.base.errors import InvariantError, invariant
 from engine.model.ids import NodeId
 from engine.raft.entries import ORIGIN, Mark, Position, Run
@@ -114,7 +116,7 @@ class LeaderState:
         replica = self.replica
         if replica.marks:
             raise InvariantError("marks were not taken before data was proposed")
-        run = Run(base_offset, next_offset, replica.term, size)
+        run = entries.new_run(base_offset, next_offset, replica.term, size)
         replica.log.append_run(run)
         self._uncommitted.append(run)
         self._uncommitted_bytes += size
@@ -379,7 +381,8 @@ class LeaderState:
             return False
         self._send_append(progress, marks, run)
         offset = next_position.offset if run is None else run.next_offset
-        progress.sent(Position(offset, next_position.marks + len(marks)), 0 if run is None else run.bytes)
+        end = entries.new_position(offset, next_position.marks + len(marks))
+        progress.sent(end, 0 if run is None else run.bytes)
         return True
 
     def _next_run(self, progress: Progress, next_position: Position, marks: int) -> Run | None:
@@ -643,7 +646,6 @@ class LeaderState:
         self._quorum_since = now
         self._quorum_deadline = self._transfer_deadline = now + config.election_ticks
 
-    @property
     def next_deadline_tick(self) -> int | None:
         """The next tick at which `tick` must be called; None: no timer is running."""
         if self.replica.is_quiet or not self.progress:

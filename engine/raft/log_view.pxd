@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.raft.entries as entries
 from engine.raft.entries cimport Position, Run
 
 

@@ -5,6 +5,8 @@ It holds no data. Marks below the log start are reduced to their number, the las
 
 from collections.abc import Sequence
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.entries as entries
 from engine.base.errors import InvariantError, invariant
 from engine.raft.entries import ORIGIN, Mark, Position, Run
 from engine.raft.membership import Configuration
@@ -204,7 +206,7 @@ class LogView:
         if run.term != self.last_term:
             raise InvariantError("data must have the term of the preceding mark")
         self.end_offset = run.next_offset
-        self.end = Position(run.next_offset, self.end.marks)
+        self.end = entries.new_position(run.next_offset, self.end.marks)
 
     def truncate(self, end: Position) -> None:
         invariant(self.start <= end <= self.end, f"truncation at {end} of a log {self.start}…{self.end}")
@@ -296,7 +298,7 @@ class LogView:
             return self.marks[at].before
         while at and self.marks[at - 1].offset > offset:
             at -= 1
-        return Position(offset, self.start.marks + at)
+        return entries.new_position(offset, self.start.marks + at)
 
     def _find_configuration(self) -> None:
         self.configuration = self.start_configuration

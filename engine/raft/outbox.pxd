@@ -2,11 +2,14 @@ cimport cython
 
 cimport engine.raft.codec as codec
 
+cdef Py_ssize_t _COPIED_BYTES_MAX
+
 
 cdef class _Frame:
     cdef Py_ssize_t count
     cdef list parts
     cdef Py_ssize_t size
+    cdef bytearray tail
 
 
 cdef class Outbox:
@@ -19,7 +22,7 @@ cdef class Outbox:
     cdef public set sent_nodes
 
     @cython.locals(frame=_Frame, size=Py_ssize_t)
-    cpdef add(self, to, group, message, payload=*, log_start=*)
+    cpdef add(self, to, group, message, payload=*, long long log_start=*)
 
     cpdef flush(self)
 

@@ -12,13 +12,17 @@ from engine.rpc.network import Network
 Buffer = bytes | bytearray | memoryview
 
 _RAFT = Method.RAFT.number
+_COPIED_BYTES_MAX = 4096
+"""A payload up to this size is copied into the frame, which is cheaper than checksumming and queueing another part."""
 
 
 class _Frame:
-    __slots__ = ("count", "parts", "size")
+    __slots__ = ("count", "parts", "size", "tail")
 
     def __init__(self) -> None:
         self.parts: list[Buffer] = [b""]  # placeholder for the header
+        self.tail = bytearray()
+        """The messages and small payloads that follow `parts`."""
         self.count = 0
         self.size = 0
 
@@ -67,10 +71,16 @@ class Outbox:
         size = 0
         for part in payload:
             size += len(part)
-        frame.parts.append(codec.encode(group, message, log_start, size))
+        codec.write(frame.tail, group, message, log_start, size)
         frame.count += 1
         if size:
-            frame.parts.extend(payload)
+            if size <= _COPIED_BYTES_MAX:
+                for part in payload:
+                    frame.tail += part
+            else:
+                frame.parts.append(frame.tail)
+                frame.parts.extend(payload)
+                frame.tail = bytearray()
             frame.size += size
             if frame.size >= self._frame_bytes_max:
                 del self._frames[to]
@@ -90,6 +100,8 @@ class Outbox:
 
     def _send(self, to: NodeId, frame: _Frame) -> None:
         frame.parts[0] = codec.encode_frame_header(self.incarnation, frame.count)
+        if frame.tail:
+            frame.parts.append(frame.tail)
         self.messages += frame.count
         self.sent_nodes.add(to)
         if not self._network.send_now(to, _RAFT, frame.parts):

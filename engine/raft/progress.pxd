@@ -1,3 +1,5 @@
+cimport cython
+
 from engine.raft.entries cimport Position, Run
 
 
@@ -27,8 +29,9 @@ cdef class Progress:
     cdef public object state
     cdef public bint wants_commits
 
-    cpdef sent(self, Position end, size)
+    cpdef sent(self, Position end, long long size)
 
     cpdef note_caught_up(self, Position end, long long now)
 
+    @cython.locals(end=Position, size="long long")
     cpdef acknowledge(self, Position matched, Position durable)

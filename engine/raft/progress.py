@@ -164,5 +164,9 @@ class Progress:
         if durable >= self.durable:
             self.durable = durable
             self.is_unproven = False
-        while self.inflight and self.inflight[0][0] <= self.durable:
-            self.inflight_bytes -= self.inflight.pop(0)[1]
+        while self.inflight:
+            end, size = self.inflight[0]
+            if end > self.durable:
+                break
+            self.inflight_bytes -= size
+            del self.inflight[0]

@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.raft.entries as entries
 from engine.raft.entries cimport Run
 
 cdef Py_ssize_t _COMPACT_AT

@@ -1,5 +1,7 @@
 """The leader's index of its latest data, from which append requests for live followers are built."""
 
+# The module, not its names: its .pxd binds the same calls to C when compiled.
+import engine.raft.entries as entries
 from engine.raft.entries import Run
 
 _COMPACT_AT = 512
@@ -49,7 +51,9 @@ class Tail:
             if run.base_offset != next_offset or run.next_offset > upto or size + run.bytes > bytes_max:
                 break
             next_offset, size = run.next_offset, size + run.bytes
-        return first if next_offset == first.next_offset else Run(offset, next_offset, first.term, size)
+        if next_offset == first.next_offset:
+            return first
+        return entries.new_run(offset, next_offset, first.term, size)
 
     def _first_ending_after(self, offset: int) -> int:
         """A binary search that reads typed fields when compiled, which `bisect` cannot."""

@@ -1,6 +1,8 @@
 """Encoding of Raft messages and stored group state: round trips, truncated input and arbitrary bytes."""
 
 import contextlib
+import struct
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -9,7 +11,7 @@ from hypothesis import strategies as st
 from engine.raft import durable_records
 from engine.raft.codec import CodecError, Trim, decode, encode, frame
 from engine.raft.durable_records import StoredGroup
-from engine.raft.entries import Mark, Position, Run
+from engine.raft.entries import ORIGIN, Mark, Position, Run
 from engine.raft.membership import Configuration
 from engine.raft.messages import (
     AppendRequest,
@@ -23,6 +25,7 @@ from engine.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
+from engine.raft.outbox import Outbox
 from tests.support.properties import examples
 
 SENDER, TO = 3, 8
@@ -193,3 +196,34 @@ def test_any_records_are_a_group_or_an_error(records):
 def test_load_returns_none_without_a_group_record():
     assert durable_records.load({}) is None
     assert durable_records.load({1: b"anything"}) is None
+
+
+def test_append_messages_keep_their_released_layout():
+    group, first, second = 2**64 - 2, Position(3, 4), Position(5, 6)
+    common = {"sender": SENDER, "to": TO, "term": 2}
+    request = AppendRequest(
+        **common, prev_term=-1, prev=first, commit=second, marks=(Mark(8, 9, 10),), run=Run(11, 12, 13, 14)
+    )
+    assert encode(group, request, 7) == struct.pack(
+        ">BQ qq qi qi qHB qiqB qqqI", 3, group, 2, -1, 3, 4, 5, 6, 7, 1, 1, 8, 9, 10, 0, 11, 12, 13, 14
+    )
+    response = AppendResponse(**common, matched=first, durable=second, wants_commits=True, lost_log=True)
+    assert encode(group, response) == struct.pack(">BQ q qi qi B", 4, group, 2, 3, 4, 5, 6, 6)
+
+
+@given(st.lists(st.sampled_from([0, 2, 4_096, 4_097]), max_size=6))
+@settings(max_examples=examples(30))
+def test_the_outbox_keeps_the_order_of_copied_and_referenced_payloads(sizes):
+    network = Mock()
+    outbox = Outbox(network, 1, frame_bytes_max=10_000)
+    payloads = [bytes([number]) * size for number, size in enumerate(sizes)]
+    for group, payload in enumerate(payloads):
+        run = Run(0, 1, 1, len(payload))
+        request = AppendRequest(
+            sender=SENDER, to=TO, term=1, prev_term=1, prev=ORIGIN, commit=ORIGIN, marks=(), run=run
+        )
+        outbox.add(TO, group, request, [payload[:1], memoryview(payload)[1:]])
+    outbox.flush()
+    frames = [memoryview(b"".join(call.args[2])) for call in network.send_now.call_args_list]
+    received = [(each.group, each.payload) for data in frames for each in read_all(data)[1]]
+    assert received == list(enumerate(payloads))

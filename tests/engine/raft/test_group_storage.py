@@ -29,7 +29,8 @@ class FullLog:
 
 def test_a_refused_append_makes_nothing_durable():
     losses = []
-    events = SimpleNamespace(unsynced_data_lost=lambda offset, marks: losses.append((offset, marks)))
+    events = Mock(spec=StorageEvents)
+    events.unsynced_data_lost = lambda offset, marks: losses.append((offset, marks))
     stored = StoredGroup(
         term=1,
         vote=None,
