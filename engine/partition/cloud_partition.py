@@ -60,6 +60,7 @@ class CloudPartition(partition_module.Partition):
         records: append_checks.Batch | append_checks.CheckedBatch | None,
         produce_version: int = 13,
         acks: int = partition_module.ACKS_ALL,
+        now_ms: int = -1,
     ) -> partition_module.Appended:
         """Append a batch that `BatchUploader.store` returned."""
         if not isinstance(records, StoredBatch):
@@ -67,14 +68,14 @@ class CloudPartition(partition_module.Partition):
                 records = refused_batch(records, OFF)
             elif records.refusal is None:
                 records = refused_batch(records.records, OFF)
-            return super().append(records, produce_version, acks)
+            return super().append(records, produce_version, acks, now_ms)
         if self._clock.monotonic() > records.append_until_s:
             late = refused_batch(
                 records.records, "the upload to object storage finished too late to append the batch"
             )
-            return super().append(late, produce_version, acks)
+            return super().append(late, produce_version, acks, now_ms)
         before = self.log.end_offset
-        appended = super().append(records, produce_version, acks)
+        appended = super().append(records, produce_version, acks, now_ms)
         if self.log.end_offset > before:
             self.counters.produced_bytes += records.stored_bytes - len(records.outcome()[1])
             self._segment_bytes = getattr(self, "_segment_bytes", 0) + records.stored_bytes

@@ -3,11 +3,20 @@ cimport cython
 cdef object _NONE
 
 
+@cython.final
+cdef class _Entry:
+    cdef public object callback
+    cdef public long long offset
+
+
 cdef class CommitQueue:
     cdef readonly list waiting
 
-    @cython.locals(waiting="list")
-    cpdef add(self, offset, callback)
+    @cython.locals(waiting="list", entry=_Entry)
+    cpdef add(self, long long offset, callback)
 
-    @cython.locals(waiting="list", ready="list", count="Py_ssize_t", started="Py_ssize_t", offset="long long")
+    @cython.locals(waiting="list", ready="list", count="Py_ssize_t", started="Py_ssize_t", entry=_Entry)
     cpdef advance(self, long long committed)
+
+
+cpdef long long _offset(_Entry entry) except? -1

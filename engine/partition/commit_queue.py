@@ -11,6 +11,15 @@ _NONE = ErrorCode.NONE
 """Cached, because an enum lookup takes longer than most calls of `advance`."""
 
 
+class _Entry:
+    """A callback and its offset. Unlike a tuple, it holds the offset unboxed when compiled."""
+
+    __slots__ = ("callback", "offset")
+
+    callback: CommitCallback
+    offset: int
+
+
 class CommitQueue:
     """The waiting callbacks of one partition. Bounded by the requests in flight, which `engine.net` limits."""
 
@@ -18,7 +27,7 @@ class CommitQueue:
 
     def __init__(self) -> None:
         # Not a deque, which takes 600 bytes even when empty: a partition has three of these queues.
-        self.waiting: list[tuple[int, CommitCallback]] = []
+        self.waiting: list[_Entry] = []
         """The callbacks in offset order. Callers only test it, to skip an empty queue without a call."""
 
     def __len__(self) -> int:
@@ -27,17 +36,19 @@ class CommitQueue:
     def add(self, offset: int, callback: CommitCallback) -> None:
         """Register `callback` to run once all offsets below `offset` are committed."""
         waiting = self.waiting
-        if not waiting or offset >= waiting[-1][0]:
-            waiting.append((offset, callback))
+        entry = _Entry.__new__(_Entry)
+        entry.offset, entry.callback = offset, callback
+        if not waiting or offset >= _offset(waiting[-1]):
+            waiting.append(entry)
         else:  # a duplicate of a batch still in flight waits for an older offset
-            insort(waiting, (offset, callback), key=_offset)
+            insort(waiting, entry, key=_offset)
 
     def advance(self, committed: int) -> None:
         """Run the callbacks that wait for offsets up to `committed`."""
         waiting = self.waiting
         count = 0
-        for offset, _ in waiting:
-            if offset > committed:
+        for entry in waiting:
+            if entry.offset > committed:
                 break
             count += 1
         if not count:
@@ -46,9 +57,9 @@ class CommitQueue:
         del waiting[:count]
         started = 0
         try:
-            for _, callback in ready:
+            for entry in ready:
                 started += 1
-                callback(_NONE)
+                entry.callback(_NONE)
         finally:
             if started < count:  # a callback raised: the others run at the next commit
                 self.waiting[:0] = ready[started:]
@@ -57,16 +68,16 @@ class CommitQueue:
         """Fail the callbacks that wait for offsets beyond `end_offset` with `code`, as after a truncation."""
         waiting = self.waiting
         lost = []
-        while waiting and waiting[-1][0] > end_offset:
+        while waiting and waiting[-1].offset > end_offset:
             lost.append(waiting.pop())
-        for _, callback in reversed(lost):
-            callback(code)
+        for entry in reversed(lost):
+            entry.callback(code)
 
     def fail(self, code: ErrorCode) -> None:
         waiting, self.waiting = self.waiting, []
-        for _, callback in waiting:
-            callback(code)
+        for entry in waiting:
+            entry.callback(code)
 
 
-def _offset(entry: tuple[int, CommitCallback]) -> int:
-    return entry[0]
+def _offset(entry: _Entry) -> int:
+    return entry.offset

@@ -10,6 +10,8 @@ cimport engine.storage.log as storage_log
 cimport engine.storage.read_plan as read_plan
 cimport engine.wire.batch_header as batch_header
 
+cdef int _ACKS_ALL, _READ_COMMITTED, _TRANSACTIONAL
+
 
 cdef class Appended:
     cdef public long long base_offset
@@ -23,6 +25,7 @@ cdef class Partition:
     cdef bint _is_stale
     cdef object _gaps
     cdef append_checks.BatchRules _rules
+    cdef object _steady_ms
     cdef public object config
     cdef public kafka_metrics.PartitionCounters counters
     cdef public bint failed
@@ -55,13 +58,13 @@ cdef class Partition:
     @cython.locals(committed="long long")
     cpdef _durable(self, storage_log.Log log)
 
-    cpdef Appended append(self, records, int produce_version=*, int acks=*)
+    cpdef Appended append(self, records, int produce_version=*, int acks=*, long long now_ms=*)
 
-    @cython.locals(rules=append_checks.BatchRules, header=batch_header.BatchHeader, now_ms="long long",
+    @cython.locals(rules=append_checks.BatchRules, header=batch_header.BatchHeader,
                    append_time_ms="long long", base_offset="long long", has_producer="bint",
                    known=producer_state.RememberedBatch, counters=kafka_metrics.PartitionCounters,
                    appended="Appended")
-    cpdef Appended _append(self, records, int produce_version, int acks)
+    cpdef Appended _append(self, records, int produce_version, int acks, long long now_ms)
 
     @cython.locals(known=producer_state.RememberedBatch)
     cdef producer_state.RememberedBatch _check_sequence(self, batch_header.BatchHeader header)

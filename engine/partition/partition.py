@@ -63,6 +63,9 @@ READ_COMMITTED = 1
 SNAPSHOT_LOG_BYTES_MIN = 8 * 1024
 """A smaller log gets no snapshot at shutdown: replaying it is as fast as reading one."""
 
+# C numbers when compiled.
+_ACKS_ALL, _READ_COMMITTED, _TRANSACTIONAL = ACKS_ALL, READ_COMMITTED, batch_header.TRANSACTIONAL
+
 
 class Appended:
     """The position of a produced batch in the log, whether appended now or by an earlier attempt."""
@@ -98,6 +101,7 @@ class Partition:
         "_is_stale",
         "_led_epoch",
         "_rules",
+        "_steady_ms",
         "config",
         "counters",
         "failed",
@@ -149,6 +153,7 @@ class Partition:
         """True after a disk failure or `close`; appends are then rejected."""
         self.counters = PartitionCounters()
         self._clock = clock
+        self._steady_ms = clock.steady_ms  # bound once, not for each batch
         self._led_epoch = leader_epoch
         self._is_stale = False
         """Whether the producer state must be rebuilt before this replica leads or takes a snapshot."""
@@ -187,7 +192,9 @@ class Partition:
 
     def readable_upto(self, isolation: int) -> int:
         """Return the offset up to which a consumer with this isolation level may read."""
-        return self.last_stable_offset if isolation == READ_COMMITTED else self.high_watermark
+        if isolation == _READ_COMMITTED and self.producers.transactions is not None:
+            return self.last_stable_offset
+        return self.high_watermark
 
     def when_committed(self, offset: int, callback: CommitCallback) -> None:
         """Call `callback` with NONE once all offsets below `offset` are committed (possibly at once), or with
@@ -231,7 +238,7 @@ class Partition:
         """Call `callback` once `offset` satisfies `acks`. acks=0 also waits for the local disk, but gets no
         response.
         """
-        if acks != ACKS_ALL:
+        if acks != _ACKS_ALL:
             self.when_durable(offset, callback)
         elif self.waiters.min_insync is not None:
             self.waiters.min_insync.add(offset, callback)
@@ -305,16 +312,19 @@ class Partition:
         records: memoryview | bytearray | append_checks.CheckedBatch | None,
         produce_version: int = 13,
         acks: int = ACKS_ALL,
+        now_ms: int = -1,
     ) -> Appended:
         """Validate a produced batch if necessary, assign its offsets and append it. `when_acknowledged`
         awaits the commit.
 
         `records` is modified in place and referenced until it is flushed. An idempotent producer's retry is
         not appended again; its original position is returned. Raises `RecordError`, also if too few replicas
-        are in sync for `acks`.
+        are in sync for `acks`. A caller with many batches reads the wall clock once, and passes it as `now_ms`.
         """
         try:
-            return self._append(records, produce_version, acks)
+            return self._append(
+                records, produce_version, acks, self._clock.wall_ms() if now_ms < 0 else now_ms
+            )
         except RecordError as refusal:
             self.note_rejection(records, refusal)
             raise
@@ -324,6 +334,7 @@ class Partition:
         records: memoryview | bytearray | append_checks.CheckedBatch | None,
         produce_version: int,
         acks: int,
+        now_ms: int,
     ) -> Appended:
         if not self.leads:
             raise RecordError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker does not lead the partition")
@@ -334,15 +345,14 @@ class Partition:
                 first, end = append_run(records, self.log.end_offset, self.append_internal)
                 return Appended(first, end, -1)
             append_checks.check_admission(records, self.config)
-        if acks == ACKS_ALL and self.waiters.min_insync is not None:
+        if acks == _ACKS_ALL and self.waiters.min_insync is not None:
             self.waiters.min_insync.check()
         rules = self._rules
-        now_ms = self._clock.wall_ms()
         if isinstance(records, append_checks.CheckedBatch):
             header, batch = records.outcome()
         else:
             header, batch = append_checks.check_with_both_clocks(
-                records, rules, produce_version, now_ms, self._clock.steady_ms
+                records, rules, produce_version, now_ms, self._steady_ms
             )
         has_producer = header.producer_id >= 0
         if has_producer:
@@ -351,7 +361,7 @@ class Partition:
             known = self._check_sequence(header)
             if known is not None:
                 return Appended(known.base_offset, known.next_offset, known.timestamp)
-            if header.attributes & batch_header.TRANSACTIONAL or self.producers.transactions is not None:
+            if header.attributes & _TRANSACTIONAL or self.producers.transactions is not None:
                 txn_verification.check_batch(self.verifications, self.producers, header, produce_version)
         append_time_ms = -1
         if not rules.create_time:
@@ -365,7 +375,7 @@ class Partition:
         self._append_to_log(batch, header)
         if has_producer:
             self.producers.record(header, append_time_ms, now_ms + self._clock.behind_ms)
-            if header.attributes & batch_header.TRANSACTIONAL:
+            if header.attributes & _TRANSACTIONAL:
                 self.producers.record_transactional(header, batch)
         counters = self.counters
         counters.produced_bytes += header.batch_length + 12
@@ -805,9 +815,7 @@ class Partition:
         if header.producer_id >= 0 and not self._is_stale:
             append_time_ms = header.max_timestamp if header.log_append_time else -1
             self.producers.record(header, append_time_ms, self._clock.wall_ms() + self._clock.behind_ms)
-        if (
-            header.attributes & batch_header.TRANSACTIONAL
-        ):  # transactions are tracked even while the producer state is stale
+        if header.attributes & _TRANSACTIONAL:  # tracked even while the producer state is stale
             self.producers.record_transactional(header, batch)
 
     def group_truncated(self, end_offset: int) -> None:

@@ -24,6 +24,7 @@ cdef class _Produce:
     cdef public long long timer_bucket
     cdef public object transactional_id
     cdef public object verifications
+    cdef long long now_ms
     cdef public list results
     cdef public Py_ssize_t waiting
     cdef public bint was_queued

@@ -89,6 +89,7 @@ class _Produce:
         "call",
         "has_response",
         "leader_changed",
+        "now_ms",
         "results",
         "timer_bucket",
         "transactional_id",
@@ -109,6 +110,8 @@ class _Produce:
         """Whether a partition is led by another broker."""
         self.was_queued = False
         """Whether the request waited for the batch worker before it was appended."""
+        self.now_ms = -1
+        """The wall clock for the batches being appended, read once for all of them."""
         self.timer_bucket = -1
         self.results: list[tuple[str | None, UUID | None, list[_Response]]] = []
         self.waiting = 0
@@ -145,6 +148,7 @@ class _Produce:
     def append_all(self, request: wire_produce.ProduceRequest, topics: "_Topics") -> None:
         """Append every partition's batch, in the order of the request."""
         services = self.call.services
+        self.now_ms = services.clock.wall_ms()
         refused = services.limits.noproduce_topics
         permissions = self.call.connection.permissions
         transactional_id = self.transactional_id
@@ -227,6 +231,7 @@ class _Produce:
                 local_partition.note_rejection(records, refusal)
             return
         if refusal is None:
+            self.now_ms = self.call.services.clock.wall_ms()
             self._append(local_partition, response, records)
             if not response.error_code:
                 return  # `response` is called on commit
@@ -251,7 +256,7 @@ class _Produce:
             if self.was_queued and local_partition.needs_worker(records):
                 # The partition was opened, or its compression.type changed, while the request was in the queue.
                 records = unchecked(records)
-            appended = local_partition.append(records, self.call.api_version, self.acks)
+            appended = local_partition.append(records, self.call.api_version, self.acks, self.now_ms)
         except RecordError as refusal:
             self.leader_changed = self.leader_changed or refusal.code in leader_hints.HINTED_ERRORS
             _refuse(response, refusal.code, refusal)
