@@ -1,6 +1,5 @@
 cimport cython
 
-cdef tuple _MEMORY
 cdef long long _JOIN_BYTES_MAX
 
 

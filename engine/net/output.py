@@ -36,6 +36,7 @@ class FilePart(Protocol):
 
 
 Part = bytes | bytearray | memoryview | FilePart
+"""The `isinstance` checks below list the memory types literally, so that they compile to C type checks."""
 
 INLINE_BYTES_MAX = 16 * 1024
 """File slices up to this size are read into memory and sent with adjacent parts, which saves a system call."""
@@ -47,7 +48,6 @@ ITERATION_BYTES_MAX = 2 * 1024 * 1024
 """Maximum number of bytes that one connection sends in a turn."""
 TRANSPORT_CHUNK_BYTES = 256 * 1024
 
-_MEMORY = (bytes, bytearray, memoryview)
 _JOIN_BYTES_MAX = JOIN_BYTES_MAX  # a C number when compiled
 
 
@@ -84,7 +84,7 @@ class Output:
         if self._has_files and not self._queue:
             self._has_files = False
         for part in parts:
-            if type(part) is bytes or isinstance(part, _MEMORY):
+            if isinstance(part, (bytes, bytearray, memoryview)):
                 self.queued_bytes += len(part)
             else:
                 self._has_files = True
@@ -207,13 +207,13 @@ class DirectOutput(Output):
     def _file_head(self) -> FilePart | None:
         """Return the first queued part if it is a file slice large enough for ``sendfile``."""
         part = self._queue[0]
-        if type(part) is bytes or isinstance(part, _MEMORY):
+        if isinstance(part, (bytes, bytearray, memoryview)):
             return None
         return part if self._file_sent or part.length > INLINE_BYTES_MAX else None
 
     def _send_file(self, bytes_max: int) -> bool:
         part = self._queue[0]
-        assert not isinstance(part, _MEMORY)
+        assert not isinstance(part, (bytes, bytearray, memoryview))
         count = min(part.length - self._file_sent, bytes_max)
         sent = part.send_cached(self._fd, self._file_sent, count)
         if sent is None:
@@ -231,7 +231,7 @@ class DirectOutput(Output):
     def _send_gathered(self) -> bool:
         queue = self._queue
         part = queue[0]
-        if len(queue) == 1 and (type(part) is bytes or isinstance(part, _MEMORY)):
+        if len(queue) == 1 and isinstance(part, (bytes, bytearray, memoryview)):
             sent = os.write(self._fd, part)
             self.queued_bytes -= sent
             self.progress_bytes += sent
@@ -248,7 +248,7 @@ class DirectOutput(Output):
         size = 0
         while queue and len(vector) < GATHER_PARTS_MAX and size < GATHER_BYTES_MAX:
             part = queue[0]
-            if isinstance(part, _MEMORY):
+            if isinstance(part, (bytes, bytearray, memoryview)):
                 memory: bytes | bytearray | memoryview = part
             elif part.length <= INLINE_BYTES_MAX:
                 data = _read(part, 0, part.length)
@@ -334,7 +334,7 @@ class TransportOutput(Output):
         size = len(first)
         while queue and self._loading is None:
             part = queue[0]
-            size += len(part) if isinstance(part, _MEMORY) else part.length
+            size += len(part) if isinstance(part, (bytes, bytearray, memoryview)) else part.length
             if size > JOIN_BYTES_MAX:
                 break
             joined.append(self._take())
@@ -344,7 +344,7 @@ class TransportOutput(Output):
         """Remove the first part from the queue, or the next chunk of a large one. An uncached file slice is empty."""
         queue = self._queue
         part = queue[0]
-        if isinstance(part, _MEMORY):
+        if isinstance(part, (bytes, bytearray, memoryview)):
             queue.popleft()
             if len(part) > TRANSPORT_CHUNK_BYTES:
                 view = memoryview(part)

@@ -1,7 +1,6 @@
 cimport cython
 
 cimport engine.wire.buffers as buffers
-cimport engine.wire.fixed as fixed
 cimport engine.wire.primitives as primitives
 cimport engine.wire.varint as varint
 
@@ -92,7 +91,7 @@ cpdef tuple encode_fetch_response(int version, FetchResponse response)
 cdef tuple _encode_flexible(int version, FetchResponse response)
 
 @cython.locals(end="Py_ssize_t", count="Py_ssize_t", part="FetchedPartition", flexible="bint", size="Py_ssize_t",
-               run="bytearray", raw="unsigned char[::1]", at="Py_ssize_t", number="Py_ssize_t")
+               at="Py_ssize_t", number="Py_ssize_t")
 cdef Py_ssize_t _write_empty(bytearray out, partitions, Py_ssize_t start, int version) except -1
 
 cdef _write_head(bytearray out, FetchResponse response, int version)

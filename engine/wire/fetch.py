@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from uuid import UUID
 
 import engine.wire.buffers as buffers
-import engine.wire.fixed as fixed
 import engine.wire.primitives as primitives
 import engine.wire.varint as varint
 from engine.wire.errors import DecodeError
@@ -505,22 +504,20 @@ def _write_empty(out: bytearray, partitions: Sequence[FetchedPartition], start: 
     flexible = version >= _FLEXIBLE_FROM
     template = _EMPTY_FLEXIBLE if flexible else _EMPTY_LEGACY
     size = len(template)
-    run = bytearray(template * (end - start))
-    raw = run  # typed in the .pxd
-    at = 0
+    at = len(out)
+    out += template * (end - start)
     for number in range(start, end):
         part = partitions[number]
-        fixed.write_i32(raw, at, part.partition)
-        fixed.write_i64(raw, at + 6, part.high_watermark)
-        fixed.write_i64(raw, at + 14, part.last_stable_offset)
-        fixed.write_i64(raw, at + 22, part.log_start_offset)
+        buffers.write_i32(out, at, part.partition)
+        buffers.write_i64(out, at + 6, part.high_watermark)
+        buffers.write_i64(out, at + 14, part.last_stable_offset)
+        buffers.write_i64(out, at + 22, part.log_start_offset)
         if part.aborted is not None:  # an empty array, not null
             if flexible:
-                raw[at + 30] = 1
+                out[at + 30] = 1
             else:
-                fixed.write_i32(raw, at + 30, 0)
+                buffers.write_i32(out, at + 30, 0)
         at += size
-    out += run
     return end
 
 
