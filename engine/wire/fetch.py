@@ -420,7 +420,7 @@ def _encode_flexible(version: int, response: FetchResponse) -> tuple[list[object
     varint.write_uvarint(out, len(response.topics) + 1)
     for name, topic_id, partitions in response.topics:
         if version >= _TOPIC_ID_FROM:
-            out += (topic_id or ZERO_UUID).bytes
+            out += (topic_id or ZERO_UUID).int.to_bytes(16)  # `UUID.bytes` is interpreted
         else:
             encoded = (name or "").encode()
             varint.write_uvarint(out, len(encoded) + 1)
