@@ -1,3 +1,5 @@
+cimport cython
+
 cimport engine.storage.segment as segment_room
 
 
@@ -10,7 +12,8 @@ cdef class Chunk:
     cdef public long long size
     cdef public long long end_offset
     cdef public bint is_open
-    cdef public bint deferred
+    cdef public bytes deferred
     cdef public bint direct
 
+    @cython.locals(payload=object)
     cpdef tuple entry(self)

@@ -51,11 +51,12 @@ class Chunk:
         self.size = 0
         self.end_offset = base_offset
         self.is_open = True
-        self.deferred = False
-        """Whether its flush writes only a frame, and leaves the segment to `LogTail.write`."""
+        self.deferred: bytes | None = None
+        """A copy of the batches for the log's tail, if the flush writes only a frame and not the segment."""
         self.direct = False
         """Whether its flush synced the segment instead of writing a frame."""
 
     def entry(self) -> Entry:
         """Return the content of the chunk's frame."""
-        return self.log.log_id, self.segment.base_offset, self.position, self.base_offset, self.buffers
+        payload = self.deferred or (self.buffers[0] if len(self.buffers) == 1 else b"".join(self.buffers))
+        return self.log.log_id, self.segment.base_offset, self.position, self.base_offset, payload

@@ -147,7 +147,7 @@ class Flush:
             self._created[log] = segment
             if direct or cached:
                 self._segment_markers.append(
-                    (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, [])
+                    (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, b"")
                 )
         if direct:
             self._direct_count += 1

@@ -29,6 +29,8 @@ from engine.storage.wal_writer import WalWriter
 T = TypeVar("T")
 _Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
 
+DEFERRED_BYTES_MAX = 32 * KIB
+"""From this size on, copying a chunk costs more than writing it to its segment at once."""
 LOOP_FRAME_BYTES_MAX = 2 * MIB
 """The most records that the loop copies into the frames of one flush."""
 LOOP_BYTES_MAX = 128 * KIB
@@ -199,20 +201,21 @@ class Flusher:
         if self._writer is None or plain_write is None:
             self.hand_over(partial(self._write_on_thread, write))
         else:
-            self._writer.submit(write.handle, write.data, write.position, plain_write is _SYNCED)
+            self._writer.submit(write.handle, b"".join(write.buffers), write.position, plain_write is _SYNCED)
 
     def _take(self) -> FlushResult:
         """Dequeue the puts, and chunks up to `flush_bytes_max` unless a job waits. Return the result if all succeed."""
         began = time.perf_counter()
         result = FlushResult(self.puts, began - self._waits_since)
         self.puts, self._waits_since = [], began
-        bytes_max, deferred_max = self._config.flush_bytes_max, self._config.direct_write_bytes
+        bytes_max = self._config.flush_bytes_max
+        deferred_max = min(DEFERRED_BYTES_MAX, self._config.direct_write_bytes)
         available = self._tails.available_bytes()
         for chunk in self.queue:
             chunk.is_open = False
             needed = log_tail.block_bytes(chunk.position, chunk.size)
             if needed < available and chunk.size < deferred_max and self._can_defer(chunk):
-                chunk.deferred = True
+                chunk.deferred = b"".join(chunk.buffers)
                 available -= needed
             result.done.append(chunk)
             result.size += chunk.size
@@ -292,7 +295,7 @@ class Flusher:
 
     def _write_on_thread(self, write: WalWrite) -> None:
         began = time.perf_counter()
-        error = error_of(partial(self._tails.disk.write_durable, write.handle, [write.data], write.position))
+        error = error_of(partial(self._tails.disk.write_durable, write.handle, write.buffers, write.position))
         self._loop.call_soon_threadsafe(self._written, error, time.perf_counter() - began)
 
     def _retry_on_thread(self, result: FlushResult) -> None:

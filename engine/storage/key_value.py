@@ -61,7 +61,7 @@ class Put:
 
     @property
     def entry(self) -> Entry:
-        return self.log_id, KEY_VALUE_BASE, 0, 0, [self.payload]
+        return self.log_id, KEY_VALUE_BASE, 0, 0, self.payload
 
 
 def encode_changes(changes: Mapping[int, bytes | None], *, reset: bool = False) -> bytes:

@@ -92,7 +92,7 @@ cdef class Log:
 
     cdef _open(self, segment_room.Segment segment, bint wait)
 
-    cdef _view(self, segment_room.Segment segment, file, bint wait)
+    cdef _reader(self, segment_room.Segment segment, file, bint wait)
 
     cdef _locate(self, segment_room.Segment segment, long long offset, long long end, bint wait)
 

@@ -29,9 +29,9 @@ from engine.storage.epochs import EpochCache
 from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
-from engine.storage.log_tail import LogTail, SegmentView, Tails
+from engine.storage.log_tail import LogTail, Tails
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.scan import Readable, checked_batches
+from engine.storage.scan import CachedView, Readable, checked_batches
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.snapshot_writer import SnapshotWriter
@@ -569,7 +569,7 @@ class Log:
             return read_plan.LogRead((), 0, -1, offset)
         if self.damage:
             limit = self._intact_limit(offset, limit)
-        slices: list[read_plan.FileSlice | bytes] = []
+        slices: list[read_plan.FileSlice] = []
         data = None
         total = 0
         first_base_offset = -1
@@ -589,7 +589,7 @@ class Log:
                     if not slices:
                         first_base_offset = base_offset
                     data = head[: stop - start] if not slices and stop - start <= len(head) else None
-                    slices += self.tail.slices(segment, file, start, stop)
+                    self.tail.add_slices(slices, segment, file, start, stop)
                     total += stop - start
                     self._cache_cursor(offset, segment, stop)
                 if stop < end or total >= max_bytes:
@@ -599,8 +599,6 @@ class Log:
                 offset = limit
                 break
             offset = max(offset, self.bases[number])
-        if len(slices) == 1 and isinstance(slices[0], bytes):
-            data = slices[0]
         result = read_plan.LogRead(tuple(slices), total, first_base_offset, offset, data)
         if self._files.are_scarce and 0 < total <= read_plan.COPIED_BYTES_MAX:
             if wait:
@@ -661,8 +659,8 @@ class Log:
         for segment in self.segments[self.segment_number(offset) :]:
             if segment.base_offset >= limit or not segment.size:
                 continue
-            file = self.readable(segment, wait=wait)
             end = self._end_position(segment, limit, wait) if segment.damage else self.written_bytes(segment)
+            file = self.readable(segment, wait=wait)
             start, _ = self.position_of(segment, max(offset, segment.base_offset), end, wait)
             verified = checked_batches(
                 file,
@@ -681,15 +679,17 @@ class Log:
         return self._files.get(segment.path) if wait else self._files.get_cached(segment.path)
 
     def readable(self, segment: Segment, *, wait: bool) -> Readable:
-        """Return the segment's durable bytes for a scan. Without `wait`, opening and reading raise `NotCached`."""
-        return self._view(segment, self._open(segment, wait), wait)
+        """Return the segment's bytes that are durable by now, for a scan. Without `wait`, opening and reading raise `NotCached`."""
+        file = self.tail.view(segment, self._open(segment, wait))
+        return file if wait else CachedView(file.read_cached)
 
     def readable_on_thread(self, segment: Segment) -> Readable:
         """Like `readable`, for the loop to pass to a thread: opening raises `NotCached`, and reading waits."""
-        return self._view(segment, self._open(segment, wait=False), wait=True)
+        return self.tail.view(segment, self._open(segment, wait=False))
 
-    def _view(self, segment: Segment, file: OpenFile, wait: bool) -> SegmentView:
-        return SegmentView(self.tail, segment, file.read if wait else file.read_cached)
+    def _reader(self, segment: Segment, file: OpenFile, wait: bool) -> read_plan.Read:
+        view = self.tail.view(segment, file)
+        return view.read if wait else view.read_cached
 
     async def write_segments(self, upto: int) -> int:
         """Have the files hold the durable batches below `upto`, for another process. Return their end offset.
@@ -784,9 +784,7 @@ class Log:
     def _locate(self, segment: Segment, offset: int, end: int, wait: bool) -> read_plan.BatchPosition:
         file = self._open(segment, wait)
         index = segment.index or self.context.indexes.index_of(segment, wait=wait)
-        return read_plan.locate(
-            self._view(segment, file, wait).read, index, self._interval_bytes, end, offset
-        )
+        return read_plan.locate(self._reader(segment, file, wait), index, self._interval_bytes, end, offset)
 
     def position_of(self, segment: Segment, offset: int, end: int, wait: bool = True) -> tuple[int, int]:
         """Return the position and base offset of the batch that contains or follows `offset`, before position `end`."""
@@ -822,7 +820,7 @@ class Log:
         if end - start <= remaining_bytes:
             return end, -1, b""
         index = segment.index or self.context.indexes.index_of(segment, wait=wait)
-        read = self._view(segment, file, wait).read
+        read = self._reader(segment, file, wait)
         entry = index.entry_at_or_below(start + remaining_bytes)
         if entry < 0 or index.positions[entry] <= start:
             return read_plan.boundary_within(read, start, end, remaining_bytes, first)

@@ -1,6 +1,7 @@
 cimport cython
 
 cimport engine.storage.chunk as chunk_room
+cimport engine.storage.read_plan as read_plan
 cimport engine.storage.segment as segment_room
 
 cdef long long _BLOCK_BYTES
@@ -20,8 +21,8 @@ cdef class Tails:
 
 
 cdef class LogTail:
-    cdef bytearray _data
-    cdef long long _position
+    cdef list _parts
+    cdef list _positions
     cdef segment_room.Segment _segment
     cdef Tails _tails
     cdef object _topic
@@ -30,17 +31,29 @@ cdef class LogTail:
 
     cpdef flushed(self, chunk_room.Chunk chunk)
 
-    cdef _release(self, long long size)
+    cdef _release(self, Py_ssize_t count)
 
-    @cython.locals(position="long long")
+    cpdef long long file_bytes(self, segment_room.Segment segment, long long size) except -1
+
+    @cython.locals(at="long long", first=Py_ssize_t, split="long long")
     cdef tuple split(self, segment_room.Segment segment, long long start, long long stop)
 
-    cdef list slices(self, segment_room.Segment segment, file, long long start, long long stop)
+    cpdef view(self, segment_room.Segment segment, file)
+
+    @cython.locals(split="long long")
+    cdef add_slices(self, list slices, segment_room.Segment segment, file, long long start, long long stop)
 
 
-cdef class SegmentView:
-    cdef object _read_file
+cdef class TailFile:
+    cdef object _file
     cdef segment_room.Segment _segment
     cdef LogTail _tail
+    cdef public object readers
 
-    cpdef read(self, long long length, long long position)
+    cdef _read(self, read_file, long long length, long long position)
+
+
+cdef class TailSlice(read_plan.FileSlice):
+    cpdef require_cached(self)
+
+    cpdef confirm(self)

@@ -6,24 +6,25 @@
 Every write to a log's files first writes its unwritten bytes. So these belong to one segment, and files have no holes.
 """
 
+import os
 import threading
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from itertools import islice
 
+# A module, not names: its .pxd file binds the same names to C when compiled.
+import engine.storage.read_plan as read_plan
 from engine.base.errors import InvariantError
 from engine.storage.chunk import Chunk
 from engine.storage.config import KIB
-from engine.storage.disk import Buffer, Disk
+from engine.storage.disk import Buffer, Disk, error_of
 from engine.storage.open_files import OpenFile, OpenFiles
-from engine.storage.read_plan import FileSlice, LogRead, Read
+from engine.storage.read_plan import LogRead, Read
 from engine.storage.reserve import PROTECTED_FROM_GROUPS, ReservedDisk, protected_share
 from engine.storage.segment import Segment
 from engine.wire.batch_header import BatchHeader, parse_header
 
 _BLOCK_BYTES = 4 * KIB
-_WRITE_BYTES = 256 * KIB
-"""The size of one write, whose bytes are copied under the GIL."""
 
 
 def block_bytes(position: int, size: int) -> int:
@@ -54,28 +55,29 @@ class Tails:
             return 0
         return self.bytes_max - self.used_bytes
 
-    def write(self, topic: str, file: OpenFile, data: Buffer, position: int) -> None:
+    def write(self, topic: str, file: OpenFile, buffers: list[bytes], position: int) -> None:
         """Write acknowledged records. On a full disk, even those of clients may use half of the reserve."""
         if self._reserve is None:
-            self.disk.write(file.fd, [data], position)
+            self.disk.write(file.fd, buffers, position)
         else:
             protected = min(protected_share(topic), PROTECTED_FROM_GROUPS)
-            self._reserve.write_protecting(protected, file.fd, [data], position)
+            self._reserve.write_protecting(protected, file.fd, buffers, position)
 
 
 class LogTail:
     """The unwritten and unsynced batches of one log. `unsynced` belongs to the loop; any thread may read the rest."""
 
-    __slots__ = ("_data", "_position", "_segment", "_tails", "_topic", "_writing", "unsynced")
+    __slots__ = ("_parts", "_positions", "_segment", "_tails", "_topic", "_writing", "unsynced")
 
     def __init__(self, tails: Tails, topic: str) -> None:
         self._tails = tails
         self._topic = topic
         self.unsynced: list[Chunk] = []
         """The chunks from the log's durable offset to its end."""
-        self._data = bytearray()
-        """The unwritten bytes, which are whole batches from `_position` of `_segment` on."""
-        self._position = 0
+        self._parts: list[bytes] = []
+        """The unwritten bytes of `_segment`, one part per chunk."""
+        self._positions = [0]
+        """The position of each part, and the end of the last."""
         self._segment: Segment | None = None
         self._writing = threading.Lock()
 
@@ -90,13 +92,13 @@ class LogTail:
             return
         with self._tails.lock:
             if self._segment is None:
-                self._segment, self._position = chunk.segment, chunk.position
-            if self._segment is not chunk.segment or self._position + len(self._data) != chunk.position:
+                self._segment, self._positions[0] = chunk.segment, chunk.position
+            if self._segment is not chunk.segment or self._positions[-1] != chunk.position:
                 raise InvariantError(
                     f"{chunk.segment.path}: the chunk at byte {chunk.position} does not continue the tail"
                 )
-            for batch in chunk.buffers:
-                self._data += batch
+            self._parts.append(chunk.deferred)
+            self._positions.append(chunk.position + chunk.size)
             self._tails.used_bytes += block_bytes(chunk.position, chunk.size)
 
     # --- writing: not on the loop, unless nothing is unwritten ---
@@ -108,52 +110,58 @@ class LogTail:
         tails = self._tails
         with self._writing:
             with tails.lock:
-                segment, position, size = self._segment, self._position, len(self._data)
-            if segment is None:
-                return
-            file = tails.files.get(segment.path)
-            for at in range(0, size, _WRITE_BYTES):
-                data = self._data[at : min(at + _WRITE_BYTES, size)]
-                tails.write(self._topic, file, data, position + at)
-            self._release(size)
+                segment, position, parts = self._segment, self._positions[0], self._parts[:]
+            if segment is not None:
+                tails.write(self._topic, tails.files.get(segment.path), parts, position)
+                self._release(len(parts))
 
-    def discard(self) -> None:
-        """Drop the unwritten bytes of a removed log, after any write in progress: another log may get its paths."""
-        with self._writing:
-            self._release(len(self._data))
+    def close(self) -> None:
+        """Write the tail of a removed log if possible, and never again: another log may get its paths."""
+        if error_of(self.write) is not None:
+            with self._writing:
+                self._release(len(self._parts))
 
-    def _release(self, size: int) -> None:
+    def _release(self, count: int) -> None:
         with self._tails.lock:
-            self._tails.used_bytes -= block_bytes(self._position, size)
-            self._data = self._data[size:]
-            self._position += size
-            if not self._data:
+            start = self._positions[0]
+            self._tails.used_bytes -= block_bytes(start, self._positions[count] - start)
+            del self._parts[:count], self._positions[:count]
+            if not self._parts:
                 self._segment = None
 
     # --- reading durable batches ---
 
     def file_bytes(self, segment: Segment, size: int) -> int:
         """Return how many of the segment's first `size` durable bytes are in its file."""
+        if segment is not self._segment:
+            return size
         with self._tails.lock:
-            return min(size, self._position) if segment is self._segment else size
+            return min(size, self._positions[0]) if segment is self._segment else size
 
     def split(self, segment: Segment, start: int, stop: int) -> tuple[int, bytes]:
-        """Return how many of the segment's bytes [start, stop) to read from its file, and a copy of the rest."""
-        if segment is self._segment:
-            with self._tails.lock:
-                position = self._position
-                if segment is self._segment and stop > position:
-                    rest = bytes(memoryview(self._data)[max(start - position, 0) : stop - position])
-                    return max(position - start, 0), rest
-        return stop - start, b""
+        """Return how many of the segment's bytes [start, stop) to read from its file, and the rest."""
+        with self._tails.lock:
+            positions = self._positions
+            if segment is not self._segment or stop <= positions[0]:
+                return stop - start, b""
+            split = max(start, positions[0])
+            first = bisect_right(positions, split) - 1
+            parts, at = self._parts[first : bisect_left(positions, stop)], positions[first]
+        return split - start, b"".join(parts)[split - at : stop - at]
 
-    def slices(self, segment: Segment, file: OpenFile, start: int, stop: int) -> list[FileSlice | bytes]:
-        """Return the parts of a response for the segment's bytes [start, stop)."""
-        length, rest = self.split(segment, start, stop)
-        parts: list[FileSlice | bytes] = [FileSlice(file, start, length)] if length else []
-        if rest:
-            parts.append(rest)
-        return parts
+    def view(self, segment: Segment, file: OpenFile) -> "OpenFile | TailFile":
+        """Return a reader of the segment's bytes that are durable by now, given its `file`."""
+        return TailFile(self, segment, file) if segment is self._segment else file
+
+    def add_slices(
+        self, slices: list[read_plan.FileSlice], segment: Segment, file: OpenFile, start: int, stop: int
+    ) -> None:
+        """Add the segment's bytes [start, stop) to the `slices` of a read."""
+        split = max(start, self.file_bytes(segment, stop))
+        if start < split:
+            slices.append(read_plan.FileSlice(file, start, split - start))
+        if split < stop:
+            slices.append(TailSlice(TailFile(self, segment, file), split, stop - split))  # type: ignore[arg-type]  # it has what `TailSlice` uses
 
     # --- reading batches that other replicas may have committed before this disk has them (ADR 62) ---
 
@@ -185,20 +193,51 @@ class LogTail:
         return result
 
 
-class SegmentView:
-    """A `Readable` of a segment's durable bytes, whether they are in its file or in the log's tail. Any thread."""
+class TailFile:
+    """The reads of an `OpenFile`, continued into the log's tail. Bytes may move to the file between two reads."""
 
-    __slots__ = ("_read_file", "_segment", "_tail")
+    __slots__ = ("_file", "_segment", "_tail", "readers")
 
-    def __init__(self, tail: LogTail, segment: Segment, read_file: Read) -> None:
+    def __init__(self, tail: LogTail, segment: Segment, file: OpenFile) -> None:
         self._tail = tail
         self._segment = segment
-        self._read_file = read_file
+        self._file = file
+        self.readers = file.readers
 
     def read(self, length: int, position: int) -> bytes:
+        return self._read(self._file.read, length, position)
+
+    def read_cached(self, length: int, position: int) -> bytes:
+        return self._read(self._file.read_cached, length, position)
+
+    def read_resident(self, length: int, position: int) -> bytes:
+        return self.read_cached(length, position)
+
+    def load(self, length: int, position: int) -> None:
+        self._file.load(length, position)
+
+    def _read(self, read_file: Read, length: int, position: int) -> bytes:
         in_file, rest = self._tail.split(self._segment, position, position + length)
-        data = self._read_file(in_file, position) if in_file else b""
+        if not in_file:
+            return rest
+        data = read_file(in_file, position)
         return data + rest if len(data) == in_file else data
+
+
+class TailSlice(read_plan.FileSlice):
+    """A slice of a `TailFile`. It is copied only while it is sent, so waiting responses take no memory."""
+
+    __slots__ = ()
+
+    def require_cached(self) -> None:
+        """Do nothing: each read checks the part that has moved to the file."""
+
+    def confirm(self) -> None:
+        """Do nothing, as in `require_cached`."""
+
+    def send_cached(self, socket: int, offset: int, count: int) -> int | None:
+        data = self.read_cached(offset, count)
+        return None if data is None else os.write(socket, data)
 
 
 def _next_offset(batch: Buffer) -> int:

@@ -34,14 +34,9 @@ cdef class LogRead:
 
     cpdef copy_cached(self)
 
-    @cython.locals(offset="long long")
+    @cython.locals(part=FileSlice, offset="long long", position="long long", end="long long", window="long long",
+                   passed="long long")
     cpdef check_headers(self)
-
-    @cython.locals(has_empty=bint)
-    cdef long long _check_bytes(self, data, long long offset) except? -1
-
-    @cython.locals(position="long long", end="long long", window="long long", passed="long long")
-    cdef long long _check_slice(self, FileSlice part, long long offset) except? -1
 
 
 @cython.locals(stop="long long", position="long long", window_at="long long", next_position="long long", window="object",

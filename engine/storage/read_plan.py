@@ -111,7 +111,7 @@ class LogRead:
         data: builtins.bytes | None = None,
     ) -> None:
         self.slices: tuple[Any, ...] = slices
-        """`FileSlice`s, and bytes for what was copied or is not in a file yet."""
+        """`FileSlice`s, and bytes for what was copied or is not on the disk yet."""
         self.bytes = size
         self.first_base_offset = first_base_offset
         self.next_offset = next_offset
@@ -150,42 +150,32 @@ class LogRead:
         """
         if self.data is None and self.bytes <= _SMALL_READ_BYTES and len(self.slices) == 1:
             self.copy_cached()
-            self.slices[0].confirm()
+            part = self.slices[0]
+            part.confirm()
         offset = self.first_base_offset
         if self.data is not None:
-            self.copy_cached()  # verifies its size
-            self._check_bytes(self.data, offset)
+            position, offset, self.has_empty = batch_header.scan_headers(
+                self.data, 0, offset, self.next_offset
+            )
+            if position != self.bytes:
+                raise self._unexpected_data(position)
             return
         for part in self.slices:
-            if isinstance(part, builtins.bytes):
-                offset = self._check_bytes(part, offset)
-            else:
-                offset = self._check_slice(part, offset)
-
-    def _check_bytes(self, data: builtins.bytes, offset: int) -> int:
-        position, offset, has_empty = batch_header.scan_headers(data, 0, offset, self.next_offset)
-        if position != len(data):
-            raise self._unexpected_data(position)
-        self.has_empty |= has_empty
-        return offset
-
-    def _check_slice(self, part: FileSlice, offset: int) -> int:
-        part.require_cached()
-        position, end = part.position, part.position + part.length
-        window = _FIRST_WINDOW_BYTES
-        while position < end:
-            data = part.file.read_resident(min(window, end - position), position)
-            passed, offset, has_empty = batch_header.scan_headers(data, 0, offset, self.next_offset)
-            if has_empty:
-                self.has_empty = True
-            if passed <= 0:
-                break
-            # Of large batches only the headers are read; many small ones at once, which is cheaper than one by one.
-            window = _HEADER_BYTES if passed > _WINDOW_BYTES else _WINDOW_BYTES
-            position += passed
-        if position != end:
-            raise self._unexpected_data(position)
-        return offset
+            part.require_cached()
+            position, end = part.position, part.position + part.length
+            window = _FIRST_WINDOW_BYTES
+            while position < end:
+                data = part.file.read_resident(min(window, end - position), position)
+                passed, offset, has_empty = batch_header.scan_headers(data, 0, offset, self.next_offset)
+                if has_empty:
+                    self.has_empty = True
+                if passed <= 0:
+                    break
+                # Of large batches only the headers are read; many small ones at once, which is cheaper than one by one.
+                window = _HEADER_BYTES if passed > _WINDOW_BYTES else _WINDOW_BYTES
+                position += passed
+            if position != end:
+                raise self._unexpected_data(position)
 
     def _unexpected_data(self, position: int) -> CorruptFile:
         return CorruptFile(

@@ -1,7 +1,7 @@
 """Iteration over the batches of a segment file that may be corrupt."""
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from engine.storage.errors import CorruptFile
@@ -26,6 +26,13 @@ class Readable(Protocol):
 
     def read(self, length: int, position: int, /) -> bytes:
         """Up to `length` bytes from `position`; fewer only at the end."""
+
+
+class CachedView:
+    """A file as a `Readable` for the event loop: it raises `NotCached` instead of waiting."""
+
+    def __init__(self, read_cached: Callable[[int, int], bytes]) -> None:
+        self.read = read_cached
 
 
 def plausible(header: BatchHeader, offset_min: int) -> bool:

@@ -552,7 +552,7 @@ class Storage:
 
             def move() -> dict[Log, OSError | None]:
                 for log in moves:
-                    log.tail.discard()
+                    log.tail.close()
                 errors = {
                     log: error_of(partial(self._move_directory, log.directory, to))
                     for log, to in moves.items()
@@ -620,6 +620,7 @@ class Storage:
             for log, reason in logs.items():
                 if log.deleted:
                     continue
+                await self.in_background(log.tail.close)
                 if reason is None:
                     target = self._trash_path(log)
                     await self.in_background(partial(self._move_directory, log.directory, target))
@@ -629,7 +630,6 @@ class Storage:
                     )
                 else:
                     await self.set_aside.move_remaining_files(log, reason)
-                await self.in_background(log.tail.discard)
                 log.deleted = True
                 self._forget(log)
                 self.context.files.forget_under(log.directory)
@@ -761,10 +761,12 @@ class Storage:
         self.flush_waits.observe(flushed.waited_s)
         self.flush_times.observe(flushed.took_s)
         self.space.flushed(flushed.size)
-        if flushed.puts:
-            self.key_value.flushed(flushed.puts, flushed.put_error)
-        advanced = advance_logs(flushed.done, self.cached_sync.wrote)
-        self.changes.recent.update(advanced)
+        try:
+            if flushed.puts:
+                self.key_value.flushed(flushed.puts, flushed.put_error)
+        finally:  # or a bug in a put's callback would leave holes in the segments
+            advanced = advance_logs(flushed.done, self.cached_sync.wrote)
+            self.changes.recent.update(advanced)
         for log in advanced:
             if log.on_durable is not None:
                 log.on_durable(log)

@@ -1,5 +1,9 @@
 cimport cython
 
+cimport engine.storage.wal_frame as wal_frame
+
+cdef long long _PAGE_BYTES
+
 
 cdef class WalFile:
     cdef public long long end
@@ -10,7 +14,7 @@ cdef class WalFile:
 
 
 cdef class WalWrite:
-    cdef public bytearray data
+    cdef public list buffers
     cdef public long long end
     cdef public object handle
     cdef public long long position
@@ -33,7 +37,11 @@ cdef class Wal:
     cdef public object lsn
     cdef public long long rotations
 
-    @cython.locals(file=WalFile, position="long long", start="long long", end="long long", stop="long long")
+    @cython.locals(file=WalFile, position="long long", end="long long", padding="long long")
     cpdef WalWrite plan(self, list entries)
 
     cpdef complete(self, WalWrite write)
+
+
+@cython.locals(total="long long", entry=tuple)
+cdef long long _bytes_of(list entries) except -1

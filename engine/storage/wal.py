@@ -9,23 +9,25 @@ from collections.abc import Callable, Collection
 from functools import partial
 from mmap import PAGESIZE
 
+# A module, not names: its .pxd file binds the same names to C when compiled.
+import engine.storage.wal_frame as wal_frame
 from engine.storage import layout
 from engine.storage.config import MIB, StorageConfig
-from engine.storage.disk import Disk, error_of
+from engine.storage.disk import Buffer, Disk, error_of
 from engine.storage.error_policy import Cause, cause_of
 from engine.storage.errors import StorageFull
 from engine.storage.reserve import without_reserve
 from engine.storage.wal_frame import (
     FILE_HEADER_BYTES,
+    FRAME_HEADER_BYTES,
     Entry,
     FileHeader,
     encode_file_header,
-    encode_frames,
-    frame_bytes,
     lsn_of,
 )
 
 _ZEROS = bytes(MIB)
+_PAGE_BYTES = PAGESIZE  # a C number when compiled
 
 
 class WalFile:
@@ -44,11 +46,11 @@ class WalFile:
 class WalWrite:
     """The bytes to write at `position` of the active file. Its frames then end at `end`, before any padding."""
 
-    __slots__ = ("data", "end", "handle", "position")
+    __slots__ = ("buffers", "end", "handle", "position")
 
-    def __init__(self, handle: int, data: bytearray, position: int, end: int) -> None:
+    def __init__(self, handle: int, buffers: list[Buffer], position: int, end: int) -> None:
         self.handle = handle
-        self.data = data
+        self.buffers = buffers
         self.position = position
         self.end = end
 
@@ -188,11 +190,11 @@ class Wal:
     def _write(self, entries: list[Entry], *, use_reserve: bool) -> int:
         write = self.plan(entries)
         if write is None:
-            self._rotate(frame_bytes(entries), use_reserve=use_reserve)
+            self._rotate(_bytes_of(entries), use_reserve=use_reserve)
             write = self.plan(entries)
             assert write is not None
         try:
-            self._disk.write_durable(write.handle, [write.data], write.position)
+            self._disk.write_durable(write.handle, write.buffers, write.position)
         except OSError:
             self.abandon()
             raise
@@ -204,18 +206,22 @@ class Wal:
         if file is None:
             return None
         position = file.end
-        start = position or FILE_HEADER_BYTES
-        end = stop = start + frame_bytes(entries)
+        end = (position or FILE_HEADER_BYTES) + _bytes_of(entries)
         if end > file.size:
             return None
-        if (page_end := end + -end % PAGESIZE) - position >= PAGESIZE:
-            # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
-            stop = min(page_end, file.size)
-        data = bytearray(stop - position)
+        buffers: list[Buffer] = []
         if not position:
-            data[:start] = encode_file_header(FileHeader(file.sequence, *self._previous))
-        encode_frames(data, start - position, file.sequence, entries)
-        return WalWrite(file.handle, data, position, end)
+            buffers.append(encode_file_header(FileHeader(file.sequence, *self._previous)))
+        for log_id, segment_base, at, base_offset, payload in entries:
+            buffers.append(
+                wal_frame.encode_frame_header(file.sequence, log_id, segment_base, at, base_offset, payload)
+            )
+            buffers.append(payload)
+        padding = -end % _PAGE_BYTES
+        if end + padding - position >= _PAGE_BYTES:
+            # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
+            buffers.append(_ZEROS[: min(padding, file.size - end)])
+        return WalWrite(file.handle, buffers, position, end)
 
     def complete(self, write: WalWrite) -> int:
         """Record that the planned write is durable, and return the LSN after it."""
@@ -309,3 +315,10 @@ class Wal:
 
 def _overlaps(lsns: range, others: Collection[range]) -> bool:
     return any(max(lsns.start, other.start) < min(lsns.stop, other.stop) for other in others)
+
+
+def _bytes_of(entries: list[Entry]) -> int:
+    total = FRAME_HEADER_BYTES * len(entries)
+    for entry in entries:
+        total += len(entry[4])
+    return total

@@ -44,10 +44,10 @@ _FRAME = struct.Struct(">4sHHQQqQqI")
 _CRC = struct.Struct(">I")
 FILE_HEADER_BYTES = _FILE.size + _CRC.size
 FRAME_HEADER_BYTES = _FRAME.size + _CRC.size
-_FRAME_START = int.from_bytes(FRAME_MAGIC) << 32 | VERSION << 16
+_BLANK_FRAME_HEADER = _FRAME.pack(FRAME_MAGIC, VERSION, 0, 0, 0, 0, 0, 0, 0) + _CRC.pack(0)
 
-Entry = tuple[int, int, int, int, list[Buffer]]
-"""The content of a frame: log id, segment base offset, position in the segment, base offset and the payload's parts."""
+Entry = tuple[int, int, int, int, Buffer]
+"""The content of a frame: log id, segment base offset, position in the segment, base offset and payload."""
 
 
 class FileHeader(NamedTuple):
@@ -91,31 +91,20 @@ def decode_file_header(data: Buffer, name: str) -> FileHeader | None:
     return FileHeader(sequence, previous_end, previous_sequence)
 
 
-def frame_bytes(entries: list[Entry]) -> int:
-    """Return the size of the entries' frames."""
-    total = FRAME_HEADER_BYTES * len(entries)
-    for entry in entries:
-        for part in entry[4]:
-            total += len(part)
-    return total
-
-
-def encode_frames(out: bytearray, at: int, sequence: int, entries: list[Entry]) -> None:
-    """Write the entries' frames into `out`, from position `at` on."""
-    for log_id, segment_base, position, base_offset, parts in entries:
-        start = end = at + 56
-        for part in parts:
-            end = buffers.write_bytes(out, end, part)
-        buffers.write_i64(out, at, _FRAME_START)
-        buffers.write_i64(out, at + 8, sequence)
-        buffers.write_i64(out, at + 16, log_id)
-        buffers.write_i64(out, at + 24, segment_base)
-        buffers.write_i64(out, at + 32, position)
-        buffers.write_i64(out, at + 40, base_offset)
-        buffers.write_i32(out, at + 48, end - start)
-        crc = checksum.of_range(out, start, end, checksum.of_range(out, at, at + 52, 0))
-        buffers.write_i32(out, at + 52, crc - (crc >> 31 << 32))
-        at = end
+def encode_frame_header(
+    sequence: int, log_id: int, segment_base: int, position: int, base_offset: int, payload: Buffer
+) -> bytearray:
+    header = buffers.copy(_BLANK_FRAME_HEADER, 0, 56)
+    buffers.write_i64(header, 8, sequence)
+    buffers.write_i64(header, 16, log_id)
+    buffers.write_i64(header, 24, segment_base)
+    buffers.write_i64(header, 32, position)
+    buffers.write_i64(header, 40, base_offset)
+    buffers.write_u32(header, 48, len(payload))
+    buffers.write_u32(
+        header, 52, checksum.of_range(payload, 0, len(payload), checksum.of_range(header, 0, 52, 0))
+    )
+    return header
 
 
 def iter_frames(data: bytes, sequence: int) -> Iterator[Frame]:

@@ -7,7 +7,7 @@ cdef int _EIO
 
 @cython.final
 cdef class WalWriter:
-    cdef bytearray _buffer
+    cdef object _buffer
     cdef int _completed
     cdef const char *_data
     cdef int _errno
@@ -21,7 +21,7 @@ cdef class WalWriter:
     cdef object _thread
     cdef double _took_s
 
-    cpdef submit(self, int handle, bytearray data, long long position, bint syncs)
+    cpdef submit(self, int handle, data, long long position, bint syncs)
 
     @cython.locals(began=double)
     cdef void _serve(self) noexcept nogil

@@ -50,9 +50,9 @@ class WalWriter:
         self._thread = threading.Thread(target=self._run, name="storage-wal-writer", daemon=True)
         self._thread.start()
 
-    def submit(self, handle: int, data: bytearray, position: int, syncs: bool) -> None:  # noqa: FBT001  # C has no keyword-only arguments
-        """Start writing `data`, which must stay unchanged until `on_written` is called."""
-        self._buffer: bytearray | None = data
+    def submit(self, handle: int, data: bytes, position: int, syncs: bool) -> None:  # noqa: FBT001  # C has no keyword-only arguments
+        """Start writing `data` at `position`, followed by a sync if `syncs` is set."""
+        self._buffer: bytes | None = data
         self._data = data  # only a pointer when compiled
         self._handle, self._size, self._position, self._syncs = handle, len(data), position, syncs
         writer_calls.notify(self._submitted)

@@ -29,8 +29,8 @@ class WriteBehind:
         """Start writing every tail, unless a round is in progress. A log whose write fails is suspended or stopped."""
         if self._is_running or self._context.closed:
             return
-        # `log_faults` repeats the write for a suspended log, and recovery for a stopped one.
-        logs = [log for log in self._take_changed() if log.tail.has_unwritten and log.failed is None]
+        # `log_faults` repeats a failed write for a suspended log, and recovery for a stopped one.
+        logs = [log for log in self._take_changed() if log.tail.has_unwritten]
         if logs:
             self._is_running = True
             self._context.background.spawn(lambda: self._run(logs))

@@ -35,7 +35,7 @@ def wait(event: int) -> int:
         return -(error.errno or errno.EIO)
 
 
-def write_from(handle: int, data: bytearray, start: int, stop: int, position: int) -> int:
+def write_from(handle: int, data: bytes, start: int, stop: int, position: int) -> int:
     """Write `data[start:stop]` at `position`, and return the number of bytes written."""
     try:
         return os.pwrite(handle, memoryview(data)[start:stop], position)

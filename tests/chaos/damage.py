@@ -19,9 +19,9 @@ from engine.storage.wal_frame import (
     FRAME_HEADER_BYTES,
     Frame,
     decode_file_header,
+    encode_frame_header,
     iter_frames,
 )
-from tests.support.data.wal_frames import encode_frame_header
 
 GARBAGE_MAX = 4096
 

@@ -17,12 +17,12 @@ from engine.storage.wal_frame import (
     FileHeader,
     decode_file_header,
     encode_file_header,
+    encode_frame_header,
     iter_frames,
 )
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch
 from tests.engine.storage.helpers import open_storage
-from tests.support.data.wal_frames import encode_frame_header
 from tests.support.properties import examples
 
 

@@ -3,6 +3,8 @@
 import asyncio
 import errno
 import random
+import socket
+import tracemalloc
 from dataclasses import replace
 
 import pytest
@@ -10,8 +12,9 @@ import pytest
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.config import KIB, MIB, StorageConfig
-from engine.storage.errors import StorageFull
+from engine.storage.errors import StorageFailed, StorageFull
 from engine.storage.lookup import find_max_timestamp, find_timestamp
+from engine.storage.read_plan import FileSlice
 from engine.storage.reserve import RESERVE_BYTES, ReservedDisk
 from tests.engine.storage.conftest import SimulatedDisk
 from tests.engine.storage.helpers import (
@@ -141,6 +144,51 @@ async def test_a_log_that_is_set_aside_takes_its_tail_along(tmp_path):
     await storage.close()
 
 
+async def test_a_stopped_log_is_replaced_with_its_tail_set_aside(tmp_path):
+    storage = await open_storage(tmp_path, **NO_POLLS)
+    log = await log_with_tail(storage)
+    storage.fail(log, StorageFailed("the write-ahead log failed"))
+    await storage.discard_logs({log: "replaced"})
+    (segment,) = (tmp_path / "set_aside").rglob("*.log")
+    assert b"tail" in segment.read_bytes()
+    await storage.close()
+
+
+async def test_a_put_callback_that_raises_leaves_no_hole(tmp_path):
+    asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+    storage = await open_storage(tmp_path, **NO_POLLS)
+    log = storage.create_log(1, PARTITION, TopicConfig())
+    await append_durably(log, b"a")
+    append(log, b"b")
+    storage.key_value.put(9, {0: b"x"}, lambda _: 1 / 0)
+    await storage.flusher.run(lambda: None)
+    await append_durably(log, b"c")
+    assert read_values(log) == [b"a", b"b", b"c"]
+    await storage.close()
+
+
+async def test_waiting_responses_hold_no_copy_and_follow_the_tail_into_the_file(tmp_path):
+    storage = await open_storage(tmp_path, **NO_POLLS)
+    log = await log_with_tail(storage)
+    batch = append(log, random.Random(0).randbytes(30 * KIB))
+    await wait_durable(log)
+    await storage.context.background.finish_tasks(60)
+    tracemalloc.start()
+    reads = [log.read(2, MIB, 3) for _ in range(100)]
+    held_bytes, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert held_bytes < 30 * len(batch)
+    (part,) = reads[0].slices
+    sender, receiver = socket.socketpair()
+    with sender, receiver:
+        assert part.send_cached(sender.fileno(), 0, 1000) == 1000
+        await storage.delete_log(log)
+        await part.load(log, 1000, 1000)
+        assert part.send_cached(sender.fileno(), 1000, 1000) == 1000
+        assert receiver.recv(2000, socket.MSG_WAITALL) == batch[:2000]
+    await storage.close()
+
+
 async def test_an_upload_gets_files_and_needs_no_write_for_earlier_segments(tmp_path):
     storage = await open_storage(tmp_path, **NO_POLLS)
     log = await log_with_tail(storage)
@@ -150,7 +198,7 @@ async def test_an_upload_gets_files_and_needs_no_write_for_earlier_segments(tmp_
     assert (await log.write_segments(2), log.tail.has_unwritten) == (2, True)
     append(log, b"unsynced")
     assert await log.write_segments(5) == 4
-    assert bytes not in map(type, log.read(0, MIB, 4).slices)
+    assert {type(part) for part in log.read(0, MIB, 4).slices} == {FileSlice}
     await storage.close()
 
 

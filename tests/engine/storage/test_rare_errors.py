@@ -189,7 +189,7 @@ async def test_an_unreadable_active_segment_does_not_prevent_the_start(disk, mon
 
 async def test_a_malformed_key_value_frame_does_not_end_the_replay(disk):
     storage, log = await one_record(disk)
-    await storage.flusher.run(lambda: storage.wal.write([(1, KEY_VALUE_BASE, 0, 0, [b"bad"])]))
+    await storage.flusher.run(lambda: storage.wal.write([(1, KEY_VALUE_BASE, 0, 0, b"bad")]))
     await append_durably(log, b"second")
     image = disk.crash(lose_all=True)
     await storage.close()

@@ -188,6 +188,6 @@ def test_the_write_ahead_log_overwrites_each_block_whole_when_it_enters_it(tmp_p
     wal = Wal(disk, str(tmp_path), StorageConfig(), 1)
     wal.create_first()
     for _ in range(50):
-        wal.write([(1, 0, 0, 0, [bytes(draw.randrange(6000))])])
+        wal.write([(1, 0, 0, 0, bytes(draw.randrange(6000)))])
         assert max(ends) % 4096 == 0
     wal.close()
