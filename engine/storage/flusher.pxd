@@ -9,6 +9,7 @@ cimport engine.storage.wal as wal_module
 cdef class Flusher:
     cdef set _blocked
     cdef object _config
+    cdef long long _deferred_bytes_max
     cdef list _due_jobs
     cdef tuple _in_flight
     cdef bint _is_stopped
@@ -24,6 +25,8 @@ cdef class Flusher:
     cdef object _work
     cdef object _writer
     cdef public bint idle
+    cdef public object lock
+    cdef public bint shared
     cdef public list puts
     cdef public list queue
     cdef public bint wake_scheduled
@@ -38,10 +41,11 @@ cdef class Flusher:
 
     cdef _start_next(self)
 
+    @cython.locals(result=flush_room.FlushResult, write=wal_module.WalWrite)
     cdef _start_flush(self)
 
     @cython.locals(began=double, chunk=chunk_room.Chunk, result=flush_room.FlushResult, available="long long",
-                   bytes_max="long long", deferred_max="long long", needed="long long")
+                   bytes_max="long long", needed="long long")
     cdef flush_room.FlushResult _take(self)
 
     cdef bint _can_defer(self, chunk_room.Chunk chunk) except -1
@@ -50,3 +54,10 @@ cdef class Flusher:
     cdef wal_module.WalWrite _plan_write(self, flush_room.FlushResult result)
 
     cdef flush_room.FlushResult _flush(self, flush_room.FlushResult result)
+
+    cpdef _deliver(self, flush_room.FlushResult flushed)
+
+    cpdef _finish(self, flush_room.FlushResult flushed)
+
+    @cython.locals(chunk=chunk_room.Chunk)
+    cdef bint _can_continue(self, flush_room.FlushResult flushed) except -1

@@ -4,7 +4,8 @@
   For a `Disk` that must see the call, the flusher thread does.
 - A small flush under write caching only writes to the page cache, and runs on the loop, because a round trip to a
   thread costs several times as much. If it blocks, the flusher thread takes such flushes for a while.
-- Any other `Flush`, including the retry of a failed write, runs on the flusher thread.
+- Any other `Flush`, including the retry of a failed write, runs on the flusher thread. While large chunks keep
+  arriving, that thread starts the next flush itself, because the disk would be idle until the loop does.
 """
 
 import asyncio
@@ -46,11 +47,16 @@ _SYNCED = PlainWrite.SYNCED
 
 
 class Flusher:
-    """The write queue of one shard. Loop thread only; the flush in progress owns `_blocked` and the active file."""
+    """The write queue of one shard.
+
+    The flush in progress owns `_blocked` and the active file. The loop owns the rest, but changes `puts`, `queue`
+    and its chunks under `lock` while they are `shared`.
+    """
 
     __slots__ = (
         "_blocked",
         "_config",
+        "_deferred_bytes_max",
         "_due_jobs",
         "_in_flight",
         "_is_stopped",
@@ -66,8 +72,10 @@ class Flusher:
         "_work",
         "_writer",
         "idle",
+        "lock",
         "puts",
         "queue",
+        "shared",
         "wake_scheduled",
     )
 
@@ -82,12 +90,16 @@ class Flusher:
     ) -> None:
         self.queue: list[Chunk] = []
         self.puts: list[Put] = []
+        self.lock = threading.Lock()
+        self.shared = False
+        """Whether the flusher thread may take from the queue."""
         self.idle = True
         """Whether no flush or job is in progress."""
         self.wake_scheduled = False
         self._wal = wal
         self._tails = tails
         self._config = config
+        self._deferred_bytes_max = min(DEFERRED_BYTES_MAX, config.direct_write_bytes)
         self._loop = loop
         self._on_flushed = on_flushed
         self._on_crash = on_crash
@@ -194,6 +206,7 @@ class Flusher:
         result = self._take()
         write = self._plan_write(result)
         if write is None:
+            self.shared = True
             self.hand_over(partial(self._flush_on_thread, result))
             return
         self._in_flight = write, result
@@ -209,12 +222,11 @@ class Flusher:
         result = FlushResult(self.puts, began - self._waits_since)
         self.puts, self._waits_since = [], began
         bytes_max = self._config.flush_bytes_max
-        deferred_max = min(DEFERRED_BYTES_MAX, self._config.direct_write_bytes)
         available = self._tails.available_bytes()
         for chunk in self.queue:
             chunk.is_open = False
             needed = log_tail.block_bytes(chunk.position, chunk.size)
-            if needed < available and chunk.size < deferred_max and self._can_defer(chunk):
+            if needed < available and chunk.size < self._deferred_bytes_max and self._can_defer(chunk):
                 chunk.deferred = b"".join(chunk.buffers)
                 available -= needed
             result.done.append(chunk)
@@ -227,7 +239,7 @@ class Flusher:
     def _can_defer(self, chunk: Chunk) -> bool:
         """Return whether a frame alone can hold the chunk. That of an active segment is its log's last in the flush."""
         log, segment = chunk.log, chunk.segment
-        if not segment.is_active or not segment.on_disk or log in self._blocked:
+        if not segment.is_active or not segment.on_disk or (self._blocked and log in self._blocked):
             return False
         return not log.cached_paths and not log.config.write_caching
 
@@ -259,13 +271,17 @@ class Flusher:
         result.took_s = took_s
         if error is None:
             result.lsn = self._wal.complete(write)
-            self._deliver(result)
+            self._finish(result)
         else:
             self.hand_over(partial(self._retry_on_thread, result))
 
     def _deliver(self, flushed: FlushResult) -> None:
+        self._on_flushed(flushed)
+
+    def _finish(self, flushed: FlushResult) -> None:
+        self.shared = False
         try:
-            self._on_flushed(flushed)
+            self._deliver(flushed)
         finally:
             self._start_next()  # only now do the tails have the chunks that precede the next ones
 
@@ -300,10 +316,26 @@ class Flusher:
 
     def _retry_on_thread(self, result: FlushResult) -> None:
         self._wal.abandon()
-        self._flush_on_thread(result)
+        self._loop.call_soon_threadsafe(self._finish, self._flush(result))
 
     def _flush_on_thread(self, result: FlushResult) -> None:
-        self._loop.call_soon_threadsafe(self._deliver, self._flush(result))
+        self._flush(result)
+        with self.lock:
+            following = self._take() if self._can_continue(result) else None
+        if following is None:
+            self._loop.call_soon_threadsafe(self._finish, result)
+        else:
+            self._loop.call_soon_threadsafe(self._deliver, result)
+            self.hand_over(partial(self._flush_on_thread, following))
+
+    def _can_continue(self, flushed: FlushResult) -> bool:
+        """Return whether the next flush needs this thread, and nothing that the loop must do first."""
+        if self._jobs or self._due_jobs or self._is_stopped or flushed.failures or flushed.puts:
+            return False
+        for chunk in flushed.done:
+            if chunk.deferred:
+                return False
+        return bool(self.queue) and self.queue[0].size >= self._deferred_bytes_max
 
     def _run_jobs(self, jobs: list[_Job]) -> None:
         outcomes: list[tuple[asyncio.Future[Any], object, Exception | None]] = []

@@ -12,6 +12,7 @@ value``.
 import base64
 import binascii
 import struct
+import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Protocol
@@ -146,6 +147,7 @@ class KeyValueTable:
 class PutQueue(Protocol):
     """The part of the flusher's interface that puts use."""
 
+    lock: threading.Lock
     puts: list[Put]
     idle: bool
 
@@ -225,7 +227,8 @@ class KeyValueStore:
         self._waiting.append(put)
         self.puts += 1
         flusher = self._flusher
-        flusher.puts.append(put)
+        with flusher.lock:
+            flusher.puts.append(put)
         if flusher.idle:
             flusher.wake_soon()
 

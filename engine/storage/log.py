@@ -339,7 +339,11 @@ class Log:
         if index is None:
             raise InvariantError(f"{self.partition}: the active segment has no index")
         next_offset = base_offset + header.last_offset_delta + 1
-        self._enqueue(batch, segment, base_offset, next_offset, size)
+        if self._flusher.shared:
+            with self._flusher.lock:
+                self._enqueue(batch, segment, base_offset, next_offset, size)
+        else:
+            self._enqueue(batch, segment, base_offset, next_offset, size)
         max_timestamp = header.max_timestamp
         if max_timestamp <= 0:
             max_timestamp = newest_timestamp(batch, header)

@@ -80,8 +80,9 @@ class LogFaults:
     def drop_queued(self, log: Log) -> None:
         """Drop the log's chunks that the flusher has not taken yet."""
         flusher = self._context.flusher
-        self._space.pending_bytes -= sum(chunk.size for chunk in flusher.queue if chunk.log is log)
-        flusher.queue = [chunk for chunk in flusher.queue if chunk.log is not log]
+        with flusher.lock:
+            self._space.pending_bytes -= sum(chunk.size for chunk in flusher.queue if chunk.log is log)
+            flusher.queue = [chunk for chunk in flusher.queue if chunk.log is not log]
         log.forget_unsynced()
 
     def forget(self, log: Log) -> None:
