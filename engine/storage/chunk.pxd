@@ -3,6 +3,12 @@ cimport cython
 cimport engine.storage.segment as segment_room
 
 
+cdef class Backlog:
+    cdef public long long pending_bytes
+    cdef public long long pending_bytes_hard_max
+    cdef public bint refusing
+
+
 cdef class Chunk:
     cdef public object log
     cdef public segment_room.Segment segment

@@ -26,6 +26,16 @@ class FlushedLog(Protocol):
     """Its `LogTail`, whose module imports this one."""
 
 
+class Backlog:
+    """The part of `Space` that every append uses, which is compiled."""
+
+    __slots__ = ("pending_bytes", "pending_bytes_hard_max", "refusing")
+
+    pending_bytes: int
+    pending_bytes_hard_max: int
+    refusing: bool
+
+
 class Chunk:
     """Consecutive batches for one segment. The loop adds batches while it `is_open`, that is, until its flush starts."""
 

@@ -249,7 +249,7 @@ class Flusher:
             return None
         entries = []
         for chunk in result.done:
-            if not chunk.deferred:
+            if chunk.deferred is None:
                 return None
             entries.append(chunk.entry())
         for put in result.puts:

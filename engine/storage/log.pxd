@@ -17,7 +17,7 @@ cdef class Log:
     cdef public long long _interval_bytes
     cdef open_files.OpenFiles _files
     cdef flusher_module.Flusher _flusher
-    cdef object _space
+    cdef chunk_room.Backlog _space
     cdef public segment_room.Segment active
     cdef public long long archive_start
     cdef public long long archived_offset
@@ -113,3 +113,6 @@ cdef class Log:
 
 @cython.locals(chunk=chunk_room.Chunk, log=Log)
 cpdef dict advance_logs(list chunks, wrote_cached)
+
+@cython.locals(log=Log)
+cpdef notify_owners(dict logs)

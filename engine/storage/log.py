@@ -443,7 +443,7 @@ class Log:
         self._release_ahead(self._ahead_bytes)
 
     def flushed(self, chunk: Chunk) -> None:
-        """Advance the durable position past a flushed `chunk`. Called in append order."""
+        """Advance the durable position past a flushed `chunk`. Called in append order, under `Tails.lock`."""
         self.tail.flushed(chunk)
         if self._ahead_bytes:
             self._release_ahead(min(chunk.size, self._ahead_bytes))
@@ -900,3 +900,10 @@ def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) 
             if log.cached_paths:
                 wrote_cached(log, chunk.size)
     return advanced
+
+
+def notify_owners(logs: dict[Log, None]) -> None:
+    """Call `on_durable` of the logs that `advance_logs` returned."""
+    for log in logs:
+        if log.on_durable is not None:
+            log.on_durable(log)

@@ -21,6 +21,7 @@ cdef class Tails:
 
 
 cdef class LogTail:
+    cdef long long _end
     cdef list _parts
     cdef list _positions
     cdef segment_room.Segment _segment
@@ -31,7 +32,7 @@ cdef class LogTail:
 
     cpdef flushed(self, chunk_room.Chunk chunk)
 
-    cdef _release(self, Py_ssize_t count)
+    cdef _release(self, Py_ssize_t count, long long end)
 
     cpdef long long file_bytes(self, segment_room.Segment segment, long long size) except -1
 

@@ -35,7 +35,8 @@ def block_bytes(position: int, size: int) -> int:
 class Tails:
     """The budget and resources that the tails of one shard share.
 
-    Unwritten bytes count as their `block_bytes`, so the budget bounds both memory and the disk space that they need.
+    Unwritten bytes count as their `block_bytes`, so the budget bounds the disk space that they need, and their
+    memory to within a block per log.
     """
 
     __slots__ = ("_reserve", "bytes_max", "disk", "files", "lock", "used_bytes")
@@ -67,7 +68,7 @@ class Tails:
 class LogTail:
     """The unwritten and unsynced batches of one log. `unsynced` belongs to the loop; any thread may read the rest."""
 
-    __slots__ = ("_parts", "_positions", "_segment", "_tails", "_topic", "_writing", "unsynced")
+    __slots__ = ("_end", "_parts", "_positions", "_segment", "_tails", "_topic", "_writing", "unsynced")
 
     def __init__(self, tails: Tails, topic: str) -> None:
         self._tails = tails
@@ -77,7 +78,8 @@ class LogTail:
         self._parts: list[bytes] = []
         """The unwritten bytes of `_segment`, one part per chunk."""
         self._positions = [0]
-        """The position of each part, and the end of the last."""
+        """The positions of the first parts. A read adds the others."""
+        self._end = 0
         self._segment: Segment | None = None
         self._writing = threading.Lock()
 
@@ -86,20 +88,17 @@ class LogTail:
         return self._segment is not None
 
     def flushed(self, chunk: Chunk) -> None:
-        """Remove the first unsynced chunk, and keep its bytes if the flush did not write them to the segment."""
+        """Remove the first unsynced chunk, and keep its bytes if they are deferred. Hold `Tails.lock`."""
         del self.unsynced[:1]
-        if not chunk.deferred:
+        if chunk.deferred is None:
             return
-        with self._tails.lock:
-            if self._segment is None:
-                self._segment, self._positions[0] = chunk.segment, chunk.position
-            if self._segment is not chunk.segment or self._positions[-1] != chunk.position:
-                raise InvariantError(
-                    f"{chunk.segment.path}: the chunk at byte {chunk.position} does not continue the tail"
-                )
-            self._parts.append(chunk.deferred)
-            self._positions.append(chunk.position + chunk.size)
-            self._tails.used_bytes += block_bytes(chunk.position, chunk.size)
+        if self._segment is None:
+            self._segment, self._positions = chunk.segment, [chunk.position]
+        elif self._segment is not chunk.segment or self._end != chunk.position:
+            raise InvariantError(f"{chunk.segment.path}: byte {chunk.position} does not continue the tail")
+        self._parts.append(chunk.deferred)
+        self._end = chunk.position + chunk.size
+        self._tails.used_bytes += block_bytes(chunk.position, chunk.size)
 
     # --- writing: not on the loop, unless nothing is unwritten ---
 
@@ -110,22 +109,23 @@ class LogTail:
         tails = self._tails
         with self._writing:
             with tails.lock:
-                segment, position, parts = self._segment, self._positions[0], self._parts[:]
+                segment, position, end, parts = self._segment, self._positions[0], self._end, self._parts[:]
             if segment is not None:
                 tails.write(self._topic, tails.files.get(segment.path), parts, position)
-                self._release(len(parts))
+                self._release(len(parts), end)
 
     def close(self) -> None:
         """Write the tail of a removed log if possible, and never again: another log may get its paths."""
         if error_of(self.write) is not None:
             with self._writing:
-                self._release(len(self._parts))
+                self._release(len(self._parts), self._end)
 
-    def _release(self, count: int) -> None:
+    def _release(self, count: int, end: int) -> None:
         with self._tails.lock:
             start = self._positions[0]
-            self._tails.used_bytes -= block_bytes(start, self._positions[count] - start)
-            del self._parts[:count], self._positions[:count]
+            self._tails.used_bytes -= block_bytes(start, end - start)
+            del self._parts[:count]
+            self._positions = [end]
             if not self._parts:
                 self._segment = None
 
@@ -144,6 +144,8 @@ class LogTail:
             positions = self._positions
             if segment is not self._segment or stop <= positions[0]:
                 return stop - start, b""
+            for part in self._parts[len(positions) - 1 :]:
+                positions.append(positions[-1] + len(part))
             split = max(start, positions[0])
             first = bisect_right(positions, split) - 1
             parts, at = self._parts[first : bisect_left(positions, stop)], positions[first]

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from engine.base.conditions import Kind
 from engine.base.os_conditions import NO_SPACE, READ_ONLY, report_cause
+from engine.storage.chunk import Backlog
 from engine.storage.config import MIB
 from engine.storage.context import StorageContext
 from engine.storage.errors import StorageError, StorageFailed, StorageFull
@@ -65,7 +66,7 @@ def _usage_of(directory: str) -> Usage | None:
     return Usage(usage.free, usage.total)
 
 
-class Space:
+class Space(Backlog):
     """The free space and append backlog of one data directory. Loop thread only."""
 
     __slots__ = (
@@ -79,10 +80,7 @@ class Space:
         "ahead_bytes_left",
         "failure",
         "free_bytes",
-        "pending_bytes",
-        "pending_bytes_hard_max",
         "read_only",
-        "refusing",
         "syncs_fail",
         "usage",
     )

@@ -41,7 +41,7 @@ from engine.storage.flusher import Flusher
 from engine.storage.housekeeping import STANDALONE, DeletionAuthority, Housekeeper, HousekeepingReport
 from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
-from engine.storage.log import Log, LogContext, advance_logs
+from engine.storage.log import Log, LogContext, advance_logs, notify_owners
 from engine.storage.log_faults import LogFaults
 from engine.storage.log_tail import Tails
 from engine.storage.lost_logs import LostLogs
@@ -765,11 +765,10 @@ class Storage:
             if flushed.puts:
                 self.key_value.flushed(flushed.puts, flushed.put_error)
         finally:  # or a bug in a put's callback would leave holes in the segments
-            advanced = advance_logs(flushed.done, self.cached_sync.wrote)
+            with self.tails.lock:
+                advanced = advance_logs(flushed.done, self.cached_sync.wrote)
             self.changes.recent.update(advanced)
-        for log in advanced:
-            if log.on_durable is not None:
-                log.on_durable(log)
+        notify_owners(advanced)
         for failed, error in flushed.failures:
             self.fail(cast("Log", failed), error)
         self._write_behind.start_if_due()
