@@ -26,17 +26,3 @@ cdef extern from *:
     long long rpk_get64(const unsigned char *p) noexcept nogil
     void rpk_put32(unsigned char *p, int value) noexcept nogil
     void rpk_put64(unsigned char *p, long long value) noexcept nogil
-
-
-cdef inline int write_i32(unsigned char[::1] buf, Py_ssize_t at, int value) except -1:
-    if at < 0 or at > buf.shape[0] - 4:
-        raise IndexError(at)
-    rpk_put32(&buf[at], value)
-    return 0
-
-
-cdef inline int write_i64(unsigned char[::1] buf, Py_ssize_t at, long long value) except -1:
-    if at < 0 or at > buf.shape[0] - 8:
-        raise IndexError(at)
-    rpk_put64(&buf[at], value)
-    return 0

@@ -1,6 +1,6 @@
 """Writers of fixed-width big-endian integers.
 
-Compiled modules use the inline C versions in `fixed.pxd`. A short buffer raises `struct.error` when
+Compiled modules use the inline C versions in `buffers.pxd`. A short buffer raises `struct.error` when
 interpreted, and `IndexError` when compiled.
 """
 
