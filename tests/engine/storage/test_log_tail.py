@@ -6,16 +6,21 @@ import random
 import socket
 import tracemalloc
 from dataclasses import replace
+from pathlib import PurePosixPath
+from queue import SimpleQueue
 
 import pytest
 
+from engine.base.clock import ManualClock
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.config import KIB, MIB, StorageConfig
 from engine.storage.errors import StorageFailed, StorageFull
+from engine.storage.flusher import Flusher
 from engine.storage.lookup import find_max_timestamp, find_timestamp
 from engine.storage.read_plan import FileSlice
 from engine.storage.reserve import RESERVE_BYTES, ReservedDisk
+from engine.storage.storage import Storage
 from tests.engine.storage.conftest import SimulatedDisk
 from tests.engine.storage.helpers import (
     PARTITION,
@@ -120,6 +125,35 @@ async def test_acknowledgements_wait_for_a_stalled_segment_only_beyond_the_budge
     gate.open()
     await wait_durable(log)
     assert file_size(log) == log.active.size
+    await storage.close()
+
+
+@pytest.mark.parametrize(("first_bytes", "expected_writes"), [(200 * KIB, 2), (10, 0)])
+async def test_the_thread_continues_without_the_loop_unless_a_chunk_must_join_a_tail(
+    first_bytes, expected_writes
+):
+    storage = await Storage.open(
+        PurePosixPath("/data"),
+        config=CONFIG,
+        clock=ManualClock(),
+        loop=asyncio.get_running_loop(),
+        disk=SimulatedDisk(),
+        flusher=type("Patchable", (Flusher,), {}),
+    )
+    log, other = await log_with_tail(storage), await log_with_tail(storage, log_id=2)
+    await storage.checkpointer.run()
+    size, work = file_size(log), SimpleQueue()
+    storage.flusher.hand_over = work.put
+    append(log, bytes(first_bytes))
+    append(other, bytes(200 * KIB))
+    await asyncio.sleep(0)
+    batch = append(log, bytes(200 * KIB))
+    while not work.empty():
+        work.get()()
+    assert file_size(log) == size + expected_writes * len(batch)
+    del storage.flusher.hand_over
+    await wait_durable(log)
+    assert read_values(log)[2:] == [bytes(first_bytes), bytes(200 * KIB)]
     await storage.close()
 
 
