@@ -1,6 +1,7 @@
 """State shared by all links of a shard: limits, the receive buffer, deferred flushes and periodic liveness checks."""
 
 import asyncio
+import mmap
 import random
 from typing import TYPE_CHECKING
 
@@ -83,7 +84,8 @@ class RpcShared:
         self.loop = loop
         self.config = config
         self.jitter = jitter or random.Random()
-        self.receive_view = memoryview(bytearray(RECEIVE_BUFFER_BYTES))
+        # Unlike a bytearray, a mapping occupies memory only as far as it has been filled.
+        self.receive_view = memoryview(mmap.mmap(-1, RECEIVE_BUFFER_BYTES, mmap.MAP_PRIVATE))
         """One buffer serves all links, because the event loop fills and delivers it in a single step."""
         self.links: set[Link] = set()
         self.watched: set[Link] = set()
