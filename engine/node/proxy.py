@@ -20,7 +20,6 @@ from engine.node.http_listeners import PROXY_CONNECTIONS_MAX
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
 from engine.node.stop_stack import StopStack
-from engine.proxy.client_requests import ProxyCluster
 
 STOP_SECONDS_MAX = 2.0
 
@@ -42,6 +41,7 @@ def serve_proxy(
     # Imported here to save memory on brokers without a proxy.
     from engine.proxy.app import Service, proxy_app
     from engine.proxy.budget import Budget, budget_bytes
+    from engine.proxy.client_requests import ProxyCluster
     from engine.proxy.consumers import Consumers
     from engine.proxy.sessions import Sessions
     from engine.proxy.streams import Streams
