@@ -38,6 +38,7 @@ async def filled(engine, connect, partitions=1, *, is_checkpointed):
             ApiKey.PRODUCE, 9, produce([(index, records(value)) for index in range(partitions)])
         )
     for partition in engine.services.partitions:
+        partition.log.tail.write()
         partition.log.recovery_offset = len(VALUES) if is_checkpointed else 0
     return client
 

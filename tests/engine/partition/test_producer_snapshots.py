@@ -49,8 +49,9 @@ def test_the_retry_of_a_batch_that_a_full_disk_lost_is_stored(with_cluster, save
             partition.append(batch(bytes(500_000), producer_id=9, sequence=sequence))
         await until(lambda: all(each.partition.high_watermark == 3 for each in cluster.nodes))
         cluster.cut_off(node)
+        lost = bytes(100_000)  # too large for the tail, so its flush writes the segment
         fail_next_write(node.disk)
-        partition.append(batch(b"lost", producer_id=9, sequence=3))
+        partition.append(batch(lost, producer_id=9, sequence=3))
         if saved_by == "shutdown":
             await node.groups.close()
         while log.end_offset > 3 or log.suspended:  # noqa: ASYNC110  # it must precede the group's own poll
@@ -62,7 +63,7 @@ def test_the_retry_of_a_batch_that_a_full_disk_lost_is_stored(with_cluster, save
             await node.storage.checkpointer.run()
         await overwrite_offset_3(cluster, node, others)
         await elect(cluster, node)
-        assert node.partition.append(batch(b"lost", producer_id=9, sequence=3)).base_offset == 4
+        assert node.partition.append(batch(lost, producer_id=9, sequence=3)).base_offset == 4
         assert node.partition.log.take_snapshot is not None
 
     with_cluster(scenario)
@@ -77,6 +78,7 @@ def test_a_truncation_keeps_the_aborted_transactions_that_follow_undetected_dama
         await outcome(partition.when_committed, producer.end(partition, commit=False))
         cluster.cut_off(node)
         await outcome(partition.when_durable, partition.append(batch()).next_offset)
+        partition.log.tail.write()
         corrupt(partition.log.active.path, b"damaged")
         await overwrite_offset_3(cluster, node, others)
         await until(lambda: node.groups.repair.repaired)

@@ -11,6 +11,7 @@ from engine.wire.batch_header import parse_header
 def flip(node, offset, at):
     """Flip one bit in byte `at` of the batch at `offset`."""
     log = node.group().log
+    log.tail.write()
     segment = log.segments[log.segment_number(offset)]
     with open(segment.path, "r+b") as file:
         data = file.read()

@@ -148,6 +148,7 @@ def test_truncated_damage_no_longer_limits_the_durable_position(in_memory, waiti
         world.hub.cut({old.node_id}, {node.node_id for node in others})
         old.append(b"never committed" * 50)
         await waiting(lambda: group.log.durable_offset == 11)
+        group.log.tail.write()
         flip(Path(group.log.active.path), group.log.active.size - 70)
         await old.storage.scrubber.check(group.log, group.log.active)
         assert group.core.log.durable.offset == 10

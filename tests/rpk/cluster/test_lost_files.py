@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from engine.wire.batch_header import iter_headers
 from tests.support.file_sizes import total_size
 
 pytestmark = [
@@ -37,8 +38,16 @@ def sizes(cluster, topic):
     return {total_size(data(cluster, node, topic).rglob("*.log")) for node in range(3)}
 
 
-def wait_until_replicated(cluster, topic):
-    """Wait until every broker has written the same, non-zero amount of the topic, and return it in bytes."""
+def written_records(cluster, node, topic):
+    paths = data(cluster, node, topic).rglob("*.log")
+    return sum(header.record_count for path in paths for _, header in iter_headers(path.read_bytes()))
+
+
+def wait_until_replicated(cluster, topic, count):
+    """Wait until every broker's segment files hold the topic's `count` records, and return their size in bytes."""
+    cluster.wait(
+        lambda: all(written_records(cluster, node, topic) >= count for node in range(3)), "a copy is short"
+    )
     return cluster.wait(lambda: len(now := sizes(cluster, topic)) == 1 and now.pop(), "the copies differ")
 
 
@@ -58,7 +67,7 @@ def test_only_complete_replica_wins_the_election(cluster):
 def test_an_emptied_follower_is_refilled_while_its_leader_stays(cluster):
     cluster.rpk("topic", "create", "again", "-p", "3", "-r", "3")
     produce(cluster, "again", range(3000))
-    wait_until_replicated(cluster, "again")
+    wait_until_replicated(cluster, "again", 3000)
     cluster.rpk("container", "kill", "2")
     shutil.rmtree(data(cluster, 2, "again"))
     cluster.rpk("container", "start")
@@ -90,7 +99,7 @@ def test_an_older_copy_of_a_disk_is_recognised(cluster, tmp_path):
 def test_partition_without_a_majority_is_leaderless_until_unsafe_recover(cluster):
     cluster.rpk("topic", "create", "most", "-r", "3")
     produce(cluster, "most", range(500))
-    wait_until_replicated(cluster, "most")
+    wait_until_replicated(cluster, "most", 500)
     cluster.rpk("container", "kill", "all")
     for node in (1, 2):
         shutil.rmtree(data(cluster, node, "most"))
@@ -114,7 +123,7 @@ def test_partition_without_a_majority_is_leaderless_until_unsafe_recover(cluster
 def test_a_directory_removed_from_a_running_broker_is_refilled(cluster):
     cluster.rpk("topic", "create", "removed", "-p", "3", "-r", "3")
     produce(cluster, "removed", range(1000))
-    before = wait_until_replicated(cluster, "removed")
+    before = wait_until_replicated(cluster, "removed", 1000)
     data(cluster, 1, "removed").rename(cluster.state / "removed")
     cluster.wait(lambda: sizes(cluster, "removed") == {before}, "the replicas are not refilled")
     cluster.wait_until_healthy("the replicas do not vote again")
