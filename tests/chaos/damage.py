@@ -138,9 +138,8 @@ def _tear_segment(
         start, stop = rng.choice(ranges)
         with path.open("r+b") as file:
             file.seek(start)
-            file.write(
-                bytes(min(stop, len(data)) - start) if rng.random() < 0.5 else rng.randbytes(stop - start)
-            )
+            # The range may lie beyond the end of the file, if it was still in the log's tail.
+            file.write(bytes(stop - start) if rng.random() < 0.5 else rng.randbytes(stop - start))
         changes.append(f"{path}: bytes {start} to {stop}, which the write-ahead log holds, destroyed")
     elif choice == 1 and ranges and (start := _covered_from(ranges, end)) is not None:
         os.truncate(path, start)
