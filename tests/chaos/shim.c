@@ -90,6 +90,18 @@ int fsync(int file) {
     return REAL(fsync)(file);
 }
 
+ssize_t pwrite(int file, const void *data, size_t size, off_t at) {
+    if (control) delay(&control->write_delay_us);
+    if (fails()) return -1;
+    return REAL(pwrite)(file, data, size, at);
+}
+
+ssize_t pwrite64(int file, const void *data, size_t size, off64_t at) {
+    if (control) delay(&control->write_delay_us);
+    if (fails()) return -1;
+    return REAL(pwrite64)(file, data, size, at);
+}
+
 ssize_t pwritev(int file, const struct iovec *parts, int count, off_t at) {
     if (control) delay(&control->write_delay_us);
     if (fails()) return -1;

@@ -20,7 +20,10 @@ import os, sys, time
 file = os.open(sys.argv[1], os.O_RDWR | os.O_CREAT)
 for line in sys.stdin:
     began = time.monotonic()
-    os.pwritev(file, [b"x"], 0, os.RWF_DSYNC if line.startswith("d") else 0)
+    if line.startswith("p"):
+        os.pwrite(file, b"x", 0)
+    else:
+        os.pwritev(file, [b"x"], 0, os.RWF_DSYNC if line.startswith("d") else 0)
     written = time.monotonic()
     os.fdatasync(file)
     print(time.time(), time.time_ns() / 1e9, time.monotonic(), written - began, time.monotonic() - written, flush=True)
@@ -62,7 +65,7 @@ def test_wall_clock_jumps_and_monotonic_does_not(shimmed_process, offset_ms):
     assert abs(measure()[0] - time.time()) < 20
 
 
-@pytest.mark.parametrize("line", ["\n", "d\n"])
+@pytest.mark.parametrize("line", ["\n", "d\n", "p\n"], ids=["pwritev", "dsync", "pwrite"])
 def test_disk_delay_applies_to_writes_and_syncs(shimmed_process, line):
     shim, measure = shimmed_process
     shim.set_disk(sync_delay_us=300_000, write_delay_us=200_000)
