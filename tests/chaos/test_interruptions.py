@@ -16,6 +16,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.chaos.damage import damage
 from tests.chaos.history import Load, check_load, read_all
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.preallocation import wait_until_preallocated
 from tests.support.clients.raw_kafka import RawKafka
 
 PARTITIONS = 4
@@ -80,6 +81,7 @@ def _fill_and_free(disk: Path) -> None:
         create(broker, "full")
         with Load(broker.bootstrap, "full", PARTITIONS) as load:
             load.wait_for_progress(200)
+            wait_until_preallocated(broker.data_directory)
             ballast = disk / "ballast"
             with ballast.open("wb") as file:
                 try:

@@ -11,12 +11,12 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-from engine.storage.config import StorageConfig
 from engine.storage.reserve import RESERVE_BYTES
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 from engine.wire.records import build_batch
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
+from tests.support.brokers.preallocation import wait_until_preallocated
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.waiting import wait_until
 
@@ -100,13 +100,7 @@ def test_full_disk_rejects_only_produced_records(broker, small_disk):
         assert produce(broker.bootstrap, topic, b"before") == (ErrorCode.NONE, None)
     commit(broker, 0)
     reserve = small_disk / "data" / "reserve"
-    wait_until(lambda: reserve.exists() and reserve.stat().st_size == RESERVE_BYTES)
-    spare_bytes = (
-        StorageConfig().wal_file_bytes
-    )  # created in the background; an incomplete one would be deleted
-    wait_until(
-        lambda: any(file.stat().st_size == spare_bytes for file in (small_disk / "data/wal").iterdir())
-    )
+    wait_until_preallocated(small_disk / "data")
 
     fill(small_disk)
     wait_until(lambda: "produce requests are rejected" in broker.text())
@@ -161,6 +155,8 @@ def test_producer_error_reports_full_follower_disks(tmp_path, small_disk):
         cluster.start()
         admin = AdminClient({"log_level": 0, "bootstrap.servers": cluster.bootstrap})
         admin.create_topics([NewTopic("kept", 1, 3)])["kept"].result(SECONDS)
+        for follower in cluster.brokers[1:]:
+            wait_until_preallocated(follower.data_directory)
         fill(small_disk)
         logged = []
 

@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.preallocation import wait_until_preallocated
 from tests.support.data.authority import SERVER, Authority
 from tests.support.fakes.kafka import FakeBroker
 
@@ -144,8 +145,9 @@ def test_full_disk_is_reported(doctor, tmp_path):
     if mounted.returncode:
         pytest.skip(f"file systems cannot be mounted here: {mounted.stderr.strip()}")
     try:
-        # On ENOSPC the broker can release 48 MiB: its reserve, and a write-ahead log file that it was preallocating.
+        # On ENOSPC the broker can release its reserve, so the threshold must be above that.
         with BrokerProcess(disk, cluster={"storage_min_free_bytes": 64 << 20}) as process:
+            wait_until_preallocated(process.data_directory)
             assert "disk" not in doctor(*address_flags(process), status=0)
             with suppress(OSError), (disk / "filler").open("wb", buffering=0) as filler:
                 while True:

@@ -17,6 +17,7 @@ from rpk.generate.alerts import ALERTS
 from tests.support.alert_replay import Recording
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
+from tests.support.brokers.preallocation import wait_until_preallocated
 from tests.support.data.authority import DAY, SERVER, Authority
 from tests.support.prometheus import find_promtool
 from tests.support.waiting import wait_until
@@ -188,6 +189,7 @@ def small_disk(tmp_path):
 @fires("DiskFullTomorrow", "DiskLow", "DiskFull", "CriticalCondition")
 def test_filling_disk(small_disk, record):
     with BrokerProcess(small_disk) as broker, (small_disk / "filler").open("wb") as filler:
+        wait_until_preallocated(broker.data_directory)
         recording = record(broker)
 
         def leave_free(mib):
