@@ -21,12 +21,11 @@ pytestmark = [
 DAY_MS = 24 * 3_600_000
 
 
-@pytest.fixture(scope="module")
-def broker(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("broker")
-    shim = Shim(build(directory), directory / "control")
+@pytest.fixture
+def broker(tmp_path):
+    shim = Shim(build(tmp_path), tmp_path / "control")
     cluster = {"log_compaction_interval_ms": 100, "group_offset_retention_check_ms": 100}
-    with BrokerProcess(directory, cluster=cluster, environment=shim.environment) as running:
+    with BrokerProcess(tmp_path, cluster=cluster, environment=shim.environment) as running:
         running.shim = shim
         yield running
 
@@ -80,7 +79,8 @@ def test_disk_write_failure_is_reported_in_cluster_health(broker):
         assert any("full/0" in each and "Read-only" in each for each in overview["disk_failures"]), overview
     finally:
         broker.shim.fail_writes(0)
-    reader = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "r"})
+    # The failure may have stopped any log with unsynced segments, so a commit could wait forever.
+    reader = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "r", "enable.auto.commit": False})
     reader.assign([TopicPartition("full", 0, 0)])
     assert reader.consume(1, 30)[0].value() == b"0"
     reader.close()
