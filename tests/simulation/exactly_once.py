@@ -35,6 +35,8 @@ from engine.partition.partition import Partition
 from engine.partition.record_log import RecordLog
 from engine.partition.recovery import restore_producers
 from engine.rpc.errors import CallTimeout, PeerUnreachable
+from engine.storage.errors import OffsetOutOfRange
+from engine.storage.log_tail import LogTail
 from engine.storage.readers import Readers
 from engine.storage.sync_guard import SyncGuard
 from engine.wire.error_codes import ErrorCode
@@ -83,9 +85,16 @@ class Log:
         return self.end_offsets[synced - 1] if synced else 0
 
     @property
-    def unsynced(self):
+    def tail(self):
         queued = () if self.synced_entries is None else self.entries[self.synced_entries :]
-        return [SimpleNamespace(buffers=[batch for _, _, batch in queued])]
+        tail = LogTail(None, self.partition.topic)
+        tail.unsynced.append(SimpleNamespace(buffers=[batch for _, _, batch in queued]))
+        return tail
+
+    def all_batches(self, start, upto, *, wait=True):
+        if upto > self.end_offset:
+            raise OffsetOutOfRange(upto, 0, self.end_offset)
+        return self.batches(start, upto)
 
     def put(self, term, header, batch):
         self.entries.append((term, header, batch))
