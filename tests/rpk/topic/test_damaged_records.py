@@ -54,7 +54,9 @@ def damaged_topic(broker, kind):
     builder.close()
     batch = bytes(builder.buffer())
     with KafkaClient(Settings({"brokers": Value(broker.bootstrap, "test")}), Deadline(60)) as client:
-        assert client.topics.create([NewTopic(name, 1)])[0].error is None
+        # Write-cached batches are in the segment when they are acknowledged, and are never served from memory.
+        topic = NewTopic(name, 1, configs={"write.caching": "true"})
+        assert client.topics.create([topic])[0].error is None
         call_leaders(
             client, [(name, 0)], lambda *_: client.offsets.list({(name, 0): -1}), "waiting for a leader"
         )
@@ -122,11 +124,12 @@ def test_persistent_storage_error_fails_consume(rpk, broker, monkeypatch):
     """librdkafka retries storage errors silently, so the probe must detect them. Only the probe gets one here."""
     topic = damaged_topic(broker, "long-batch")
     parse = batch_consumer.BatchConsumer._parse_partition
-    monkeypatch.setattr(
-        batch_consumer.BatchConsumer,
-        "_parse_partition",
-        lambda *given: parse(*given)._replace(error=56, data=b""),
-    )
+
+    def fail_at_the_damage(consumer, *given):
+        part = parse(consumer, *given)
+        return part._replace(error=56, data=b"") if consumer._next_offsets[part.key] == 2 else part
+
+    monkeypatch.setattr(batch_consumer.BatchConsumer, "_parse_partition", fail_at_the_damage)
     monkeypatch.setattr(batch_consumer, "STUCK_MAX_S", 0.1)
     result = rpk("topic", "consume", topic, "-o", ":end", "-f", "%o,")
     assert (result.status, result.stdout) == (3, "0,1,")
