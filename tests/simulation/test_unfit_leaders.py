@@ -3,6 +3,7 @@
 import asyncio
 import errno
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
@@ -156,7 +157,9 @@ async def test_a_broker_with_a_hung_disk_forwards_commands_and_the_controller_re
     assert outcome.ok
     assert "new" not in controller.topics
     assert controller.freshness.is_fenced
-    await cluster.until(lambda: any("broker 2 reports" in each.cause for each in TABLE.active()))
+    # Simulated brokers share the table, in which broker 2's own report replaces the controller's.
+    with patch.object(TABLE, "report", wraps=TABLE.report) as report:
+        await cluster.until(lambda: any("broker 2 reports" in call.args[2] for call in report.mock_calls))
     cluster.resume(2)
 
 

@@ -58,7 +58,9 @@ async def test_a_broker_whose_controller_log_fails_during_its_start_exits(cluste
     shard.kill()
     shard.start()
     await cluster.world.until(lambda: 2 in cluster.world.hub.endpoints, "no recovery", poll_s=0.001)
-    fail_calls(cluster, 2, "write", errno.EIO, lambda fd: shard.disk.handles[fd].path.endswith(".log"))
+    fail_calls(
+        cluster, 2, "write", errno.EIO, lambda fd: shard.disk.handles[fd].path.endswith((".log", ".wal"))
+    )
     await cluster.until(lambda: cluster.world.counts["exits after disk errors"])
 
 
@@ -133,6 +135,7 @@ async def test_evicted_pages_give_a_retriable_error_until_they_are_rewritten(clu
 
 @schedule(seeds=[0], shards=(1,))
 async def test_a_single_broker_changes_metadata_again_when_the_shortage_ends(cluster):
+    cluster.world.shards[0].storage.tails.bytes_max = 0  # so that the next append needs a descriptor
     run_out_of_descriptors(cluster, 0)
     assert not await cluster.admin.create_topic({}, assignments=((0, (0,)),))
     cluster.heal_disks()
