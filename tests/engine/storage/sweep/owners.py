@@ -140,7 +140,7 @@ class Follower(Owner):
     async def close(self):
         await self.store.close()
 
-    def durability_advanced(self):
+    def durability_advanced(self, _log=None):
         model, store = self.model, self.store
         if store.hard_state_durable:
             model.hard_states = tuple(
