@@ -20,7 +20,10 @@ FREQUENT_CHECKPOINTS = replace(SMALL_FILES, checkpoint_interval_ms=500)
 
 
 @schedule(
-    seeds=[0], storage=FREQUENT_CHECKPOINTS, raft_limits={"append_bytes_max": 1}, network_delay_max_s=0.03
+    seeds=[0],
+    storage=FREQUENT_CHECKPOINTS,
+    raft_limits={"append_bytes_max": 1, "inflight_messages_max": 1},
+    network_delay_max_s=0.03,
 )
 async def test_an_unsafe_recovery_may_lose_a_key_that_was_overwritten_with_acks_1(cluster):
     await cluster.create_topic((0,), COMPACTED)
