@@ -52,9 +52,8 @@ async def restore(
     if log.local_start_offset > view.start.offset:
         view.move_start(first_batch_offset(log))
     elif log.local_start_offset < view.start.offset:
-        log.delete_before(
-            view.start.offset
-        )  # the trim marks before it are gone, and no checkpoint has the start
+        # No checkpoint has this start. Local retention may have moved it, so archived records stay readable.
+        log.drop_before(view.start.offset)
     if stored.purged_offset < 0:  # an earlier release may have purged whatever it compacted
         stored.purged_offset = log.cleaned_offset if log.cleaned_offset > log.local_start_offset else 0
     if stored.verified_at == storage.crashes and not (log.config.write_caching or log.cached_paths):
