@@ -23,7 +23,7 @@ class FlushedLog(Protocol):
     cached_paths: set[str]
     """Files with bytes that were written under write caching and may not be synced."""
     tail: Any
-    """Its `LogTail`, whose module imports this one."""
+    """The log's `LogTail`, untyped to avoid a circular import."""
 
 
 class Backlog:

@@ -33,7 +33,7 @@ _Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
 DEFERRED_BYTES_MAX = 32 * KIB
 """From this size on, copying a chunk costs more than writing it to its segment at once."""
 LOOP_FRAME_BYTES_MAX = 2 * MIB
-"""The most records that the loop copies into the frames of one flush."""
+"""The most record bytes that the loop copies into the frames of one flush."""
 LOOP_BYTES_MAX = 128 * KIB
 LOOP_CHUNKS_MAX = 64
 """The most that one flush on the loop writes."""
@@ -237,7 +237,10 @@ class Flusher:
         return result
 
     def _can_defer(self, chunk: Chunk) -> bool:
-        """Return whether a frame alone can hold the chunk. That of an active segment is its log's last in the flush."""
+        """Return whether the chunk's segment write can be deferred.
+
+        The segment must be active, or a later chunk of the same log could be written first.
+        """
         log, segment = chunk.log, chunk.segment
         if not segment.is_active or not segment.on_disk or (self._blocked and log in self._blocked):
             return False

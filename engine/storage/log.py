@@ -611,7 +611,7 @@ class Log:
         return result
 
     def with_unsynced(self, read: read_plan.LogRead, max_bytes: int, upto: int) -> read_plan.LogRead:
-        """Return `read`, continued into the unsynced batches if it reached the durable end. The limits are its own."""
+        """Return `read`, continued into the unsynced batches if it reached the durable end. Pass that read's limits."""
         return (
             self.tail.extend(read, max_bytes, upto)
             if self.durable_offset <= read.next_offset < upto
