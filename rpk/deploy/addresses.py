@@ -100,4 +100,14 @@ def _requested(server: Server, options: Options) -> tuple[str, str]:
         private = server.main_ip_address  # ssh reached the host through NAT
     elif server.is_member and _has_addresses(server) and len(set(server.configured)) == 2:
         public = server.configured[1]
+    if not (server.is_member or server.is_unfinished or server.name in options.moving):
+        # A file may set only one of the two addresses. The command's own take precedence.
+        rpc, kafka = (
+            "" if each in EVERY_ADDRESS or is_loopback(each) else each for each in server.configured
+        )
+        if rpc and not server.remote.is_explicit:
+            private, public = rpc, rpc if public == private else public
+        # Behind NAT, the address that the Kafka API binds is of no use to clients.
+        if kafka and (kafka != private or server.setting("redpanda.advertised_kafka_api")):
+            public = kafka
     return private, options.public_addresses.get(server.name, public)

@@ -10,7 +10,7 @@ from engine.security.authority import new_authority
 from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE, decode_authority, encode_authority
 from rpk.config.passwords import new_password
 from rpk.config.run import Run
-from rpk.deploy import host_logins, inventory, preflight, readiness, release, rolling, servers
+from rpk.deploy import host_config, host_logins, inventory, preflight, readiness, release, rolling, servers
 from rpk.deploy.addresses import has_lost_address
 from rpk.deploy.cluster_setup import ClusterSetup
 from rpk.deploy.host_setup import HostSetup, wait_active
@@ -144,7 +144,10 @@ class Deployment:
         release.install(server.remote, self._release, server.program(self._release))
 
     def _configure(self, host: HostSetup) -> None:
-        host.configure(self.plan.seeds, self._options.settings(host.server), self._join_secret)
+        changes = host_config.changes(host.server, self.plan.seeds, self._options)
+        host.configure(changes, self._join_secret)
+        if changes and host.server.config is not None:
+            self._run.out.notice(f"{host.server.name}: kept {servers.CONFIG}, and set {', '.join(changes)}")
         if self.plan.creating:
             host.write_first_properties(first_properties(host.server, len(self.plan.hosts), self._options))
 

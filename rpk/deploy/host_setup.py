@@ -9,8 +9,11 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
+from rpk.config.scalars import as_int
+from rpk.config.yaml_file import dump, parse_mapping
 from rpk.deploy import host_logins
 from rpk.deploy.addresses import listener_changes
+from rpk.deploy.host_config import SHARDS, seed_entries, with_changes
 from rpk.deploy.servers import (
     CONFIG,
     FIRST_PROPERTIES,
@@ -23,8 +26,7 @@ from rpk.deploy.servers import (
 )
 from rpk.out.errors import OperationFailed
 from rpk.redpanda import service_unit
-from rpk.redpanda.config_bootstrap import bind_address
-from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
+from rpk.redpanda.shard_count import AUTO
 from rpk.system.accounts import LOST_AND_FOUND
 from rpk.tune.checks.row import WARNING
 
@@ -54,12 +56,11 @@ class HostSetup:
         """Stop the service."""
         self._host.run("systemctl stop redpanda", timeout_s=STEP_S)
 
-    def configure(self, seeds: Sequence[str], settings: Mapping[str, object], join_secret: str) -> None:
-        """Write redpanda.yaml atomically. An existing file keeps everything but its seeds, addresses and `settings`."""
-        server, new = self.server, f"{CONFIG}.new"
-        values = {**settings, "redpanda.empty_seed_starts_cluster": False}
-        if server.config is None or set(server.seeds) != set(seeds):
-            values["redpanda.seed_servers"] = _seed_entries(seeds)
+    def configure(self, changes: Mapping[str, object], join_secret: str) -> None:
+        """Write the keys from `host_config.changes` to redpanda.yaml, atomically."""
+        server, new, values = self.server, f"{CONFIG}.new", dict(changes)
+        if values.get(SHARDS) == AUTO:
+            values[SHARDS] = self._count_shards(with_changes(server, {**values, SHARDS: None}))
         commands = [f"umask 022; mkdir -p {os.path.dirname(CONFIG)} && rm -f {new} {REMOVED}"]
         if server.is_unfinished:
             # The earlier command may have named other addresses or another cluster.
@@ -71,22 +72,25 @@ class HostSetup:
         if join_secret and (server.is_unfinished or not server.join_secret):
             values["redpanda.join_secret_file"] = JOIN_SECRET
             commands.append(_write_stdin(JOIN_SECRET, "600"))
-        if server.config is None:
-            values |= {"rpk.allow_dedicated_interrupt_mode": True, **_listeners(server)}
-            commands.append(
-                f"{self._rpk} redpanda config bootstrap --self {shlex.quote(server.address)} --config {new}"
-            )
-        else:
-            values |= listener_changes(server)
+        if server.config is not None:
             commands.append(f"cp -p {CONFIG} {new}")
-        commands.append(self._set_command(values, new))
-        if server.config is None:
-            # --file may name a release whose mode command has no --smp; such a host runs one shard.
-            automatic = f"$({self._rpk} redpanda mode --help | grep -q -e --smp && echo --smp auto)"
-            shards = "" if "rpk.smp" in values else automatic
-            commands.append(f"{self._rpk} redpanda mode production {shards} --config {new}")
+        if values:
+            commands.append(self._set_command(values, new))
         commands.append(f"mv {new} {CONFIG}")
         self._host.run(" &&\n".join(commands), timeout_s=STEP_S, stdin=f"{join_secret}\n")
+
+    def _count_shards(self, planned: Server) -> int:
+        """Return the number of shards that rpk on the host chooses for the planned file."""
+        mode, draft = f"{self._rpk} redpanda mode", f"{CONFIG}.new"
+        # --file may name a release whose mode command has no --smp; such a host runs one shard.
+        script = f"""
+trap 'rm -f {draft}' EXIT
+umask 022; mkdir -p {os.path.dirname(CONFIG)} && rm -f {draft} && (umask 077; cat >{draft}) || exit
+if {mode} production --smp auto --config {draft} >/dev/null; then cat {draft}
+else usage=$({mode} --help) && ! echo "$usage" | grep -q -e --smp; fi
+"""
+        text = self._host.run(script, timeout_s=STEP_S, stdin=dump(planned.config))
+        return as_int(parse_mapping(text, draft).get("rpk", {}).get("smp")) or 1
 
     def _set_command(self, values: Mapping[str, object], path: str) -> str:
         pairs = shlex.join(f"{key}={json.dumps(value)}" for key, value in values.items())
@@ -96,7 +100,7 @@ class HostSetup:
         """Edit `seed_servers`. No restart is needed: they matter when the data directory is empty."""
         known = self.server.setting("redpanda.seed_servers")
         kept = [seed for seed in known if seed_host(seed) not in removed] if isinstance(known, list) else []
-        seeds = [*kept, *_seed_entries([each for each in added if each not in map(seed_host, kept)])]
+        seeds = [*kept, *seed_entries([each for each in added if each not in map(seed_host, kept)])]
         if seeds != known:
             self._edit({"redpanda.seed_servers": seeds})
 
@@ -236,23 +240,6 @@ def wait_active(hosts: Sequence[HostSetup], warn: Callable[[str], object]) -> No
             has_warned = True
             for slow in filter(None, run_on_all(hosts, HostSetup.problem)):
                 warn(f"{slow.message} after {waited_s:.0f} s: {slow.cause or 'its log is empty'}")
-
-
-def _listeners(server: Server) -> dict[str, object]:
-    bind, public = bind_address(server.address, server.resolved), server.client_address
-    return {
-        "redpanda.rpc_server": {"address": bind, "port": RPC_PORT},
-        "redpanda.kafka_api": [{"address": bind, "port": KAFKA_PORT}],
-        "redpanda.admin": [{"address": bind, "port": ADMIN_PORT}],
-        "redpanda.advertised_kafka_api": [{"address": public, "port": KAFKA_PORT}],
-        "schema_registry.schema_registry_api": [{"address": bind, "port": REGISTRY_PORT}],
-        "pandaproxy.pandaproxy_api": [{"address": bind, "port": PROXY_PORT}],
-        "pandaproxy.advertised_pandaproxy_api": [{"address": public, "port": PROXY_PORT}],
-    }
-
-
-def _seed_entries(addresses: Sequence[str]) -> list[dict[str, object]]:
-    return [{"host": {"address": address, "port": RPC_PORT}} for address in addresses]
 
 
 def _write_stdin(path: str, mode: str) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from rpk.config.yaml_file import dump, parse_mapping
 from rpk.deploy import addresses as host_addresses
-from rpk.deploy import servers
+from rpk.deploy import config_checks, host_config, servers
 from rpk.deploy.options import Options
 from rpk.deploy.release import Release
 from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, FSTAB, Server
@@ -133,12 +133,23 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
             for server in others
             if server.name not in options.racks and not server.setting("redpanda.rack")
         ]
-    return Plan(
+    warnings += [
+        f"{server.name} stays in development mode, so bootstrap enables no tuners there; "
+        f"for production, run rpk redpanda mode production --config {CONFIG} on it"
+        for server in others
+        if host_config.is_development(server)
+    ]
+    plan = Plan(
         members=members,
         creating=others if is_new else [],
         joining=[] if is_new else others,
         warnings=warnings,
     )
+    completed = [
+        host_config.with_changes(each, host_config.changes(each, plan.seeds, options)) for each in others
+    ]
+    config_checks.check(completed, members, is_open=options.is_open)
+    return plan
 
 
 def _check_same_cluster(members: Sequence[Server]) -> None:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from rpk.client.failover import LIBRDKAFKA_FAILOVER
+from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run
+from rpk.config.scalars import as_text
 from rpk.config.settings import Settings
+from rpk.deploy import host_config
 from rpk.deploy.deployment import Deployment
-from rpk.deploy.host_ports import chosen_shards, ports_of, spans
+from rpk.deploy.host_ports import ports_of, spans
 from rpk.deploy.options import Options
 from rpk.deploy.plan import REPLICAS, Plan
 from rpk.deploy.release import Release
@@ -18,7 +21,9 @@ from rpk.out.tables import Column, Table, Text
 def show_plan(run: Run, plan: Plan, chosen: Release, options: Options) -> None:
     """Print the plan of a dry run. `chosen` is the rpk release to install."""
     rows: list[dict[str, object]] = [
-        {"host": server.name, "does": step} for server in plan.hosts for step in _steps(server, plan, chosen)
+        {"host": server.name, "does": step}
+        for server in plan.hosts
+        for step in _steps(server, plan, chosen, options)
     ]
     if not options.is_open and not plan.joining and not plan.moving:
         rows.append({"host": "all", "does": "require TLS and authentication, if not yet enabled"})
@@ -35,12 +40,12 @@ def host_row(server: Server, options: Options) -> dict[str, str]:
         "host": server.name,
         "address": server.address,
         "public_address": server.client_address,
-        "shards": str(chosen_shards(server, options) or f"up to {len(ports.kafka)}"),
+        "shards": str(host_config.chosen_shards(server, options) or f"up to {len(ports.kafka)}"),
         **{api: ",".join(spans(getattr(ports, api))) for api in ("kafka", "admin", "rpc")},
     }
 
 
-def _steps(server: Server, plan: Plan, chosen: Release) -> list[str]:
+def _steps(server: Server, plan: Plan, chosen: Release, options: Options) -> list[str]:
     steps = []
     if server in plan.moving:
         changes = dict.fromkeys(zip(server.configured, (server.address, server.client_address), strict=True))
@@ -48,8 +53,11 @@ def _steps(server: Server, plan: Plan, chosen: Release) -> list[str]:
     elif not server.is_running:
         if not server.has(chosen):
             steps.append(f"copy rpk {chosen.version} to {server.program(chosen)}")
-        if not server.is_member:
-            steps.append(f"{'write' if server.config is None else 'update'} {CONFIG}")
+        if server.config is None:
+            steps.append(f"write {CONFIG}")
+        elif not server.is_member:
+            values = host_config.changes(server, plan.seeds, options)
+            steps += [f"update {CONFIG}", *(f"set {key} to {_brief(value)}" for key, value in values.items())]
         steps += ["tune and check the server", "install and start the redpanda service"]
     steps += [
         f"add {', '.join(missing)} to seed_servers in {CONFIG}"
@@ -59,6 +67,16 @@ def _steps(server: Server, plan: Plan, chosen: Release) -> list[str]:
     if server in plan.joining:
         steps.append(f"join the cluster, and decommission any previous broker at {server.address}")
     return steps or ["nothing: the broker is running"]
+
+
+def _brief(value: object) -> str:
+    """Return a value of redpanda.yaml on one line, with listeners and seeds as HOST:PORT."""
+    match value:
+        case list():
+            return ", ".join(map(_brief, value))
+        case {"address": address, "port": port} | {"host": {"address": address, "port": port}}:
+            return join_host_port(address, port)
+    return as_text(value)
 
 
 def show_result(run: Run, deployment: Deployment, stages: Stages) -> None:

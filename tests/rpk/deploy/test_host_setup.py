@@ -2,12 +2,17 @@
 
 import json
 import os
+import shlex
+from dataclasses import replace
 
 import pytest
 
-from rpk.deploy import host_setup
+from rpk.config.yaml_file import parse_mapping, read_mapping
+from rpk.deploy import host_config, host_setup
 from rpk.deploy.host_setup import HostSetup, wait_active
+from rpk.deploy.options import Options
 from rpk.out.errors import OperationFailed
+from rpk.system.python import module_command
 from rpk.system.remote import Local
 from tests.rpk.deploy.hosts import server
 
@@ -27,6 +32,42 @@ def host(home, monkeypatch):
         return HostSetup(server(remote=Local("10.0.0.1")), str(home / "fake-rpk"))
 
     return make
+
+
+@pytest.fixture
+def configure(host, home, monkeypatch):
+    """Configures a host that has the given redpanda.yaml and rpk script, and returns the file's path."""
+    for name in ("CONFIG", "UNFINISHED", "REMOVED"):
+        monkeypatch.setattr(host_setup, name, str(home / name))
+
+    def run(text, script=""):
+        setup = host(f'{script}\nexec {shlex.join(module_command("rpk.cli.main"))} "$@"')
+        setup.server = replace(setup.server, data_directory=str(home / "data"))
+        if text is not None:
+            (home / "CONFIG").write_bytes(text.encode())
+            setup.server = replace(setup.server, config=parse_mapping(text, "file"))
+        setup.configure(host_config.changes(setup.server, ["10.0.0.1"], Options()), "")
+        return home / "CONFIG"
+
+    return run
+
+
+@pytest.mark.parametrize("text", [None, "# mine\n", "\ufeff# mine\r\nrpk:\r\n  tune_cpu: false\r\n"])
+def test_a_file_is_completed_and_keeps_its_values_and_comments(configure, text):
+    path = configure(text)
+    written = read_mapping(str(path))
+    assert written["redpanda"]["rpc_server"] == {"address": "10.0.0.1", "port": 33145}
+    assert written["rpk"]["smp"] >= 1
+    assert written["rpk"]["tune_cpu"] == ("tune_cpu" not in (text or ""))
+    assert ("# mine" in path.read_text()) == bool(text)
+    assert "redpanda:" in path.read_text().splitlines()
+
+
+def test_only_a_release_that_cannot_count_shards_falls_back_to_one(configure):
+    script = 'case "$*" in *--smp*) echo "error: no count" >&2; exit 2 ;; *--help) exec echo {} ;; esac'
+    assert read_mapping(str(configure(None, script.format("--dry-run"))))["rpk"]["smp"] == 1
+    with pytest.raises(OperationFailed, match="no count"):
+        configure(None, script.format("--smp"))
 
 
 def test_the_warnings_of_tune_and_check_are_passed_on(host):
