@@ -26,6 +26,7 @@ from rpk.out.errors import OperationFailed
 from rpk.redpanda.config_bootstrap import bind_address, is_ip_address
 from rpk.redpanda.shard_count import SHARD_MEMORY_BYTES
 from rpk.security.rollout.begin import CLOCK_SKEW_S_MAX
+from rpk.system import paths
 
 CLOCK_WARNING_S = 5.0
 GLIBC_MIN = (2, 28)
@@ -278,12 +279,17 @@ def _listeners(server: Server) -> list[Listener]:
 
 def _used_ports(target: _Target) -> Iterator[_Problem]:
     server, ports = target.server, target.ports.all
-    used = {each.port: each.process for each in _listeners(server) if each.port in ports}
-    for port, process in sorted(used.items()) if not server.has_process else ():
-        yield _Problem(
-            f"port {port} of {server.name} is in use{f' by {process}' if process else ''}",
-            "stop that program, or move it to another port",
-        )
+    used = {each.port: each for each in _listeners(server) if each.port in ports}
+    for port, listener in sorted(used.items()) if not server.has_process else ():
+        holder, fix = listener.process, "stop that program, or move it to another port"
+        if listener.local_cluster:
+            name = paths.local_cluster_name(listener.local_cluster)
+            holder = "a local cluster"
+            fix = (
+                f"on {server.name}, as the user who started that cluster, "
+                f"run rpk container stop{f' --name {name}' if name else ''}"
+            )
+        yield _Problem(f"port {port} of {server.name} is in use{f' by {holder}' if holder else ''}", fix)
 
 
 def _firewalls(blocked: Sequence[_Blocked]) -> Iterator[_Problem]:

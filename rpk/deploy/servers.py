@@ -44,6 +44,15 @@ HOSTS_AT_ONCE = 16
 TOOLS = ("awk", "bash", "find", "findmnt", "flock", "getent", "grep", "ip", "sed", "sha256sum", "ss", "timeout", "useradd", "xargs")  # fmt: skip
 """The programs that the scripts of a deployment run."""
 UNPACKING_TOOLS = ("gzip", "tar")
+# A broker of `rpk container start` runs in a subdirectory of its cluster's directory.
+_INSPECT_LISTENERS = """
+ss -Hltnp 2>/dev/null | while read -r _ _ _ endpoint _ users; do
+    process=${users#*\\"} holder=${users#*,pid=} cluster=
+    at=/proc/${holder%%,*}/cwd
+    [ -e "$at/../cluster.json" ] && [ -e "$at/broker.log" ] && cluster=$(readlink -f "$at/..")
+    printf 'listener=%s\\t%s\\t%s\\n' "$endpoint" "${process%%\\"*}" "$cluster"
+done
+"""
 # Each line of the output is KEY=VALUE. A key that is repeated has a list of values, such as the lines of a file.
 _INSPECT_HOST = f"""
 echo machine=$(uname -m)
@@ -85,7 +94,7 @@ getent ahosts "$own" | awk '$2 == "STREAM" {{ print "resolved=" $1 }}'
 ip -o address show 2>/dev/null | awk '{{ sub("/.*", "", $4); print "ip=" $4 }}'
 device=$({{ ip route show default; ip -6 route show default; }} 2>/dev/null | sed -n '1s/.* \\(dev [^ ]*\\).*/\\1/p')
 ip -o address show $device scope global 2>/dev/null | awk '{{ sub("/.*", "", $4); print "main_ip=" $4 }}'
-ss -Hltnp 2>/dev/null | awk '{{ split($6, user, "\\""); print "listener=" $4 " " user[2] }}'
+{_INSPECT_LISTENERS}
 echo cpus=$(nproc)
 echo cores=$(cat /sys/devices/system/cpu/cpu*/topology/thread_siblings_list 2>/dev/null | sort -u | wc -l)
 awk '{{ print "config=" $0 }}' {CONFIG} 2>/dev/null
@@ -123,6 +132,8 @@ class Listener(NamedTuple):
     address: str
     port: int
     process: str
+    local_cluster: str = ""
+    """The directory of the `rpk container` cluster that the process belongs to; empty if there is none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -358,9 +369,11 @@ def _parse_config(text: str, host: Remote) -> Mapping[str, Any]:
 
 
 def _listener(line: str) -> Listener:
-    endpoint, _, process = line.partition(" ")
+    endpoint, process, cluster = line.split("\t", 2)
     address, _, port = endpoint.rpartition(":")
-    return Listener(address.partition("%")[0].strip("[]").removeprefix("::ffff:"), int(port), process)
+    return Listener(
+        address.partition("%")[0].strip("[]").removeprefix("::ffff:"), int(port), process, cluster
+    )
 
 
 def inspect_all(hosts: Sequence[Remote], requested_directory: str | None = None) -> list[Server]:
