@@ -84,7 +84,7 @@ def check_rows(session: Session) -> list[Row]:
     from rpk.tune.checks.pending import Pending
     from rpk.tune.checks.storage import check_storage, probe_data_directory
     from rpk.tune.checks.tuning import check_tuning
-    from rpk.tune.host_plan import plan_for
+    from rpk.tune.host_plan import plan_for, with_unreadable
     from rpk.tune.planner import make_plan
     from rpk.tune.tuners.table import TUNERS
 
@@ -95,7 +95,10 @@ def check_rows(session: Session) -> list[Row]:
     parameters = session.parameters
     # Disabled tuners are planned separately, so that they cannot affect the plans of the enabled ones.
     disabled = sorted(TUNERS.keys() - parameters.enabled)
-    advice = make_plan(facts, replace(parameters, enabled=frozenset(TUNERS)), disabled)
+    advice = [
+        with_unreadable(session, tuner, session.selections(disabled))
+        for tuner in make_plan(facts, replace(parameters, enabled=frozenset(TUNERS)), disabled)
+    ]
     pending = Pending(plan_for(session, sorted(parameters.enabled)), advice, session.intent.applied.tuners)
     return [
         *check_config(session.config if session.has_config_file else None, session.config_path),

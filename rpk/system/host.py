@@ -136,6 +136,14 @@ class HostReader:
     def exists(self, path: str) -> bool:
         return os.path.exists(self.at(path))
 
+    def is_denied(self, path: str) -> bool:
+        """Return whether permissions hide a file's content or existence. The other methods take it for missing."""
+        try:
+            os.stat(self.at(path))
+        except OSError as error:
+            return isinstance(error, PermissionError)
+        return not self.is_directory(path) and not os.access(self.at(path), os.R_OK)
+
     def is_directory(self, path: str) -> bool:
         return os.path.isdir(self.at(path))
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -75,12 +74,9 @@ def compare(
 
 def _planned(session: Session, tuner: TunerPlan, selections: Sequence[Selection]) -> Iterator[Value]:
     """Yield the values of one tuner's plan."""
-    name, host = tuner.name, session.host
-    needed = [*(step.action.target for step in tuner.steps), *(each.target for each in tuner.refused)]
-    if name.startswith("disk_"):
-        needed += [path for each in selections for path in session.request_for(each).directories]
-    if denied := next((path for path in needed if _is_denied(host, path)), None):
-        yield _unknown(name, denied)
+    name = tuner.name
+    if tuner.unreadable:
+        yield _unknown(name, tuner.unreadable[0])
         return
     if tuner.unsupported is not None and not tuner.is_optional:
         reason = tuner.unsupported
@@ -134,14 +130,3 @@ def _value(tuner: str, action: Action, state: str) -> Value:
 def _unknown(tuner: str, path: str) -> Value:
     reason = f"no permission to read {path}"
     return Value(tuner=tuner, path=tuner, wanted="applied", now="unreadable", state=UNKNOWN, reason=reason)
-
-
-def _is_denied(host: HostReader, path: str) -> bool:
-    """Return whether permissions hide a file's content or existence. The probes take such a file for a missing one."""
-    if not path.startswith("/"):
-        return False
-    try:
-        os.stat(host.at(path))
-    except OSError as error:
-        return isinstance(error, PermissionError)
-    return not host.is_directory(path) and not os.access(host.at(path), os.R_OK)

@@ -12,7 +12,7 @@ from rpk.tune.executors.boot import stale_bans
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
 from rpk.tune.intent import Selection
 from rpk.tune.journal import readable_entries
-from rpk.tune.plan import Plan, Proposal
+from rpk.tune.plan import Plan, Proposal, TunerPlan
 from rpk.tune.planner import combine, make_plan
 from rpk.tune.session import WRITE_BACK_CACHE, Session
 from rpk.tune.tuned_conflicts import conflicts
@@ -64,7 +64,17 @@ def plan_selections(
             tuners.append(persist.plan_persistence(facts, parameters, boot_command, serials, settings))
         elif (correction := persist.plan_correction(facts, serials, settings)).steps:
             tuners.append(correction)
-    return replace(plan, tuners=tuple(tuners))
+    return replace(plan, tuners=tuple(with_unreadable(session, tuner, selections) for tuner in tuners))
+
+
+def with_unreadable(session: Session, tuner: TunerPlan, selections: Sequence[Selection]) -> TunerPlan:
+    """Record the paths that a tuner's plan depends on, and that this user may not read."""
+    needed = tuner.targets
+    if tuner.name.startswith("disk_"):
+        own = (each for each in selections if each.tuner == tuner.name)
+        needed += [path for each in own for path in session.request_for(each).directories]
+    denied = (path for path in needed if path.startswith("/") and session.host.is_denied(path))
+    return replace(tuner, unreadable=tuple(denied))
 
 
 def _proposals(

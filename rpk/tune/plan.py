@@ -100,6 +100,13 @@ class TunerPlan:
     reboot: str | None = None
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    unreadable: tuple[str, ...] = ()
+    """The targets and directories that permissions hide. The plan takes them for missing."""
+
+    @property
+    def targets(self) -> list[str]:
+        """What the steps and refusals concern."""
+        return [*(step.action.target for step in self.steps), *(each.target for each in self.refused)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -191,6 +191,10 @@ def command(
     for tuner in plan.tuners:
         for warning in tuner.warnings:
             run.out.warning(f"{tuner.name}: {warning}")
+        if tuner.enabled and tuner.unreadable:
+            run.out.warning(
+                f"{tuner.name}: no permission to read {tuner.unreadable[0]}, so the plan takes it for missing; use sudo"
+            )
     if dry_run:
         show_plan(run, session, plan, named=len(names) < len(TUNERS), preview=preview)
     elif output_script:

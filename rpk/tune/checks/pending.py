@@ -57,6 +57,22 @@ class Pending:
         ]
         return [each for each in found if targets is None or each.target in targets]
 
+    def knows_devices(self, tuner: str) -> bool:
+        """Return whether this user can see the directories whose disks the tuner selects."""
+        plan = self.plans[tuner]
+        return all(path in plan.targets for path in plan.unreadable)
+
+    def _is_hidden(self, tuner: str, target: str) -> bool:
+        """Return whether permissions hide the target, or whether it is the right one."""
+        return target in self.plans[tuner].unreadable or not self.knows_devices(tuner)
+
+    def _judge(self, name: str, condition: str, wrong: list[Difference], failure: str) -> Row:
+        """Return a row that fails for the visible differences, and is unknown if all of them are hidden."""
+        visible = [each for each in wrong if not self._is_hidden(each.tuner, each.target)]
+        if wrong and not visible:
+            return boolean(name, condition, None, "")
+        return _row(name, condition, visible, failure)
+
     def mark_reported(self, target: str) -> None:
         """Exclude a target from `remainder`, because another row fails for it."""
         self._reported.add(target)
@@ -73,8 +89,9 @@ class Pending:
         """Return a row that fails if the tuner would change one of the targets. It is unknown for an unsupported tuner."""
         wrong = self.differences(tuner, targets)
         self._reported.update(each.target for each in wrong)
-        row = _row(name, condition, wrong, failure)
-        return row if self.plans[tuner].unsupported is None else replace(row, passed=None, current="unknown")
+        row = self._judge(name, condition, wrong, failure)
+        is_known = self.plans[tuner].unsupported is None and self.knows_devices(tuner)
+        return row if is_known else replace(row, passed=None, current="unknown")
 
     def remainder(self) -> Row:
         """Return the row for all other changes of the enabled tuners. Call this after building the other rows."""
@@ -91,7 +108,7 @@ class Pending:
             for name in sorted(self.enabled.intersection(self._applied))
             if (reason := self.plans[name].unsupported) and not self.plans[name].is_optional
         ]
-        return _row(
+        return self._judge(
             "other_tuning", "Other tuned values set", failed + wrong, "Other tuned values are not set"
         )
 

@@ -20,14 +20,17 @@ GIB = 1 << 30
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataDirectory:
-    """Facts about the data directory. `usable` is whether this user, or the service's, can write to it or create it."""
+    """Facts about the data directory. `usable` is whether this user, or the service's, can write to it or create it.
+
+    A fact is None if permissions hide it.
+    """
 
     path: str
-    usable: bool
+    usable: bool | None
     problem: str
     free_bytes: int | None
-    filesystem: str
-    io_config: bool
+    filesystem: str | None
+    io_config: bool | None
 
 
 def probe_data_directory(host: HostReader, facts: HostFacts, path: str, io_config: str) -> DataDirectory:
@@ -42,14 +45,16 @@ def probe_data_directory(host: HostReader, facts: HostFacts, path: str, io_confi
         problem = f"{at} is mounted read-only"
     elif not host.permitted(at) and not _is_writable_by_service(host, at):
         problem = f"the current user cannot write to {at}"
-    space = host.space(at)
+    is_hidden = host.is_denied(path)
+    space = None if is_hidden else host.space(at)
     mount = mount_of(facts.mounts, at)
     return DataDirectory(
         path=path,
-        usable=not problem,
+        # Without a service, this user would run the broker.
+        usable=None if is_hidden and host.exists(BROKER_UNIT) else not problem,
         problem=problem,
         free_bytes=space.free_bytes if space else None,
-        filesystem=mount.filesystem if mount else "unknown",
+        filesystem=None if is_hidden else mount.filesystem if mount else "unknown",
         io_config=_exists(host, io_config),
     )
 
@@ -65,9 +70,9 @@ def _is_writable_by_service(host: HostReader, path: str) -> bool:
     )
 
 
-def _exists(host: HostReader, path: str) -> bool:
+def _exists(host: HostReader, path: str) -> bool | None:
     # The path of redpanda.yaml refers to this machine, even when a captured tree is checked.
-    return os.path.exists(path) or host.exists(path)
+    return os.path.exists(path) or host.exists(path) or (None if host.is_denied(path) else False)
 
 
 def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool = False) -> list[Row]:
@@ -81,7 +86,7 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
             f"{data.problem}; fix the directory, or change redpanda.data_directory",
             severity=FATAL,
             failure="Data directory is not writable",
-            current="true" if data.usable else data.problem,
+            current=data.problem if data.usable is False else None,
         ),
         at_least(
             "free_space",
@@ -94,16 +99,16 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
             name="filesystem",
             condition=f"Dir '{data.path}' file system",
             required=FILE_SYSTEM,
-            current=data.filesystem,
-            passed=data.filesystem == FILE_SYSTEM,
+            current=data.filesystem or "unknown",
+            passed=None if data.filesystem is None else data.filesystem == FILE_SYSTEM,
             fix=f"move {data.path} to an XFS file system for lower latency under load",
         ),
         Row(
             name="io_config",
             condition="I/O config file present",
             required="any" if bundled_engine else "true",  # only Redpanda reads the file
-            current=shown(data.io_config),
-            passed=data.io_config or bundled_engine,
+            current="unknown" if data.io_config is None else shown(data.io_config),
+            passed=bundled_engine or data.io_config,
             fix="run rpk iotune to benchmark the disk and write the file",
             failure="I/O config file is missing",
         ),
@@ -112,7 +117,7 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
         boolean(
             "disk",
             f"Dir '{target.source}' disks known",
-            False,
+            None if target.source == data.path and data.filesystem is None else False,
             target.problem,
             current=target.problem,
             failure=f"Dir '{target.source}' has no known disk",

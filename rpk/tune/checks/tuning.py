@@ -122,7 +122,9 @@ def _disk_queues(facts: HostFacts, pending: Pending) -> Iterator[Row]:
             tuner = f"disk_{attribute}"
             row = pending.row(attribute, f"{subject} tuned", tuner, paths, failure=f"{subject} is not tuned")
             # An optional tuner is unsupported where the disks do not need it.
-            is_unneeded = row.passed is None and pending.plans[tuner].is_optional
+            is_unneeded = (
+                row.passed is None and pending.plans[tuner].is_optional and pending.knows_devices(tuner)
+            )
             yield replace(row, current="true", passed=True) if is_unneeded else row
 
 
@@ -174,5 +176,7 @@ def _bans(
     if not missing:
         return boolean(name, condition, True, "")
     pending.mark_reported(target)
+    if not pending.knows_devices(tuner) or any(target in plan.unreadable for plan in pending.plans.values()):
+        return boolean(name, condition, None, "")
     current = f"IRQ {format_irqs(missing)}: managed by irqbalance, expected banned"
     return boolean(name, condition, False, tuner_fix(tuner), failure=failure, current=current)

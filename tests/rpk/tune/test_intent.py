@@ -262,3 +262,31 @@ def test_revert_keeps_the_operators_edit_of_the_irqbalance_options(host, tuned_a
         host.tune("net")
     host.tune("revert")
     assert host.path(options).read_text() == f'OPTIONS="--banirq=5"\n{edit}\n'
+
+
+@pytest.mark.parametrize(
+    ("path", "names"),
+    [
+        ("/var/lib/redpanda/data/ballast", {"ballast_file"}),
+        (STATE_FILE, {"other_tuning"}),
+        (
+            "/var/lib/redpanda/data",
+            {"free_space", "filesystem", "nomerges", "scheduler", "disk_irq_affinity"},
+        ),
+    ],
+)
+def test_check_reports_what_permissions_hide_as_unknown(host, invoke, deny, path, names):
+    def results():
+        checks = json.loads(invoke("redpanda", "check", "--root", host.root, "--format", "json").stdout)
+        return {(row["name"], row["passed"]) for row in checks["checks"]}
+
+    host.tune("all")
+    as_root = results()
+    deny(path)
+    changed = results() - as_root
+    assert changed >= {(name, None) for name in names}
+    assert {passed for _, passed in changed} == {None}
+    assert (
+        f"no permission to read {path}"
+        in invoke("redpanda", "tune", "all", "--dry-run", "--root", host.root).stderr
+    )
