@@ -29,9 +29,10 @@ def lan(request, tmp_path_factory):
     if reason := servers.missing():
         pytest.skip(reason)
     suites = getattr(request.module, "SUITES", (servers.SUITE,))
+    packages = getattr(request.module, "PACKAGES", ())
     try:
         for suite in suites:
-            servers.debian(suite=suite)
+            servers.base_system(suite, packages)
     except subprocess.CalledProcessError as error:
         pytest.skip(f"debootstrap failed: {error.stdout.decode()[-300:]}")
     network = servers.Servers(
@@ -39,6 +40,7 @@ def lan(request, tmp_path_factory):
         request.module.SERVERS,
         is_cloud=getattr(request.module, "IS_CLOUD", False),
         suites=suites,
+        packages=packages,
     )
     yield network
     network.close()

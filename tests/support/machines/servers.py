@@ -1,5 +1,5 @@
 """Simulated servers: Debian containers under systemd-nspawn on a private network, with systemd and sshd but
-no Python.
+no Python, unless `packages` adds it.
 
 The shared base system is built once with debootstrap and cached in ~/.cache/rpk-tests. Each server writes to
 a temporary overlay and has a new file system for its data. Fake kernel trees (`tunable_host`) let its tuners
@@ -40,8 +40,9 @@ Type=oneshot
 RemainAfterExit=yes
 ExecStart=/bin/sh /etc/kernel-trees.sh
 """
-_SUDO_USER = """useradd --create-home --shell /usr/bin/tcsh --password '*' ops && cp -r /root/.ssh /home/ops &&
-chown -R ops: /home/ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops"""
+_SUDO_USER = """useradd --create-home --shell "$1" --password '*' "$0" && cp -r /root/.ssh "/home/$0" &&
+chown -R "$0:" "/home/$0" && echo "$0 ALL=(ALL) NOPASSWD: ALL" >"/etc/sudoers.d/$0"
+"""
 
 
 def missing() -> str | None:
@@ -71,10 +72,15 @@ def debian(base: Path = BASE, packages: str = PACKAGES, suite: str = SUITE) -> P
     return base
 
 
+def base_system(suite: str = SUITE, packages: Sequence[str] = ()) -> Path:
+    """The servers' root directory with additional Debian packages, built once for each selection."""
+    return debian(BASE.with_name("-".join((BASE.name, *packages))), ",".join((PACKAGES, *packages)), suite)
+
+
 class Overlay:
     """A root directory that overlays an in-memory writable layer on the Debian base."""
 
-    def __init__(self, directory: Path, suite: str = SUITE) -> None:
+    def __init__(self, directory: Path, suite: str = SUITE, packages: Sequence[str] = ()) -> None:
         self.root = directory / "root"
         self._changes = directory / "changes"
         for path in (self.root, self._changes):
@@ -82,7 +88,7 @@ class Overlay:
         _mount("-t", "tmpfs", "none", self._changes)
         for name in ("up", "work"):
             (self._changes / name).mkdir()
-        layers = f"lowerdir={debian(suite=suite)},upperdir={self._changes}/up,workdir={self._changes}/work"
+        layers = f"lowerdir={base_system(suite, packages)},upperdir={self._changes}/up,workdir={self._changes}/work"
         _mount("-t", "overlay", "none", "-o", layers, self.root)
 
     def close(self) -> None:
@@ -99,7 +105,7 @@ class Server:
         self.public_address = f"{PUBLIC}.{number}" if lan.is_cloud else self.address
         self._lan = lan
         self.name = f"server{number}"
-        self._overlay = Overlay(lan.directory / self.name, suite)
+        self._overlay = Overlay(lan.directory / self.name, suite, lan.packages)
         self.root = self._overlay.root
         self._network = Namespace()
         self._system: subprocess.Popen[bytes] | None = None
@@ -132,9 +138,15 @@ class Server:
                 "../kernel-trees.service"
             )
         if lan.is_cloud:
-            subprocess.run(["chroot", self.root, "sh", "-c", _SUDO_USER], check=True, capture_output=True)
+            self.add_sudo_user("ops", "/usr/bin/tcsh")
             self.firewall()
         self.boot()
+
+    def add_sudo_user(self, name: str, shell: str) -> None:
+        """Create a user who logs in with the network's key and needs no password for sudo."""
+        subprocess.run(
+            ["chroot", self.root, "sh", "-c", _SUDO_USER, name, shell], check=True, capture_output=True
+        )
 
     def set_address(self, address: str | None) -> None:
         """Replace the private address, or remove it. The public address stays."""
@@ -143,11 +155,15 @@ class Server:
             self.address = address
             self._network.ip("address", "add", f"{address}/24", "dev", "eth0")
             if self._lan.is_cloud:
-                self._network.ip("route", "add", "default", "via", f"{PRIVATE}.254")
+                self.add_default_route()
                 rules = [
                     f"ip daddr {each.public_address} dnat to {each.address}" for each in self._lan.servers
                 ]
                 _set_chain(self._lan.network, "type nat hook prerouting priority -100", rules)
+
+    def add_default_route(self) -> None:
+        """Make the bridge the server's gateway. It leads to no real network."""
+        self._network.ip("route", "replace", "default", "via", f"{PRIVATE}.254")
 
     def firewall(self, *rules: str) -> None:
         """Drop inbound IPv4 connections, except for ssh and what these nftables rules decide."""
@@ -193,12 +209,19 @@ class Server:
 class Servers:
     """A network of servers. `prefix` runs a program in the administrator's network namespace.
 
-    The servers run the Debian releases in `suites`, in turn.
+    The servers run the Debian releases in `suites`, in turn, with the additional `packages`.
     """
 
     def __init__(
-        self, directory: Path, count: int, *, is_cloud: bool = False, suites: Sequence[str] = (SUITE,)
+        self,
+        directory: Path,
+        count: int,
+        *,
+        is_cloud: bool = False,
+        suites: Sequence[str] = (SUITE,),
+        packages: Sequence[str] = (),
     ) -> None:
+        self.packages = packages
         self.is_cloud = is_cloud
         self.ipv6_names = "".join(f"fd78::{n} six{n}.test\n" for n in range(1, count + 1))
         self.directory = directory
