@@ -20,6 +20,7 @@ from rpk.redpanda import reserved_ports, service_unit
 from rpk.redpanda.ports import RPC_PORT, shard_ports
 from rpk.system import accounts, files, paths, systemd
 from rpk.system.program import program
+from rpk.tune import root_program
 from rpk.tune.parameters import BALLAST_NAME
 
 LINUX_ONLY = True
@@ -70,7 +71,10 @@ def command(
     directory = os.path.abspath(str(file.get("redpanda.data_directory", default=DATA_DIRECTORY)))
     token = read_join_token(join_token_file) if join_token_file is not None else None
     argv = program(run.environment)
-    unit = service_unit.unit_text(program=argv, config=path, user=user, data_directory=directory)
+    as_root = root_program.choose(run.environment)
+    unit = service_unit.unit_text(
+        program=argv, config=path, user=user, data_directory=directory, root_program=as_root.argv
+    )
     if dry_run:
         facts = {"path": service_unit.PATH, "unit": unit, "user": user, "changed": False}
         data = {"ok": True, "message": "dry run: nothing was changed", **facts}
@@ -89,6 +93,7 @@ def command(
     ):
         accounts.grant_read(str(secret), user)
     accounts.verify_can_run(argv, user)
+    root_program.prepare(as_root.preparation)
     reserve_ports(_rpc_ports(file))
     changed = files.write_text(service_unit.PATH, unit, mode=0o644)
     if token is not None:

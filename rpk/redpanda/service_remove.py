@@ -8,6 +8,7 @@ from rpk.out.output import DONE_FIELDS
 from rpk.redpanda import service_unit
 from rpk.redpanda.service_install import check_host, reserve_ports
 from rpk.system import files, systemd
+from rpk.tune import root_program
 
 LINUX_ONLY = True
 EXAMPLES = (
@@ -39,3 +40,5 @@ def command() -> None:
             files.remove(path)
         systemd.systemctl("daemon-reload")
     run.out.done("Removed the service; data and settings were kept.", changed=True)
+    if not run.options.dry_run:
+        root_program.remove_unused()  # last, because this process may run from the copy

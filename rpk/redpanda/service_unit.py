@@ -21,11 +21,13 @@ FIRST_START_DROP_IN_TEXT = f"{HEAD}\n[Service]\nEnvironmentFile=-{FIRST_START_FI
 JOIN_TOKEN_VARIABLE = "RPK_JOIN_TOKEN"
 
 
-def unit_text(*, program: Sequence[str], config: str, user: str, data_directory: str) -> str:
+def unit_text(
+    *, program: Sequence[str], config: str, user: str, data_directory: str, root_program: Sequence[str] = ()
+) -> str:
     """Return the text of the unit file.
 
     program: the argv that starts rpk, beginning with an absolute path. config: the absolute path of
-    redpanda.yaml.
+    redpanda.yaml. root_program: the argv that root runs instead of `program`.
     """
     rpk = unit_line(program)
     file = unit_word(config)
@@ -52,7 +54,7 @@ Group={user}
 SyslogIdentifier={IDENTIFIER}
 
 # Run the tuners enabled in redpanda.yaml as root. The broker starts even if tuning fails.
-ExecStartPre=-+{rpk} redpanda tune all --config {file}
+ExecStartPre=-+{unit_line(root_program or program)} redpanda tune all --config {file}
 ExecStart={rpk} redpanda start --config {file}
 
 # In a new cluster, the broker waits indefinitely for the other seed brokers.

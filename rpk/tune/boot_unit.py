@@ -36,6 +36,8 @@ class BootCommand:
     program: tuple[str, ...]
     tuners: tuple[str, ...]
     flags: tuple[tuple[str, str], ...] = ()
+    preparation: str = ""
+    """The script that creates `program`, if that is a copy."""
 
     def line(self) -> str:
         """Return the command in unit file syntax."""

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from rpk.config.run import Run
+from rpk.tune import root_program
 from rpk.tune.actions import SetChannels, WriteFile, is_irq_affinity
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.executors.apply import apply_plan
@@ -31,7 +32,8 @@ def execute(
     """Apply the plan. If it changed NIC queue counts or irqbalance's bans, probe the host again and tune what moved."""
     timeout_s = run.timeout_s(COMMAND_TIMEOUT_S)
     with Journal(session.host) as journal:
-        # Stored first, so that status reports a run that fails or is interrupted.
+        root_program.prepare(plan.preparation)
+        # Stored before any step, so that status reports a run that fails or is interrupted.
         intent = _intent_after(session, plan, names, persisted=boot_command.tuners if boot_command else ())
         write_intent(session.host, intent, journal.entries())
         results = apply_plan(session.host, plan, journal, timeout_s=timeout_s, note=run.debug)

@@ -62,6 +62,8 @@ def plan_selections(
         serials = {name: host.device_property("block", name, "ID_SERIAL") for name in disks}
         if boot_command is not None:
             tuners.append(persist.plan_persistence(facts, parameters, boot_command, serials, settings))
+            if persist.has_unit(facts, parameters, boot_command):
+                plan = replace(plan, preparation=boot_command.preparation)
         elif (correction := persist.plan_correction(facts, serials, settings)).steps:
             tuners.append(correction)
     return replace(plan, tuners=tuple(with_unreadable(session, tuner, selections) for tuner in tuners))

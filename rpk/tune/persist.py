@@ -68,7 +68,7 @@ def plan_persistence(
     if "/etc/systemd/system" not in facts.present:
         reason = "systemd is not available: values that the boot service would set are lost at reboot"
         refused.append(Refusal(target=UNIT, now="absent", desired="present", reason=reason, excused=True))
-    elif disabled != set(command.tuners):
+    elif has_unit(facts, parameters, command):
         texts[UNIT] = with_command(old[UNIT], command)
     created = [path for path, text in texts.items() if text] + ([LINK] if UNIT in texts else [])
     actions: list[Action] = [
@@ -80,6 +80,11 @@ def plan_persistence(
     if UNIT in texts and facts.links.get(LINK) != UNIT:
         actions.append(Link(path=LINK, old=facts.links.get(LINK), new=UNIT, why="reapplies tuning at boot"))
     return TunerPlan(name=NAME, enabled=True, steps=steps_of(actions), refused=tuple(refused))
+
+
+def has_unit(facts: HostFacts, parameters: Parameters, command: BootCommand) -> bool:
+    """Return whether persisting `command` adds it to the boot unit."""
+    return "/etc/systemd/system" in facts.present and not parameters.enabled.isdisjoint(command.tuners)
 
 
 def plan_correction(facts: HostFacts, serials: Mapping[str, str], settings: Sequence[Setting]) -> TunerPlan:

@@ -117,6 +117,8 @@ class Plan:
     tuners: tuple[TunerPlan, ...]
     read_only: tuple[str, ...] = ()
     container: str = ""
+    preparation: str = ""
+    """A script to run before the steps, which creates the program of the boot unit."""
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -125,7 +127,7 @@ class Plan:
 
     @property
     def empty(self) -> bool:
-        return not self.steps
+        return not (self.steps or self.preparation)
 
     def __iter__(self) -> Iterator[TunerPlan]:
         return iter(self.tuners)

@@ -13,7 +13,7 @@ from rpk.out.errors import AuthError, OperationFailed, UsageError
 from rpk.out.output import ItemResult, items_failed
 from rpk.out.tables import ADDED, REMOVED, Column, Text
 from rpk.system.host_writer import HostWriter
-from rpk.tune import persist, summary
+from rpk.tune import persist, root_program, summary
 from rpk.tune.executors import revert as undo
 from rpk.tune.executors.boot import in_this_boot
 from rpk.tune.intent import Intent, Tuning
@@ -137,6 +137,8 @@ def command(
     failed = [item for item in results if not item.ok]
     if failed:
         raise items_failed("change", failed, len(results))
+    if host.is_machine:
+        root_program.remove_unused()  # last, because this process may run from the copy
 
 
 def _stored_intent(run: Run, host: HostWriter) -> Intent | None:

@@ -17,7 +17,7 @@ from rpk.out.tables import Text, View
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.program import program
-from rpk.tune import layout_view, summary, view
+from rpk.tune import layout_view, root_program, summary, view
 from rpk.tune import parameters as defaults
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.execution import execute, rejected_selections
@@ -195,6 +195,10 @@ def command(
             run.out.warning(
                 f"{tuner.name}: no permission to read {tuner.unreadable[0]}, so the plan takes it for missing; use sudo"
             )
+    if plan.preparation:
+        run.out.notice(
+            f"the boot service gets its own copy of rpk in {root_program.DIRECTORY}, which only root can modify"
+        )
     if dry_run:
         show_plan(run, session, plan, named=len(names) < len(TUNERS), preview=preview)
     elif output_script:
@@ -380,8 +384,15 @@ def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootComma
     config = session.stored_config_path
     config_flag = [] if config == defaults.CONFIG_FILE else [("--config", config)]
     flags = session.flags if IRQ_TUNERS.intersection(names) else replace(session.flags, mode="", cpu_set="")
+    # The tree of --root is not booted here, and nothing may be written outside it.
+    rpk = (
+        root_program.choose(run.environment)
+        if session.host.is_machine
+        else root_program.RootProgram(tuple(program(run.environment)))
+    )
     return BootCommand(
-        program=tuple(program(run.environment)),
+        program=rpk.argv,
+        preparation=rpk.preparation,
         tuners=tuple(names),
         flags=(*config_flag, *_plan_flags(flags)),
     )

@@ -18,6 +18,7 @@ from rpk.tune.actions import (
     is_irq_affinity,
 )
 from rpk.tune.plan import Plan
+from rpk.tune.root_program import REMOVAL
 
 HEAD = """#!/bin/bash
 # {title}
@@ -49,6 +50,8 @@ TAIL = """
 def render_script(plan: Plan, title: str) -> str:
     """Return a script that performs the plan's steps in order."""
     parts = [HEAD.format(title=title)]
+    if plan.preparation:
+        parts += ["# a copy of rpk for the boot service\n", _command(("sh", "-c", plan.preparation)), TAIL]
     for tuner in plan.tuners:
         if tuner.steps:
             parts.append(f"# {tuner.name}\n")
@@ -66,6 +69,8 @@ def render_undo(plan: Plan, title: str) -> str:
                 f"put {quote(each.path)} {quote(canonical(each.comparison, each.old))}\n"
                 for each in step.action.companions
             ]
+    if plan.preparation:
+        parts.append(_command(("sh", "-c", REMOVAL)))
     return "".join([*parts, TAIL])
 
 

@@ -1,0 +1,90 @@
+"""The rpk that units run as root to tune the host: this one if only root can modify it, otherwise a copy.
+
+The copy has its own directory, so it never replaces the broker's program, and the `make dist` executable, which deletes
+unused versions in /opt/rpk, leaves it alone.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import stat
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from rpk.deploy import installation
+from rpk.system.program import FILE, program
+from rpk.system.remote import Local
+from rpk.tune.parameters import BROKER_UNIT
+from rpk.tune.persist import UNIT
+
+_SUBDIRECTORY = "tune"
+DIRECTORY = f"{installation.DIRECTORY}/{_SUBDIRECTORY}"
+COPY = f"{DIRECTORY}/rpk"
+REMOVAL = f"grep -qsF {COPY} {UNIT} {BROKER_UNIT} || rm -rf {DIRECTORY}"
+"""A script that deletes the copy unless a unit runs it."""
+_TIMEOUT_S = 600.0
+
+
+@dataclass(frozen=True, slots=True)
+class RootProgram:
+    """The argv that starts rpk, and the script that must create it first if it is a copy."""
+
+    argv: tuple[str, ...]
+    preparation: str = ""
+
+
+def choose(environment: Mapping[str, str]) -> RootProgram:
+    """Return the program for a unit of this machine, without changing anything."""
+    argv = program(environment)
+    is_one_file = argv == [environment.get(FILE)]
+    code = [argv[0]] if is_one_file else [argv[0], sys.executable, __file__]
+    if all(map(only_root_can_modify, code)):
+        return RootProgram(tuple(argv))
+    if is_one_file:
+        version, steps = "", [f"cat {shlex.quote(argv[0])} >{COPY}.new"]
+    else:
+        version = installation.version()
+        name = f"{_SUBDIRECTORY}/{version}"
+        steps = [
+            shlex.join(installation.copy_command(name)),
+            f"printf %s {shlex.quote(installation.launcher(name))} >{COPY}.new",
+        ]
+    steps += [
+        f"chmod 755 {COPY}.new",
+        f"{COPY}.new --version >/dev/null",
+        f"sync {COPY}.new",
+        f"mv {COPY}.new {COPY}",
+        f"find {DIRECTORY} -mindepth 1 -maxdepth 1 -type d ! -name {shlex.quote(version)} -exec rm -r {{}} +",
+    ]
+    return RootProgram((COPY,), " &&\n".join(["umask 022", f"mkdir -p {DIRECTORY}", *steps]))
+
+
+def only_root_can_modify(path: str) -> bool:
+    """Return whether no other user can write to `path`, or replace it or a directory above it."""
+    given, resolved = Path(path), Path(path).resolve()
+    for each in (resolved, *resolved.parents, *given.parents):
+        status = each.stat()
+        writers = stat.S_IWOTH | (stat.S_IWGRP if status.st_gid else 0)
+        is_sticky = stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX
+        if status.st_uid != 0 or (status.st_mode & writers and not is_sticky):
+            return False
+    return True
+
+
+def prepare(preparation: str) -> None:
+    """Run the script of a `RootProgram`. Requires root."""
+    if preparation:
+        _run(preparation)
+
+
+def remove_unused() -> None:
+    """Delete the copy unless a unit runs it. Requires root."""
+    if os.path.isdir(DIRECTORY):
+        _run(REMOVAL)
+
+
+def _run(script: str) -> None:
+    Local("").run(script, timeout_s=_TIMEOUT_S)
