@@ -58,6 +58,15 @@ def listener_changes(server: Server) -> dict[str, object]:
     return moved_listeners(server.setting, bind, server.address, server.client_address)
 
 
+def preset(server: Server) -> tuple[str, str]:
+    """Return the addresses for brokers and for clients that the user put in redpanda.yaml; empty where there is none."""
+    rpc, kafka = (
+        "" if each in EVERY_ADDRESS or is_loopback(each) else each
+        for each in (server.preset_addresses if server.is_unfinished else server.configured)
+    )
+    return rpc, kafka
+
+
 def is_loopback(address: str) -> bool:
     """Return whether only the host itself can reach the address."""
     return ipaddress.ip_address(address).is_loopback if is_ip_address(address) else address == "localhost"
@@ -100,14 +109,12 @@ def _requested(server: Server, options: Options) -> tuple[str, str]:
         private = server.main_ip_address  # ssh reached the host through NAT
     elif server.is_member and _has_addresses(server) and len(set(server.configured)) == 2:
         public = server.configured[1]
-    if not (server.is_member or server.is_unfinished or server.name in options.moving):
-        # A file may set only one of the two addresses. The command's own take precedence.
-        rpc, kafka = (
-            "" if each in EVERY_ADDRESS or is_loopback(each) else each for each in server.configured
-        )
-        if rpc and not server.remote.is_explicit:
+    if not server.is_member and server.name not in options.moving:
+        # A file may set only one of the two addresses. Those of the command take precedence.
+        rpc, kafka = preset(server)
+        if rpc and not server.remote.is_explicit and not server.lacks(rpc):
             private, public = rpc, rpc if public == private else public
         # Behind NAT, the address that the Kafka API binds is of no use to clients.
-        if kafka and (kafka != private or server.setting("redpanda.advertised_kafka_api")):
+        if kafka not in ("", rpc, private):
             public = kafka
     return private, options.public_addresses.get(server.name, public)

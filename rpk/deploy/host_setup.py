@@ -12,7 +12,7 @@ from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
 from rpk.config.scalars import as_int
 from rpk.config.yaml_file import dump, parse_mapping
 from rpk.deploy import host_logins
-from rpk.deploy.addresses import listener_changes
+from rpk.deploy.addresses import listener_changes, preset
 from rpk.deploy.host_config import SHARDS, seed_entries, with_changes
 from rpk.deploy.servers import (
     CONFIG,
@@ -68,7 +68,7 @@ class HostSetup:
                 f"{{ [ -e {self._data}/cluster_members ] || rm -rf {self._data}/tls {self._data}/shards/*/tls {self._data}/joining; }}"
             )
         elif server.service_program is None:
-            commands.append(f": >{UNFINISHED}")
+            commands.append(f"echo {shlex.quote(','.join(preset(server)))} >{UNFINISHED}")
         if join_secret and (server.is_unfinished or not server.join_secret):
             values["redpanda.join_secret_file"] = JOIN_SECRET
             commands.append(_write_stdin(JOIN_SECRET, "600"))

@@ -33,7 +33,7 @@ CONFIG = "/etc/redpanda/redpanda.yaml"
 FIRST_PROPERTIES = "/etc/redpanda/.bootstrap.yaml"
 JOIN_SECRET = "/etc/redpanda/join_secret"
 UNFINISHED = "/etc/redpanda/.unfinished"
-"""Exists from the time that bootstrap writes redpanda.yaml until the host is a member."""
+"""Exists from the time that bootstrap writes redpanda.yaml until the host is a member. Holds `Server.preset_addresses`."""
 REMOVED = "/etc/redpanda/.removed"
 """Marks a host that has left its cluster and kept its data."""
 FSTAB = "/etc/fstab"
@@ -57,7 +57,7 @@ done
 _INSPECT_HOST = f"""
 echo machine=$(uname -m)
 echo time=$(date +%s)
-[ -e {UNFINISHED} ] && echo unfinished=yes
+[ -e {UNFINISHED} ] && echo "unfinished=$(cat {UNFINISHED})"
 [ -e {REMOVED} ] && echo removed=yes
 [ -d /run/systemd/system ] && echo systemd=yes
 used=$(sed -n 's/^ExecStart=\\(.*\\) redpanda start .*/\\1/p' {service_unit.PATH} 2>/dev/null)
@@ -165,6 +165,8 @@ class Server:
     """The UUID and the encoded CA of that cluster."""
     is_unfinished: bool = False
     """Whether a bootstrap configured this host and stopped before the host was a member."""
+    preset_addresses: tuple[str, str] = ("", "")
+    """The addresses for brokers and for clients that redpanda.yaml had before that bootstrap."""
     was_removed: bool = False
     public_address: str = ""
     """The address for clients; empty if it is `address`."""
@@ -325,6 +327,7 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
     clock_s, cpus = float(first.get("time") or sent_s), int(first.get("cpus") or 1)
     programs = (line.split(" ", 2) for line in facts.get("program", ()))
     config = "\n".join(facts.get("config", ()))
+    preset_rpc, _, preset_kafka = first.get("unfinished", "").partition(",")
     return Server(
         remote=host,
         machine=first.get("machine", ""),
@@ -341,6 +344,7 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
         first_cluster=first.get(UUID_VARIABLE, ""),
         first_authority=first.get(AUTHORITY_VARIABLE, ""),
         is_unfinished="unfinished" in facts or FIRST_USER_VARIABLE in facts,
+        preset_addresses=(preset_rpc, preset_kafka),
         was_removed="removed" in facts,
         ip_addresses=facts.get("ip", ()),
         main_ip_address=first.get("main_ip", ""),

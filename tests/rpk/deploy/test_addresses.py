@@ -110,6 +110,12 @@ def test_an_unfinished_host_takes_corrected_addresses_and_seeds():
     assert resolved(wrong) == ("10.0.0.1", "10.0.0.1")
 
 
+def test_a_resumed_run_keeps_the_address_that_the_user_put_in_the_file():
+    state = {"is_unfinished": True, "preset_addresses": ("", "a.test")}
+    resumed = host(server, "10.0.0.1", config=configured("10.0.0.1", "a.test"), **state)
+    assert resolved(resumed) == ("10.0.0.1", "a.test")
+
+
 def test_a_member_moves_only_on_request_and_keeps_its_other_listeners():
     moved = host(member, "10.0.0.7", "10.0.0.7", config=configured("10.0.0.1", PUBLIC))
     with pytest.raises(OperationFailed, match="no longer has its address"):
