@@ -1,7 +1,7 @@
 """Compile the hot-path modules if a C compiler is available; otherwise they run interpreted.
 
-Each module below is ordinary Python in Cython's pure mode (ADR 0002). `optional=True` turns a compiler
-failure into a warning, so that the package installs everywhere.
+Each module below is ordinary Python in Cython's pure mode (ADR 0002). A build keeps all of them or none. A
+compiler's failure is a warning, so that the package installs everywhere; `RPK_MUST_COMPILE=1` makes it an error.
 
 Every build also records its version and commit (tools/package_version.py), which `rpk --version` prints.
 """
@@ -9,8 +9,8 @@ Every build also records its version and commit (tools/package_version.py), whic
 import gc
 import multiprocessing
 import os
+import shutil
 import sys
-import time
 from importlib.machinery import EXTENSION_SUFFIXES
 from importlib.util import find_spec
 from pathlib import Path
@@ -19,14 +19,17 @@ from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 from setuptools.command.sdist import sdist
+from setuptools.errors import BaseError, CCompilerError
 
 ROOT = Path(__file__).resolve().parent
-sys.path.insert(0, str(ROOT / "tools"))
+sys.path[:0] = [str(ROOT / "tools"), str(ROOT)]  # a build does not put the source tree on the path
 
-from package_version import identify, stamp  # noqa: E402 - a build does not put the source tree on the path
+import compilation  # noqa: E402
+from package_version import identify, stamp  # noqa: E402
+
+from engine import MANIFEST  # noqa: E402
 
 BUILD = identify(ROOT)
-STARTED = time.time()
 
 HOT_MODULES: list[str] = [
     "engine.wire.varint",
@@ -100,9 +103,7 @@ COMPILER_FLAGS = ["-O1", "-g0", "-w", "-pipe", "--param=ggc-min-heapsize=400000"
 # Cython 3.3 uses these in bytearray.append, but defines them only with the code that moved to the shared module.
 # A module that has Cython's definitions overrides them. Under the GIL, both are a plain block.
 MACROS = [("__Pyx_BEGIN_CRITICAL_SECTION(o)", "{"), ("__Pyx_END_CRITICAL_SECTION()", "}")]
-TOOLCHAIN = repr([os.environ.get(name) for name in ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "ARCHFLAGS")])
-CHECKOUT_TOOLCHAIN = ROOT / "build" / "toolchain"
-"""The TOOLCHAIN that compiled the checkout's modules. A wheel must not inherit, say, -march=native from them."""
+C_FILES = "build/cython"
 
 
 def extensions():
@@ -114,95 +115,90 @@ def extensions():
             [str(Path(*name.split(".")).with_suffix(".c" if name == SHARED_MODULE else ".py"))],
             extra_compile_args=COMPILER_FLAGS,
             define_macros=MACROS,
-            optional=True,
         )
         for name in (SHARED_MODULE, *HOT_MODULES)
     ]
+
+
+def discard_modules(root):
+    """Delete this Python's compiled modules below `root`, after the manifest that vouches for them."""
+    Path(root, "engine", MANIFEST).unlink(missing_ok=True)
+    for path in list(Path(root).glob(f"engine/**/*{EXTENSION_SUFFIXES[0]}")):
+        path.unlink()
 
 
 class BuildExtensions(build_ext):
     """Runs Cython only when extensions are built: metadata and an sdist need no C files."""
 
     def run(self):
-        if self.editable_mode and self._is_up_to_date():
+        if not self.extensions or (self.editable_mode and compilation.is_current()):
             return  # installing an extra reinstalls the checkout, which must not recompile it
-        if (
-            self._is_up_to_date()
-            and CHECKOUT_TOOLCHAIN.exists()
-            and CHECKOUT_TOOLCHAIN.read_text() == TOOLCHAIN
-        ):
-            for module in self.extensions:
-                target = self.get_ext_fullpath(module.name)
-                self.mkpath(os.path.dirname(target))
-                self.copy_file(str(ROOT / self.get_ext_filename(module.name)), target)
+        target = ROOT if self.inplace else Path(self.build_lib)
+        names = [self.get_ext_filename(module.name) for module in self.extensions]
+        sources = [ROOT / f"{name.replace('.', '/')}.py" for name in HOT_MODULES]
+        # Hashed first, so that a source that is edited during the build does not match.
+        manifest = compilation.manifest([*sources, *ROOT.glob("engine/**/*.pxd")], map(ROOT.joinpath, names))
+        discard_modules(self.build_lib)
+        if not self.inplace and compilation.is_reusable():
+            for name in names:
+                self.mkpath(str((target / name).parent))
+                self.copy_file(str(ROOT / name), str(target / name))
+        elif reason := compilation.obstacle() or self._compile():
+            discard_modules(target)
+            self.extensions = []
+            self.warn(f"the broker runs interpreted, at about half its speed: {reason}")
             return
-        if self.extensions:
-            from Cython.Build import cythonize
+        unfinished = target / "engine" / f"new{MANIFEST}"
+        unfinished.write_text(manifest)
+        unfinished.replace(target / "engine" / MANIFEST)
 
-            gc.set_threshold(200_000)  # Cython's syntax trees are large and long-lived
-            translated = cythonize(
-                self.extensions,
-                build_dir="build/cython",
-                language_level=3,
-                shared_utility_qualified_name=SHARED_MODULE,
-                # Workers that are not forked would run this script again.
-                nthreads=os.cpu_count() if multiprocessing.get_start_method() == "fork" else 0,
-                # Keep Python semantics. Bounds stay checked, because input is untrusted and codecs detect a
-                # truncated frame by IndexError. Division floors. Annotations are ignored; C types are
-                # declared in the .pxd files. Instances of extension types are never pickled or copied.
-                compiler_directives={
-                    "annotation_typing": False,
-                    "embedsignature": True,
-                    "auto_pickle": False,
-                },
-            )
-            # cythonize returns copies, which lack `optional` and setuptools' own attributes.
-            sources = {module.name: module.sources for module in translated}
-            for module in self.extensions:
-                module.sources = sources[module.name]
-        self.parallel = (
-            self.parallel or os.cpu_count()
-        )  # not in setup(): an editable install resets the options
-        super().run()
-        if self.editable_mode and self.extensions:
-            CHECKOUT_TOOLCHAIN.parent.mkdir(exist_ok=True)
-            CHECKOUT_TOOLCHAIN.write_text(TOOLCHAIN)
+    def _compile(self):
+        """Build every module. Return the cause if the compiler fails."""
+        self._translate()
+        # Not in setup(): an editable install resets the options.
+        self.parallel = self.parallel or os.cpu_count()
+        try:
+            super().run()
+        except (CCompilerError, BaseError) as error:
+            if os.environ.get("RPK_MUST_COMPILE"):
+                raise
+            return str(error)
+        return None
 
-    def build_extensions(self):
-        """Build the shared module first. Without it no other could be imported, so none is built."""
-        shared, *others = everything = self.extensions
-        self.extensions = [shared]
-        super().build_extensions()
-        if os.path.exists(self.get_ext_fullpath(shared.name)):
-            self.extensions = others
-            super().build_extensions()
-        self.extensions = everything
+    def _translate(self):
+        from Cython.Build import cythonize
+
+        gc.set_threshold(200_000)  # Cython's syntax trees are large and long-lived
+        # Cython would reuse C files by their modification times. Its cache compares contents.
+        shutil.rmtree(C_FILES, ignore_errors=True)
+        translated = cythonize(
+            self.extensions,
+            build_dir=C_FILES,
+            cache=f"{C_FILES}-cache",
+            language_level=3,
+            shared_utility_qualified_name=SHARED_MODULE,
+            # Workers that are not forked would run this script again.
+            nthreads=os.cpu_count() if multiprocessing.get_start_method() == "fork" else 0,
+            # Keep Python semantics. Bounds stay checked, because input is untrusted and codecs detect a
+            # truncated frame by IndexError. Division floors. Annotations are ignored; C types are
+            # declared in the .pxd files. Instances of extension types are never pickled or copied.
+            compiler_directives={"annotation_typing": False, "embedsignature": True, "auto_pickle": False},
+        )
+        # cythonize returns copies, which lack setuptools' own attributes.
+        sources = {module.name: module.sources for module in translated}
+        for module in self.extensions:
+            module.sources = sources[module.name]
 
     def copy_extensions_to_source(self):
-        """Replace all of the checkout's modules, whose times engine/__init__.py compares with those of the sources."""
-        pattern = f"engine/**/*{EXTENSION_SUFFIXES[0]}"
-        for path in list(ROOT.glob(pattern)):
-            path.unlink()  # it may have failed to compile, or have left HOT_MODULES
+        discard_modules(ROOT)  # one may have left HOT_MODULES
         super().copy_extensions_to_source()
-        for path in ROOT.glob(pattern):
-            os.utime(path, (STARTED, STARTED))  # a source that was edited during the build is newer
-
-    def _is_up_to_date(self):
-        """Whether the checkout has every extension, built after the last change to any of their sources."""
-        built = [ROOT / self.get_ext_filename(module.name) for module in self.extensions]
-        sources = [
-            Path(__file__),
-            *ROOT.glob("engine/**/*.pxd"),
-            *(ROOT / each.sources[0] for each in self.extensions if each.name != SHARED_MODULE),
-        ]
-        changed = max(path.stat().st_mtime for path in sources)
-        return all(path.exists() and path.stat().st_mtime > changed for path in built)
 
 
 class BuildWithVersion(build_py):
     """Writes the version files. An editable install keeps them in the checkout, and reads the commit from git."""
 
     def run(self):
+        self.force = True  # an earlier build's copy may be newer than a changed source
         super().run()
         stamp(ROOT if self.editable_mode else Path(self.build_lib), BUILD, with_commit=not self.editable_mode)
 

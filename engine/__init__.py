@@ -1,7 +1,7 @@
 """The broker: a Kafka-compatible streaming engine. `engine/README.md` lists its packages.
 
 Compiled modules are next to their sources and take precedence. They are bypassed if `ENGINE_INTERPRETED` is set, or if
-those of a checkout are stale. That applies to all or none, because they depend on each other's C layouts.
+they were built from other sources. That applies to all or none, because they depend on each other's C layouts.
 """
 
 import os
@@ -11,51 +11,70 @@ from importlib import machinery
 from types import ModuleType
 
 _PACKAGE = __path__[0]
-_ROOT = os.path.dirname(_PACKAGE)
-# Installers write files in any order, so modification times are meaningful only in a checkout.
-_IS_CHECKOUT = os.path.exists(f"{_ROOT}/tools/package_version.py")
+_SUFFIX = machinery.EXTENSION_SUFFIXES[0]
 _IS_INTERPRETED = bool(os.environ.get("ENGINE_INTERPRETED"))
 _SOURCES = (machinery.SourceFileLoader, machinery.SOURCE_SUFFIXES)
 _EXTENSIONS = (machinery.ExtensionFileLoader, machinery.EXTENSION_SUFFIXES)
 
+MANIFEST = f"_cython{os.path.splitext(_SUFFIX)[0]}.manifest"
+"""The file that a build writes last. After a line that identifies the build's options, it has `HASH PATH` for each
+source and `- PATH` for each compiled module.
+"""
 
-@cache
+
+def file_hash(path: str) -> str:
+    """Return the hash of a source file, as in hash-based bytecode. hashlib would make every command load OpenSSL."""
+    from importlib.util import source_hash
+
+    with open(path, "rb") as file:
+        return source_hash(file.read()).hex()
+
+
+def build_mismatch() -> str | None:
+    """Return why the compiled modules cannot be used, or None if all exist and match their sources."""
+    try:
+        with open(f"{_PACKAGE}/{MANIFEST}", encoding="utf-8", errors="replace") as file:
+            entries = [line.partition(" ") for line in file.read().splitlines()[1:]]
+        for expected, _, name in entries:
+            if expected == "-":
+                os.stat(f"{_PACKAGE}/{name}")
+            elif file_hash(f"{_PACKAGE}/{name}") != expected:
+                return f"engine/{name} has changed since it was compiled"
+    except OSError as error:
+        return f"the compiled modules cannot be verified ({error.filename}: {error.strerror})"
+    return None if entries else f"engine/{MANIFEST} is empty"
+
+
+_first_mismatch = cache(build_mismatch)
+"""A process keeps its first result, so that it never mixes compiled and interpreted modules."""
+
+
 def stale_build_notice() -> str | None:
-    """Return a notice if this is a checkout in which a source is newer than the compiled modules."""
-    if not _IS_CHECKOUT:
-        return None
-    suffix = machinery.EXTENSION_SUFFIXES[0]
-    files = {f"{directory}/{name}" for directory, _, names in os.walk(_PACKAGE) for name in names}
-    compiled = [path for path in files if path.endswith(suffix)]
-    sources = files & {path.removesuffix(suffix) + ".py" for path in compiled}
-    if not sources:
-        return None
-    sources.update(filter(os.path.exists, (path for path in files if path.endswith(".pxd"))))
-    newest = max(sources, key=os.path.getmtime)
-    if os.path.getmtime(newest) <= min(map(os.path.getmtime, compiled)):
-        return None
-    return (
-        f"{os.path.relpath(newest, _ROOT)} is newer than the compiled modules, so the broker runs interpreted; "
-        "run make install to recompile"
-    )
+    """Return a notice if there are compiled modules that this process bypasses as outdated."""
+    if os.path.exists(f"{_PACKAGE}/_cython{_SUFFIX}") and (reason := _first_mismatch()):
+        return f"{reason}, so the broker runs interpreted; run make install to recompile"
+    return None
 
 
 class _Finder(machinery.FileFinder):
-    """Finds the engine's modules. Only a compiled module triggers the staleness check, so most commands skip it."""
+    """Finds the engine's modules. Only one that can be compiled triggers the check, so most commands skip it."""
 
     def find_spec(self, fullname: str, target: ModuleType | None = None) -> machinery.ModuleSpec | None:
         spec = super().find_spec(fullname, target)
-        is_compiled = spec is not None and isinstance(spec.loader, machinery.ExtensionFileLoader)
-        if is_compiled and (_IS_INTERPRETED or stale_build_notice()):
-            return machinery.FileFinder(self.path, _SOURCES).find_spec(fullname, target)
+        if spec is None or spec.origin is None:
+            return spec
+        if isinstance(spec.loader, machinery.ExtensionFileLoader):
+            if _IS_INTERPRETED or _first_mismatch():
+                return machinery.FileFinder(self.path, _SOURCES).find_spec(fullname, target)
+        elif os.path.exists(f"{spec.origin.removesuffix('.py')}.pxd"):
+            _first_mismatch()  # a build may finish while this process runs
         return spec
 
 
 def _path_hook(path: str) -> _Finder:
-    if not f"{path}/".startswith(f"{_PACKAGE}/"):
+    if not f"{path}/".startswith(f"{_PACKAGE}/") or not os.path.isdir(path):
         raise ImportError(path)
     return _Finder(path, _EXTENSIONS, _SOURCES)
 
 
-if _IS_CHECKOUT or _IS_INTERPRETED:
-    sys.path_hooks.insert(0, _path_hook)
+sys.path_hooks.insert(0, _path_hook)
