@@ -30,15 +30,21 @@ _EDITABLE = ("__editable__*", "*.egg-link")
 """Files that would make the copy import from a source checkout."""
 
 
+def code() -> bytes:
+    """Return the names and contents of the packages' files, for hashing."""
+    return b"".join(
+        os.fsencode(path.relative_to(_SOURCE)) + path.read_bytes()
+        for package in PACKAGES
+        for path in sorted((_SOURCE / package).rglob("*"))
+        if path.is_file() and path.suffix not in (".pyc", ".c")
+    )
+
+
 def version() -> str:
     """Return the package version, followed by a hash of the code, the interpreter and the installed libraries."""
     from importlib import metadata
 
-    digest = hashlib.sha256(sys.version.encode())
-    for package in PACKAGES:
-        for path in sorted((_SOURCE / package).rglob("*")):
-            if path.is_file() and path.suffix not in (".pyc", ".c"):
-                digest.update(os.fsencode(path.relative_to(_SOURCE)) + path.read_bytes())
+    digest = hashlib.sha256(sys.version.encode() + code())
     for directory in _site_directories():
         digest.update(" ".join(sorted(path.name for path in Path(directory).glob("*-info"))).encode())
     return f"{metadata.version('rpk')}-{digest.hexdigest()[:10]}"
@@ -88,9 +94,18 @@ def copy(target: Path, site_directories: Sequence[str]) -> None:
     for package in PACKAGES:
         if (_SOURCE / package).is_dir():
             _copy_tree(_SOURCE / package, libraries / package)
+    _remove_outdated_modules(libraries)
     subprocess.run(["chmod", "-R", "a+rX,go-w", target], check=True)
     os.sync()
     (target / _COMPLETE).touch()
+
+
+def _remove_outdated_modules(libraries: Path) -> None:
+    """Delete the copy's compiled modules unless its own engine accepts them."""
+    check = "import engine; raise SystemExit(engine.build_mismatch() is not None)"
+    if subprocess.call([sys.executable, "-BES", "-c", check], cwd=libraries):
+        for path in list(libraries.glob("engine/**/*.so")):
+            path.unlink()
 
 
 def _is_system_path(path: Path) -> bool:

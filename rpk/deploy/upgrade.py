@@ -11,10 +11,11 @@ from typing import Annotated
 
 from typer import Option
 
+import engine
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import release, servers
+from rpk.deploy import outdated_build, release, servers
 from rpk.deploy.host_setup import START_S, STEP_S
 from rpk.deploy.release import PACKAGED_PROGRAM, Release
 from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
@@ -32,7 +33,7 @@ from rpk.deploy.stages import RESUME_HINT, Stages, plan_table
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
-from rpk.system.remote import Remote
+from rpk.system.remote import Local, Remote
 
 EXAMPLES = (
     ("rpk cluster upgrade --to dist/rpk --dry-run", "show the current releases and the restart order"),
@@ -74,6 +75,9 @@ def command(
     previous release in --to; see docs/upgrading.md for the limits. If interrupted, run the command again to resume.
     """
     run = current()
+    if to is None and engine.stale_build_notice():
+        is_local = all(isinstance(host, Local) for host in find_hosts(run, hosts, ssh_config))
+        outdated_build.check(run, may_compile=is_local and not dry_run)
     with release.open_release(run, to, "--to") as target:
         targets = find_hosts(run, hosts, ssh_config)
         release.require_portable(target, targets, "--to")
