@@ -127,7 +127,8 @@ def command(
         },
         moving=[host_name(name, targets, "--change-address") for name in comma_separated(change_address)],
     )
-    with release.open_release(run, file, "--file") as chosen:
+    with release.open_release(run, file, "--file") as opened:
+        chosen = release.for_preview(run, opened, targets) if dry_run else opened
         release.require_portable(chosen, targets, "--file")
         servers.authenticate_locally(run, targets)
         stages = Stages(run)

@@ -63,9 +63,21 @@ def open_release(run: Run, path: str | None, flag: str) -> Iterator[Release]:
             yield _identify(program(run.environment)[0]) or _from_installation(extracted)
 
 
+def _runs_on(release: Release, hosts: Iterable[Remote]) -> bool:
+    return not release.preparation or all(isinstance(host, Local) for host in hosts)
+
+
+def for_preview(run: Run, release: Release, hosts: Iterable[Remote]) -> Release:
+    """Return the release for a dry run of bootstrap, which can check hosts before their executable is built."""
+    if _runs_on(release, hosts):
+        return release
+    run.out.warning("the real run needs an executable: use make deploy, or make dist and --file dist/rpk")
+    return replace(release, version=release.version.partition("-")[0], preparation="")
+
+
 def require_portable(release: Release, hosts: Iterable[Remote], flag: str) -> None:
     """Raise UsageError if the release only runs on this host, and `hosts` include another."""
-    if release.preparation and not all(isinstance(host, Local) for host in hosts):
+    if not _runs_on(release, hosts):
         raise UsageError(
             "this installation of rpk cannot be copied to other hosts",
             cause="it was installed with pip and depends on this host's Python",
