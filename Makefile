@@ -2,7 +2,7 @@ PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
-FAST   := $(VENV)/.compiled
+BYTES  := $(VENV)/.bytecode
 DEV    := $(VENV)/.developed
 CACHED := $(VENV)/.collected
 # pip install of the locked versions, through uv if possible.
@@ -18,10 +18,11 @@ PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help up interpreted install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
+.PHONY: help up deploy interpreted bytecode compiled executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
+	@echo "make deploy    deploy a tuned, secured cluster on HOSTS=a,b,c or HOSTS=localhost; ARGS=... for bootstrap"
 	@echo "make lint      check style, types and import layers"
 	@echo "make check     run a one-minute sample of the tests (needs no compiler or system package)"
 	@echo "make test      lint, and run the unit and smoke tests (needs no root or compiler)"
@@ -40,23 +41,27 @@ help:
 up:
 	@"$(PYTHON)" tools/up.py
 
+# HOSTS must be on the command line: a variable of that name in the environment may mean anything.
+deploy: export STARTED := $(shell date +%s)
+deploy:
+ifeq ($(and $(filter command,$(origin HOSTS)),$(strip $(HOSTS))),)
+	@echo "error: no hosts were given, so nothing was changed" >&2
+	@echo "hint: make deploy HOSTS=a,b,c uses SSH; HOSTS=localhost tunes this host and installs a service" >&2; exit 2
+else
+	@"$(PYTHON)" tools/up.py --install-only >&2
+	@$(BIN)/python -m tools.deploy $(ARGS)
+endif
+
 $(STAMP): pyproject.toml setup.py $(LOCK)
 	@test -x $(BIN)/python || "$(PYTHON)" -m venv --without-pip $(VENV)
 	@RPK_NO_COMPILE=1 PYTHONWARNINGS=ignore $(ADD) --no-compile pip --config-settings editable_mode=compat --editable .
 	@touch $@
 
-# The hot-path modules are compiled if a C compiler is available (setup.py), and again when one of them changes.
-# This is a separate step so that a broker can already run interpreted. Bytecode waits for it too: the first record
-# needs few modules, but sandboxed workers cannot write theirs. Some libraries ship files that do not compile.
-# The stamp has the time of the build's start, so that a source edited meanwhile is compiled again.
-HOT    := $(shell find engine -name '*.pxd')
-
-$(FAST): $(STAMP) $(HOT) $(HOT:.pxd=.py)
-	$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,@echo "Installing, and compiling the broker if a C compiler is available (takes a few minutes).")
-	@touch $@.started
-	@PYTHONWARNINGS=ignore $(ADD) --no-deps --config-settings editable_mode=compat --editable .
+# Bytecode is a separate step: the first record needs few modules, but sandboxed workers cannot write theirs.
+# Some libraries ship files that do not compile.
+$(BYTES): $(STAMP)
 	@$(BIN)/python -m compileall -qq -j 0 engine rpk $(VENV)/lib || true
-	@mv $@.started $@
+	@touch $@
 
 $(DEV): $(STAMP)
 	@$(ADD) --compile --group dev
@@ -64,8 +69,13 @@ $(DEV): $(STAMP)
 
 interpreted: $(STAMP)
 
-install: $(FAST)
-	@:
+bytecode: $(BYTES)
+
+compiled: $(STAMP)
+	@$(BIN)/python -m tools.compilation --must-succeed
+
+install: $(BYTES)
+	@$(BIN)/python -m tools.compilation
 
 # In sequence, because both steps change the environment.
 develop: $(DEV)
@@ -122,12 +132,16 @@ integration: $(DEV)
 	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration -n 3 --dist loadgroup
 
 wheel:
-	$(LOCKED) "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .
+	$(LOCKED) RPK_MUST_COMPILE=1 "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .
 
-# The wheel reuses the modules that `install` compiled.
-dist: install
+# The wheel reuses the checkout's compiled modules.
+dist: compiled
 	@$(ADD) --group dist
 	@$(BIN)/python -m tools.one_file $(EXTRAS)
+
+executable: $(STAMP)
+	@$(ADD) --group dist
+	@$(BIN)/python -m tools.one_file --executable-only $(EXTRAS)
 
 release: dist
 	@$(BIN)/python -m tools.release
@@ -153,7 +167,7 @@ reference: $(STAMP)
 
 clean:
 	rm -rf $(VENV) build dist *.egg-info
-	find engine rpk -name '*.so' -delete -o -name '*.c' -delete
+	find engine rpk -name '*.so' -delete -o -name '*.c' -delete -o -name '*.manifest' -delete
 
 bench: develop
 	@tests/support/install-peers.sh debootstrap systemd-container openssh-client xfsprogs nftables seaweedfs

@@ -34,7 +34,7 @@ from benchmarks.report import Cell, render, save
 
 CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
     "startup": startup.start_up,
-    "bootstrap": bootstrap.three_hosts,
+    "bootstrap": bootstrap.from_a_clone,
     "cli_start": cli_start.start_up,
     "cli": cli.command_line,
     "plan": cluster_file.large_plan,

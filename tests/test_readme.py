@@ -15,7 +15,7 @@ pytestmark = pytest.mark.integration
 ROOT = Path(__file__).resolve().parents[1]
 PAGES = (ROOT / "README.md").read_text() + (ROOT / "docs" / "tour.md").read_text()
 NOT_RUN = (
-    "git clone", "export PATH=", "RPK_NO_COMPILE=1 .venv/bin/pip install", "make test", "make dist", "dist/rpk", "rpk cluster bootstrap",
+    "git clone", "export PATH=", "RPK_NO_COMPILE=1 .venv/bin/pip install", "make test", "make dist", "make deploy", "dist/rpk", "rpk cluster bootstrap",
 )  # fmt: skip
 """These install, run the tests, or take over a host (tests/servers)."""
 TUNES_THE_HOST = ("rpk redpanda tune all --config", "rpk redpanda tune revert")

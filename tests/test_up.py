@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tools.compilation import missing_build_tool
+
 UP = Path(__file__).resolve().parents[1] / "tools" / "up.py"
 
 
@@ -22,7 +24,7 @@ def test_missing_compiler_or_header_is_detected(monkeypatch, tmp_path, compiler,
         (tmp_path / "Python.h").touch()
     monkeypatch.delenv("CC", raising=False)
     monkeypatch.setattr(sysconfig, "get_config_var", {"CC": compiler, "INCLUDEPY": str(tmp_path)}.get)
-    assert runpy.run_path(str(UP))["missing_build_tool"]() == missing
+    assert missing_build_tool() == missing
 
 
 @pytest.mark.parametrize(
@@ -37,17 +39,7 @@ def test_only_a_running_cluster_is_restarted_after_compiling(status, commands):
     up = runpy.run_path(str(UP))
     run = []
     up["start_compiled"].__globals__.update(
-        rpk=lambda *words: run.append(words[1]) or status, say=lambda text: None, ROOT=Compiled()
+        rpk=lambda *words: run.append(words[1]) or status, say=lambda text: None
     )
-    up["start_compiled"]()
+    up["start_compiled"](is_compiled=True)
     assert run == commands
-
-
-class Compiled:
-    """A fake source tree that contains a compiled module."""
-
-    def __truediv__(self, name):
-        return self
-
-    def rglob(self, pattern):
-        return ["frame.so"]

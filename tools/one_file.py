@@ -10,6 +10,7 @@ later. Every build resolves them again, so it has the newest OpenSSL. Downloads 
 The `tiered` extra is always included. `make dist EXTRAS=query,iceberg` adds other extras of pyproject.toml.
 """
 
+import argparse
 import gzip
 import hashlib
 import io
@@ -27,7 +28,7 @@ from pathlib import Path
 
 from zlib_ng import gzip_ng_threaded
 
-from tools import install
+from tools import dist_record, install
 from tools.conda_forge import GLIBC, create_environment
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -54,7 +55,12 @@ DEBIAN = {"x86_64": "amd64", "aarch64": "arm64"}
 def main() -> None:
     """Build the wheel, the executable and the Debian package."""
     os.chdir(ROOT)  # the installers find the lock file by a relative path
-    requirements = requirements_of(["tiered", *",".join(sys.argv[1:]).replace(",", " ").split()])
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--executable-only", action="store_true")
+    parser.add_argument("extras", nargs="*")
+    arguments = parser.parse_args()
+    extras = ",".join(arguments.extras).replace(",", " ").split()
+    requirements, inputs = requirements_of(["tiered", *extras]), dist_record.inputs()
     DIST.mkdir(exist_ok=True)
     tree = BUILD / "tree"
     shutil.rmtree(tree, ignore_errors=True)
@@ -63,7 +69,7 @@ def main() -> None:
     with ThreadPoolExecutor() as pool:
         python = pool.submit(add_python, tree)
         dependencies = pool.submit(add_packages, tree, *requirements)
-        wheel = make_wheel()
+        wheel = make_wheel(BUILD if arguments.executable_only else DIST)
         check_glibc(wheel)
         dependencies.result()
         add_packages(tree, "--no-deps", str(wheel))
@@ -74,9 +80,11 @@ def main() -> None:
     report("3 of 3: compressing")
     version = wheel.name.split("-")[1]
     program = make_file(tree, DIST / "rpk", version)
-    packages = (
-        [make_package(program, version)] if shutil.which("dpkg-deb") else []
-    )  # only Debian and Ubuntu have dpkg-deb
+    dist_record.save(inputs, extras, compiled=bool(shared_libraries(tree / SITE_PACKAGES / "engine")))
+    if arguments.executable_only:
+        return
+    # Only Debian and Ubuntu have dpkg-deb.
+    packages = [make_package(program, version)] if shutil.which("dpkg-deb") else []
     for path in (program, *packages, wheel):
         sys.stdout.write(f"{path.relative_to(ROOT)}  {path.stat().st_size / 1e6:.1f} MB\n")
 
@@ -95,16 +103,17 @@ def requirements_of(extras: list[str]) -> list[str]:
     return [*project["dependencies"], *(line for extra in extras for line in optional[extra.lower()])]
 
 
-def make_wheel() -> Path:
+def make_wheel(directory: Path) -> Path:
     """Build the wheel, with the hot-path modules compiled. setup.py reuses those of the checkout if it can."""
-    for old in DIST.glob("rpk-*.whl"):
+    for old in directory.glob("rpk-*.whl"):
         old.unlink()
     # The dependency group `dist` has the locked build requirements, which saves creating an isolated environment.
     hook = "import sys, setuptools.build_meta as backend; backend.build_wheel(sys.argv[1])"
-    command = [sys.executable, "-u", "-c", hook, DIST]
+    command = [sys.executable, "-u", "-c", hook, directory]
+    variables = os.environ | {"RPK_MUST_COMPILE": "1"}
     log = []
     with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=ROOT
+        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=ROOT, env=variables
     ) as build:
         for line in build.stdout:
             log.append(line)
@@ -112,7 +121,7 @@ def make_wheel() -> Path:
                 report(line.rstrip())
     if build.returncode:
         sys.exit(f"{''.join(log[-50:])}error: building the wheel failed with {build.returncode}")
-    return next(DIST.glob("rpk-*.whl"))
+    return next(directory.glob("rpk-*.whl"))
 
 
 def check_glibc(wheel: Path) -> None:
@@ -258,10 +267,10 @@ def make_file(tree: Path, program: Path, version: str) -> Path:
         stub = stub.replace(f"@{name}@", value)
     width = 12
     size = len(stub) - len("@SIZE@") + width + len(packed)
-    program.unlink(missing_ok=True)
-    program.write_bytes(stub.replace("@SIZE@", f"{size:0{width}}").encode() + packed)
-    program.chmod(0o755)
-    return program
+    unfinished = program.with_suffix(".new")
+    unfinished.write_bytes(stub.replace("@SIZE@", f"{size:0{width}}").encode() + packed)
+    unfinished.chmod(0o755)
+    return unfinished.replace(program)
 
 
 CONTROL = """\

@@ -4,12 +4,9 @@ This runs before anything is installed, under any Python, so it uses only the st
 """
 
 import json
-import os
 import shlex
-import shutil
 import subprocess
 import sys
-import sysconfig
 import time
 from pathlib import Path
 
@@ -73,16 +70,6 @@ def install():
     make("interpreted")
 
 
-def missing_build_tool():
-    """Return the name of a missing prerequisite for compiling extensions, or None."""
-    argv = (os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc").split()
-    if not shutil.which(argv[0]):
-        return "C compiler"
-    if not Path(sysconfig.get_config_var("INCLUDEPY"), "Python.h").exists():
-        return "Python.h"
-    return None
-
-
 def compile_hot_path():
     """Compile the hot-path modules while the interpreted broker runs; they take effect at its next start."""
     make("install")
@@ -95,11 +82,11 @@ def is_running():
     )
 
 
-def start_compiled():
+def start_compiled(is_compiled):
     """Restart the broker if it is running and compiled modules were built."""
     if not is_running():
         say("        the broker was stopped during compilation; rpk container start runs the compiled one")
-    elif any((ROOT / "engine").rglob("*.so")):
+    elif is_compiled:
         rpk("container", "stop")
         rpk("container", "start")
     else:
@@ -141,6 +128,12 @@ def run(stages):
 
 def main():
     check_python()
+    if "--install-only" in sys.argv:  # the first step of make deploy
+        run([("install into .venv", install)])
+        return
+    sys.path.insert(0, str(ROOT))
+    from tools import compilation  # an older Python cannot import it
+
     stages = [("install", install), ("start a broker", start), ("produce and consume a record", round_trip)]
     begin = time.monotonic()
     say("Installing into .venv; this usually takes about 15 seconds.")
@@ -148,11 +141,9 @@ def main():
     total = time.monotonic() - begin
     late = "" if total <= TARGET_S else f" (slower than the {TARGET_S} s we aim for)"
     say(f"{total:6.1f} s  from nothing to the first record{late}")
-    if missing := missing_build_tool():
-        say(
-            f"          no {missing}: the broker runs interpreted, half as fast; to compile it, install a C compiler\n"
-            "          and Python's headers (Debian and Ubuntu: apt-get install gcc python3-dev) and make up again"
-        )
+    if reason := compilation.obstacle():
+        if not compilation.is_current():
+            say(f"          the broker runs interpreted, half as fast: {reason}")
     else:
         say(
             "\nThe broker is running. Compiling it takes a few minutes and doubles its speed; Ctrl-C skips this."
@@ -164,7 +155,7 @@ def main():
                 "\nCompilation skipped: the broker keeps running interpreted; make install compiles it later."
             )
         else:
-            run([("restart", start_compiled)])
+            run([("restart", lambda: start_compiled(compilation.is_current()))])
     say(
         "\nThe broker is running. Take the tour in docs/tour.md, or start with these:\n"
         f"  export PATH={shlex.quote(str(BIN))}:$PATH\n"

@@ -1,73 +1,50 @@
-"""Benchmark of the way from a fresh clone, through `rpk cluster bootstrap`, to a secured, tuned cluster on three
-fresh hosts that acknowledges a record.
-"""
+"""Benchmark of `make deploy`: from a fresh clone to a tuned, secured cluster, and then to its compiled brokers."""
 
-import json
-import os
+import re
 import subprocess
-import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
-from benchmarks.machine import measure, measure_quiet
+from benchmarks.machine import measure
 from benchmarks.report import Cell
-from tests.support.machines import servers
-
-ROOT = Path(__file__).resolve().parents[2]
-HOSTS = 3
-TARGET_S = 30
-BUILD_STAGES = {"install": "interpreted", "compile": "install", "dist": "dist"}
-"""The stages before bootstrap, and their make targets."""
+from tests.support.machines import clone, servers
+from tests.support.machines.workstation import Workstation
 
 
-def _build(clone: Path) -> dict[str, float]:
-    """Clone the last commit and build its executable, with empty package caches. Return the time of each stage."""
-    subprocess.run(["git", "clone", "--quiet", ROOT, clone], check=True)
-    caches = {name: str(clone / "build" / name) for name in ("PIP_CACHE_DIR", "UV_CACHE_DIR")}
-    figures = {}
-    for stage, target in BUILD_STAGES.items():
-        before = os.times()
-        command = ["make", "--silent", target, f"PYTHON={sys.executable}"]
-        subprocess.run(command, cwd=clone, env=os.environ | caches, check=True, capture_output=True)
-        after = os.times()
-        figures[f"{stage} s"] = after.elapsed - before.elapsed
-        figures[f"{stage} CPU s"] = (
-            after.children_user + after.children_system - before.children_user - before.children_system
-        )
+def _figures(deployment: "subprocess.Popen[str]") -> dict[str, float]:
+    """Return the times that `make deploy` prints. A stage that the upgrade repeats has bootstrap's time."""
+    output = deployment.communicate()[0]
+    if deployment.returncode or "Not fully tuned" in output:
+        raise RuntimeError(output)
+    totals = re.findall(r"^(\d+) s after make deploy began, .* (\w+)\.$", output, re.M)
+    figures = {f"until {state} s": float(seconds) for seconds, state in totals}
+    for stage, seconds in re.findall(r"^([\w .]+): ([\d.]+) s$", output, re.M):
+        figures.setdefault(f"{stage} s", float(seconds))
     return figures
 
 
-def _run(executable: Path) -> dict[str, float]:
-    with tempfile.TemporaryDirectory() as directory, closing(servers.Servers(Path(directory), HOSTS)) as lan:
-        administrator = servers.Administrator(lan, executable, Path(directory))
-        started = time.perf_counter()
-        result = json.loads(administrator.bootstrap("--format", "json").stdout)
-        total = time.perf_counter() - started
-    if result["not_tuned"]:
-        raise RuntimeError(f"the tuners did not apply on {', '.join(result['not_tuned'])}")
-    return {"total s": total} | {f"{stage['stage']} s": stage["seconds"] for stage in result["stages"]}
+def _one_host(directory: Path) -> dict[str, float]:
+    with closing(servers.Servers(directory, 1, packages=clone.WITH_COMPILER)) as lan:
+        command = clone.Clone(lan, lan.servers[0]).command("make deploy HOSTS=localhost 2>&1")
+        return _figures(
+            subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        )
 
 
-def three_hosts(rounds: int) -> Iterator[Cell]:
-    """Time the build from a fresh clone once, unless RPK_TEST_FILE names an executable. Then time
-    `rpk cluster bootstrap` from the start of the executable, which has not been unpacked before.
-    """
-    cell = Cell(f"bootstrap: {HOSTS} fresh hosts to a secured, tuned cluster (target: {TARGET_S} s)")
-    prebuilt = os.environ.get("RPK_TEST_FILE")
-    reason = servers.missing()
-    if reason:
-        cell.notes.append(f"not measured: {reason}")
+def _three_hosts(directory: Path) -> dict[str, float]:
+    with closing(servers.Servers(directory, 3)) as lan:
+        return _figures(Workstation(lan, directory).deploy())
+
+
+def from_a_clone(rounds: int) -> Iterator[Cell]:
+    """Time `make deploy` of the last commit, with empty package caches."""
+    for name, run in (("this host (target: 45 s)", _one_host), ("three hosts (target: 75 s)", _three_hosts)):
+        cell = Cell(f"bootstrap: a fresh clone to a tuned, secured cluster on {name}")
+        if reason := servers.missing():
+            cell.notes.append(f"not measured: {reason}")
+        for _ in range(0 if reason else rounds):
+            with tempfile.TemporaryDirectory() as directory:
+                cell.add("bundled", [measure(run, Path(directory))])
         yield cell
-        return
-    with tempfile.TemporaryDirectory() as directory:
-        clone = Path(directory, "rpk")
-        if not prebuilt:
-            build = Cell("bootstrap: a fresh clone to the executable")
-            build.add("bundled", [measure(_build, clone)])
-            yield build
-        for _ in range(rounds):
-            cell.add("bundled", measure_quiet(_run, Path(prebuilt or clone / "dist" / "rpk")))
-    yield cell

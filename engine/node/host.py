@@ -52,7 +52,7 @@ INTERPRETED = Kind(
     name="broker_interpreted",
     area="cpu",
     summary="a production broker runs interpreted, at about half its speed",
-    fix="install a compiled release as in docs/install.md, then run rpk cluster upgrade or restart the broker",
+    fix="let make deploy finish, or install a compiled release as in docs/install.md and run rpk cluster upgrade",
     logger=logger,
     log_level=logging.INFO,
 )
@@ -100,7 +100,7 @@ def run_host(arguments: Arguments, started: float) -> ExitCode:
     config = load_node_file(arguments)
     report_settings(config, arguments)
     if not config.developer_mode and varint.__file__.endswith(".py"):
-        INTERPRETED.report("", "its hot modules were not compiled when it was installed")
+        INTERPRETED.report("", "its hot modules are not compiled, or are outdated")
     root = config.data_directory
     if arguments.shard is None:
         check_no_shard_omitted(root, 1)
