@@ -149,8 +149,9 @@ else usage=$({mode} --help) && ! echo "$usage" | grep -q -e --smp; fi
                 _write_stdin(service_unit.FIRST_START_FILE, "600"),
                 f"umask 022; mkdir -p {os.path.dirname(drop_in)}",
                 f"printf %s {shlex.quote(service_unit.FIRST_START_DROP_IN_TEXT)} >{drop_in}",
-                "systemctl daemon-reload",
             ]
+            if self.server.service_program is not None:  # installing a new unit reloads systemd anyway
+                commands.append("systemctl daemon-reload")
         commands.append(f"{self._rpk} redpanda service install --now --config {CONFIG}")
         commands.append(
             f"{{ ! sudo -n sh -c '! command -v rpk' || ln -s {self._program} {SUDO_LINK} || true; }} >/dev/null 2>&1"
