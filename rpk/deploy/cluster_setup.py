@@ -12,6 +12,9 @@ from engine.security.authority import CertifiedKey
 from rpk.client import admin
 from rpk.client.admin import AdminClient
 from rpk.client.deadline import Deadline
+from rpk.client.kafka import client as kafka
+from rpk.client.kafka.errors import TOPIC_ALREADY_EXISTS
+from rpk.client.kafka.topics import NewTopic
 from rpk.client.members import reachable_hosts
 from rpk.client.retries import retry
 from rpk.config.endpoints import join_host_port
@@ -246,10 +249,21 @@ class ClusterSetup:
 
     def verify(self, replicas: int) -> None:
         """Produce and consume a test record as the user would, then delete its topic, even one left by an earlier run."""
-        self._rpk("topic", "create", TEST_TOPIC, "--if-not-exists", "-r", str(replicas))
+        with kafka.connect(self.run) as client:
+            (created,) = client.topics.create([NewTopic(TEST_TOPIC, replicas=replicas)])
+        if created.error is not None and created.error.code != TOPIC_ALREADY_EXISTS:
+            raise OperationFailed(
+                f"cannot create the test topic {TEST_TOPIC}",
+                cause=created.error.message,
+                hint=created.error.hint,
+            )
         self._rpk("topic", "produce", TEST_TOPIC, stdin=f"{TEST_VALUE}\n")
         consumed = self._rpk("topic", "consume", TEST_TOPIC, "-n", "1", "-f", "%v")
-        self._rpk("topic", "delete", TEST_TOPIC, "--yes")
+        with kafka.connect(self.run) as client:
+            if error := client.topics.delete([TEST_TOPIC])[TEST_TOPIC]:
+                raise OperationFailed(
+                    f"cannot delete the test topic {TEST_TOPIC}", cause=error.message, hint=error.hint
+                )
         if consumed != TEST_VALUE:
             raise OperationFailed(
                 "the consumed test record differs from the produced one", cause=repr(consumed)
