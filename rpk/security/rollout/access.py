@@ -203,7 +203,8 @@ class RolloutClients:
         options = ["--profile", profile]
         if self.run.options.config:
             options += ["--config", self.run.options.config]
-        for arguments in VERIFY_COMMANDS:
+
+        def verify(arguments: Sequence[str]) -> None:
             line = module_command("rpk.cli.main", *arguments, *options)
             done = subprocess.run(
                 line,
@@ -220,6 +221,9 @@ class RolloutClients:
                     cause="; ".join(done.stderr.split("\n")[:2]),
                     hint="RPK_* environment variables override the profile: unset any that are outdated",
                 )
+
+        for result in fan_out(VERIFY_COMMANDS, verify).values():
+            result_or_raise(result)
 
 
 def admin_client(run: Run, settings: Settings, addresses: Sequence[str], tls: Tls | None) -> AdminClient:
