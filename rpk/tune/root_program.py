@@ -40,7 +40,7 @@ def choose(environment: Mapping[str, str]) -> RootProgram:
     """Return the program for a unit of this machine, without changing anything."""
     argv = program(environment)
     is_one_file = argv == [environment.get(FILE)]
-    code = [argv[0]] if is_one_file else [argv[0], sys.executable, __file__]
+    code = [argv[0]] if is_one_file else [argv[0], __file__, sys.executable]
     if all(map(only_root_can_modify, code)):
         return RootProgram(tuple(argv))
     if is_one_file:
