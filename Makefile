@@ -4,6 +4,7 @@ BIN    := $(VENV)/bin
 STAMP  := $(VENV)/.installed
 BYTES  := $(VENV)/.bytecode
 DEV    := $(VENV)/.developed
+PACKER := $(VENV)/.dist-tools
 CACHED := $(VENV)/.collected
 # pip install of the locked versions, through uv if possible.
 ADD    := $(BIN)/python tools/install.py
@@ -18,7 +19,7 @@ PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help up deploy interpreted bytecode compiled executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
+.PHONY: help up deploy interpreted bytecode compiled dist-tools executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
@@ -65,6 +66,10 @@ $(BYTES): $(STAMP)
 
 $(DEV): $(STAMP)
 	@$(ADD) --compile --group dev
+	@touch $@
+
+$(PACKER): $(STAMP)
+	@$(ADD) --group dist
 	@touch $@
 
 interpreted: $(STAMP)
@@ -135,12 +140,12 @@ wheel:
 	$(LOCKED) RPK_MUST_COMPILE=1 "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .
 
 # The wheel reuses the checkout's compiled modules.
-dist: compiled
-	@$(ADD) --group dist
+dist: compiled $(PACKER)
 	@$(BIN)/python -m tools.one_file $(EXTRAS)
 
-executable: $(STAMP)
-	@$(ADD) --group dist
+dist-tools: $(PACKER)
+
+executable: $(PACKER)
 	@$(BIN)/python -m tools.one_file --executable-only $(EXTRAS)
 
 release: dist

@@ -243,8 +243,8 @@ def disable_user_site(site: Path) -> None:
 def compress(data: bytes) -> bytes:
     """Compress `data` in the gzip format, on all cores."""
     packed = io.BytesIO()
-    # Level 9 takes several times as long, to save 1 %.
-    with gzip_ng_threaded.open(packed, "wb", compresslevel=6, threads=-1) as file:
+    # Level 6 takes a third longer, to save 3 %.
+    with gzip_ng_threaded.open(packed, "wb", compresslevel=3, threads=-1) as file:
         shutil.copyfileobj(io.BytesIO(data), file)
     return packed.getvalue()
 
