@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,12 +20,12 @@ from rpk.config.run import Run
 from rpk.deploy import servers
 from rpk.deploy.bootstrap import choose_hosts
 from rpk.deploy.cluster_setup import ClusterSetup
-from rpk.deploy.installation import DIRECTORY, LAUNCHER
 from rpk.deploy.release import open_release
 from rpk.deploy.rolling import HEALTHY_S, wait_healthy
 from rpk.deploy.servers import Server
 from rpk.deploy.upgrade import running_version
 from rpk.out.errors import OperationFailed, RpkError, UsageError
+from rpk.system.installation import DIRECTORY, LAUNCHER
 from tools import compilation, dist_record
 from tools.package_version import identify
 
@@ -118,7 +119,10 @@ class Rollout:
 
     def _create(self) -> None:
         if self._file:
-            self._check_hosts()
+            with ThreadPoolExecutor() as pool:
+                download = pool.submit(make, "dist-tools")
+                self._check_hosts()
+                download.result()
         is_compiled, obstacle = compilation.is_current(), compilation.obstacle()
         if not (is_compiled or obstacle):
             say(f"The cluster starts with the interpreted broker. {self._restart_notice()}")

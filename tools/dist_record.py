@@ -4,7 +4,7 @@ import hashlib
 import json
 from collections.abc import Sequence
 
-from rpk.deploy import installation
+from rpk.system import installation
 from tools.compilation import ROOT
 from tools.compilation import is_current as is_compiled
 from tools.package_version import identify

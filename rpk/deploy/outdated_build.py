@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import engine
 from rpk.config.run import Run
+from rpk.system.python import module_command
 
 COMPILE_S = 3600.0
 _SOURCE = Path(__file__).resolve().parents[2]
@@ -31,10 +31,11 @@ def check(run: Run, *, may_compile: bool) -> None:
 
 def _compile(run: Run) -> None:
     run.out.notice("the compiled modules are outdated; compiling takes a few minutes")
-    command = [sys.executable, "-m", "tools.compilation"]
+    command = module_command("tools.compilation")
+    variables = {**run.environment, "PYTHONPATH": str(_SOURCE)}
     try:
         with run.waiting("compile the broker"):
-            done = subprocess.run(command, cwd=_SOURCE, capture_output=True, timeout=COMPILE_S, check=False)
+            done = subprocess.run(command, env=variables, capture_output=True, timeout=COMPILE_S, check=False)
         run.debug(done.stderr.decode(errors="replace"))
     except subprocess.TimeoutExpired:
         run.debug(f"compiling timed out after {COMPILE_S:g} s")

@@ -17,7 +17,6 @@ from rpk.config.endpoints import join_host_port
 from rpk.deploy import firewall_rules
 from rpk.deploy.addresses import is_loopback
 from rpk.deploy.host_ports import HostPorts, ports_of, spans
-from rpk.deploy.installation import DIRECTORY
 from rpk.deploy.options import Options
 from rpk.deploy.plan import Plan
 from rpk.deploy.release import PROGRAM, Release
@@ -27,6 +26,7 @@ from rpk.redpanda.config_bootstrap import bind_address, is_ip_address
 from rpk.redpanda.shard_count import SHARD_MEMORY_BYTES
 from rpk.security.rollout.begin import CLOCK_SKEW_S_MAX
 from rpk.system import paths
+from rpk.system.installation import DIRECTORY
 
 CLOCK_WARNING_S = 5.0
 GLIBC_MIN = (2, 28)

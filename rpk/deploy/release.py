@@ -16,8 +16,8 @@ from dataclasses import dataclass, replace
 from typing import BinaryIO
 
 from rpk.config.run import Run
-from rpk.deploy import installation
 from rpk.out.errors import UsageError
+from rpk.system import installation
 from rpk.system.program import program
 from rpk.system.remote import Local, Remote
 

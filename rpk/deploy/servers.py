@@ -17,12 +17,12 @@ from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
-from rpk.deploy.installation import DIRECTORY, LAUNCHER
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
 from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
 from rpk.system.accounts import LOST_AND_FOUND
+from rpk.system.installation import DIRECTORY, LAUNCHER
 from rpk.system.remote import Local, Remote
 from rpk.tune.parameters import BALLAST_NAME
 
@@ -123,7 +123,7 @@ class Program(NamedTuple):
 
     sha256: str
     is_ours: bool
-    """Whether it is an executable of `make dist` or a launcher of `rpk.deploy.installation`, of any release."""
+    """Whether it is an executable of `make dist` or a launcher of `rpk.system.installation`, of any release."""
 
 
 class Listener(NamedTuple):

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from rpk.deploy import installation
+from rpk.system import installation
 from rpk.system.program import FILE, program
 from rpk.system.remote import Local
 from rpk.tune.parameters import BROKER_UNIT

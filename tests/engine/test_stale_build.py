@@ -9,7 +9,7 @@ from importlib.machinery import EXTENSION_SUFFIXES
 import pytest
 
 import engine
-from rpk.deploy import installation
+from rpk.system import installation
 from tools import compilation
 
 pytestmark = pytest.mark.integration

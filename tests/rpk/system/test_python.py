@@ -71,4 +71,4 @@ def test_only_the_launchers_build_command_lines():
     sources = [path for package in ("rpk", "engine") for path in (ROOT / package).rglob("*.py")]
     launchers = {str(path.relative_to(ROOT)) for path in sources if launch.search(path.read_text())}
     # installation.py creates and starts a separate copy of the installation, in isolated mode.
-    assert launchers == {"rpk/system/python.py", "engine/base/launch.py", "rpk/deploy/installation.py"}
+    assert launchers == {"rpk/system/python.py", "engine/base/launch.py", "rpk/system/installation.py"}
