@@ -52,7 +52,7 @@ INTERPRETED = Kind(
     name="broker_interpreted",
     area="cpu",
     summary="a production broker runs interpreted, at about half its speed",
-    fix="let make deploy finish, or install a compiled release as in docs/install.md and run rpk cluster upgrade",
+    fix="make deploy compiles it if gcc is installed; or install a compiled release as in docs/install.md and run rpk cluster upgrade",
     logger=logger,
     log_level=logging.INFO,
 )
