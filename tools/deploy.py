@@ -127,6 +127,7 @@ class Rollout:
         if not (is_compiled or obstacle):
             say(f"The cluster starts with the interpreted broker. {self._restart_notice()}")
         elif not self._file:
+            self._check_hosts()
             make("bytecode")  # this copy is the final one, and the service cannot write to it
         self._build()
         self._bootstrap(self._file)
@@ -136,14 +137,16 @@ class Rollout:
 
     def _resume(self, members: Sequence[Server], *, is_compiled: bool) -> None:
         is_complete = len(members) == len(self._targets) and all(each.is_running for each in members)
+        can_compile = compilation.is_current() or not compilation.obstacle()
         if self._has_release_of(members):
             self._bootstrap(self._file)
             if not (is_compiled or self._known.dry_run):
                 self._switch_to_compiled()
-        elif is_compiled and is_complete:
+        elif is_complete and (is_compiled or not can_compile):
             wait_healthy(self._connect(members), 0, HEALTHY_S)
+            kind = "compiled" if is_compiled else "interpreted"
             say(
-                f"The cluster is healthy and runs another compiled build of {self._version}; nothing was changed."
+                f"The cluster is healthy and runs another {kind} build of {self._version}; nothing was changed."
             )
             say(f"To deploy this checkout's build, and then to apply ARGS: {self._upgrade_command(members)}")
         elif self._known.dry_run:
@@ -239,7 +242,11 @@ class Rollout:
     def _upgrade_command(self, members: Sequence[Server]) -> str:
         extras = f" EXTRAS={','.join(self._extras)}" if self._extras else ""
         build = f"make dist{extras}" if self._file else "make install"
-        return f"{build} && {shlex.join([os.path.relpath(RPK), *self._upgrade_arguments(members)])}"
+        command = [os.path.relpath(RPK), *self._upgrade_arguments(members)]
+        for flag, value in (("--profile", self._known.profile), ("--config", self._known.config)):
+            if value:
+                command += [flag, value]
+        return f"{build} && {shlex.join(command)}"
 
     def _upgrade(self) -> None:
         servers.authenticate_locally(self._run, self._targets)  # sudo's timestamp may have expired
