@@ -20,6 +20,8 @@ _MAY_BE_SECRET = ("pass", "secret", "token", "credential", "://")
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command line and return its exit status."""
+    if sys.platform != "win32" and os.geteuid() == 0 and os.stat(__file__).st_uid != 0:
+        sys.dont_write_bytecode = True  # the owner could not delete root's __pycache__ directories
     if sys.stdout is None or sys.stderr is None or sys.stdin is None:
         from rpk.cli.streams import reopen_closed_streams
 
