@@ -142,6 +142,11 @@ class Rollout:
             self._bootstrap(self._file)
             if not (is_compiled or self._known.dry_run):
                 self._switch_to_compiled()
+        elif stopped := [each.name for each in members if each.state in ("inactive", "failed")]:
+            raise OperationFailed(
+                f"the broker on {', '.join(stopped)} is stopped, and runs another build than this checkout's",
+                hint="run sudo systemctl start redpanda there, then make deploy again",
+            )
         elif is_complete and (is_compiled or not can_compile):
             wait_healthy(self._connect(members), 0, HEALTHY_S)
             kind = "compiled" if is_compiled else "interpreted"

@@ -1,6 +1,7 @@
 """The steps that `make deploy` chooses, with a machine that cannot compile and no real host."""
 
 import subprocess
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -55,3 +56,8 @@ def test_an_unhealthy_cluster_with_another_build_fails(rollout, monkeypatch):
     monkeypatch.setattr(deploy, "wait_healthy", unhealthy)
     with pytest.raises(OperationFailed):
         rollout()._resume([member(1)], is_compiled=False)
+
+
+def test_a_stopped_broker_with_another_build_is_named(rollout):
+    with pytest.raises(OperationFailed, match="is stopped"):
+        rollout()._resume([replace(member(1), state="inactive")], is_compiled=False)
