@@ -6,6 +6,7 @@ from typing import NoReturn
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.partition.errors import PartitionError
+from engine.storage.bounds import LogBounds
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import OffsetOutOfRange
 from engine.storage.log import Log
@@ -32,13 +33,9 @@ class ReadReplicaLog(Log):
         self.syncs = SyncGuard()
         self.unread = set()
         self.segments = []
-        self.end_offset = self.recovery_offset = self.archive_start = self.archived_offset = 0
+        self.end_offset = self.recovery_offset = 0
+        self.bounds = LogBounds(0)  # without an archive: this cluster uploads nothing
         self.follow("", 0, 0, ())
-
-    @property
-    def has_archive(self) -> bool:
-        """False: this cluster uploads nothing."""
-        return False
 
     def follow(self, name: str, start: int, end: int, epochs: Iterable[tuple[int, int]]) -> None:
         """Advance to the offsets and leader epochs of the source cluster's manifest `name`."""

@@ -692,9 +692,7 @@ class Group:
             and self._read_retry is None
         ):
             self.leads = True
-            trimmed = self.core.log.trimmed_offset(self.core.commit)
-            if trimmed > self.log.start_offset:
-                self.log.delete_before(trimmed)
+            self._apply_committed_trim(self._settled)
             self._send_trim()
             try:
                 self.owner.group_became_leader(self.core.term)
@@ -805,7 +803,10 @@ class Group:
             self.process_ready()
 
     def _send_trim(self) -> None:
-        """Send the log start offset to the followers, which then delete older records too."""
+        """Send the log start offset to the followers, which then remove older records from their disks.
+
+        That offset depends on the leader's config and metadata, so it deletes no archived records (ADR 71).
+        """
         if self.core.leading is not None and self.log.start_offset > 0:
             for node in self.core.configuration.members:
                 if node != self.core.node:
@@ -814,16 +815,27 @@ class Group:
     def _handle_trim(self, term: int, offset: int, sender: NodeId) -> None:
         if term == self.core.term and sender == self.core.leader and self.error is None:
             self._trim_to = max(self._trim_to, offset)
+            if not self.store.busy:
+                self._apply_committed_trim(self.log.local_start_offset)
             self._maybe_start_trim()
+
+    def _apply_committed_trim(self, limit: int) -> None:
+        trimmed = min(self.core.log.trimmed_offset(self.core.commit), limit)
+        if trimmed > self.log.bounds.deleted_below:
+            self.log.delete_before(trimmed)
 
     def _maybe_start_trim(self) -> None:
         busy = self._trimming is not None or self.store.busy or self.leads or self._closed
-        if not busy and min(self._trim_to, self._settled) > self.log.start_offset:
+        if not busy and min(self._trim_to, self._settled) > self.log.local_start_offset:
             self._trimming = self._manager.loop.create_task(self._trim_prefix())
 
     async def _trim_prefix(self) -> None:
         try:
-            await self.log.trim_prefix(min(self._trim_to, self._settled))
+            offset = min(self._trim_to, self._settled)
+            if self.core.log.trimmed_offset(self.core.commit) >= offset:
+                await self.log.trim_prefix(offset)
+            else:
+                await self.log.drop_prefix(offset)
         except (OperatingError, OSError) as error:
             logger.warning("%s: cannot delete old segments now: %s", self.log.partition, error)
             return

@@ -19,9 +19,8 @@ cdef class Log:
     cdef flusher_module.Flusher _flusher
     cdef chunk_room.Backlog _space
     cdef public segment_room.Segment active
-    cdef public long long archive_start
-    cdef public long long archived_offset
     cdef public list bases
+    cdef public object bounds
     cdef public set cached_paths
     cdef public long long cleaned_offset
     cdef public object compaction_limit

@@ -22,6 +22,7 @@ from engine.base.clock import Clock, stamp_ms
 from engine.base.errors import InvariantError, invariant
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
+from engine.storage.bounds import LogBounds
 from engine.storage.chunk import Chunk
 from engine.storage.damage import Damage
 from engine.storage.disk import Disk
@@ -51,6 +52,9 @@ class LogTruncator(Protocol):
 
     async def trim_prefix(self, log: "Log", offset: int) -> None:
         """Durably advance the log start offset to `offset`."""
+
+    async def drop_prefix(self, log: "Log", offset: int) -> None:
+        """Durably advance the local start offset to `offset`."""
 
     async def truncate(self, log: "Log", offset: int) -> None:
         """Durably drop every batch that ends after `offset`."""
@@ -129,10 +133,9 @@ class Log:
         "_interval_bytes",
         "_space",
         "active",
-        "archive_start",
-        "archived_offset",
         "bases",
         "before_resume",
+        "bounds",
         "cached_paths",
         "cleaned_offset",
         "compaction_limit",
@@ -208,15 +211,14 @@ class Log:
         self.bases = [segment.base_offset for segment in segments]
         self.active = segments[-1]
         self.active.is_active = True
+        self.bounds = LogBounds(start_offset)
+        """Changed only by `set_bounds`, which derives the next two fields for the hot path."""
         self.start_offset = start_offset
         """The log start offset: the first offset that clients may fetch."""
         self.local_start_offset = start_offset
         """The first offset on this disk. It exceeds `start_offset` only if older records are in object storage."""
         self.saved_start_offset = start_offset
         """The local start offset in the last checkpoint, to which a crash returns."""
-        self.archive_start = 0
-        self.archived_offset = 0
-        """Records in [archive_start, archived_offset) are in object storage too; see `set_archive`."""
         self.end_offset = end_offset
         """The next offset to assign."""
         self.durable_offset = end_offset
@@ -497,14 +499,12 @@ class Log:
 
     def drop_before(self, offset: int) -> None:
         """Advance the local start offset. Archived records below it remain readable."""
-        self.local_start_offset = offset
-        self.start_offset = self.first_readable_offset()
+        self.set_bounds(self.bounds.with_disk_from(offset))
         self._start_moved()
 
     def delete_before(self, offset: int) -> None:
         """Advance the log start offset, which deletes the records below it even if they are archived."""
-        self.start_offset = offset
-        self.local_start_offset = max(self.local_start_offset, offset)
+        self.set_bounds(self.bounds.with_trim(offset))
         self._start_moved()
 
     def set_archive(self, start: int, end: int) -> None:
@@ -513,23 +513,33 @@ class Log:
         Retention may then delete these records locally, and they remain readable if remote reads are enabled.
         The range is not checkpointed: the owner sets it after each start.
         """
-        self.archive_start, self.archived_offset = start, end
-        self._update_start_offset()
+        self._update_start_offset(self.bounds.with_archive(start, end))
 
     @property
     def has_archive(self) -> bool:
         """Whether anything is in object storage."""
-        return self.archive_start < self.archived_offset
+        return self.bounds.has_archive
 
-    def first_readable_offset(self) -> int:
-        if self.config.remote_read and self.has_archive:
-            return min(self.archive_start, self.local_start_offset)
-        return self.local_start_offset
+    @property
+    def archive_start(self) -> int:
+        """The start offset that the controller has recorded for object storage."""
+        return self.bounds.archive_start
 
-    def _update_start_offset(self) -> None:
-        start = self.first_readable_offset()
-        if start != self.start_offset:
-            self.start_offset = start
+    @property
+    def archived_offset(self) -> int:
+        """The offset after the last record in object storage."""
+        return self.bounds.archived_upto
+
+    def set_bounds(self, bounds: LogBounds) -> None:
+        """Replace `bounds`, without notifying the owner."""
+        self.bounds = bounds
+        self.local_start_offset = bounds.on_disk_from
+        self.start_offset = bounds.readable_from(remote_read=self.config.remote_read)
+
+    def _update_start_offset(self, bounds: LogBounds) -> None:
+        before = self.start_offset
+        self.set_bounds(bounds)
+        if self.start_offset != before:
             self._start_moved()
 
     def _start_moved(self) -> None:
@@ -863,7 +873,7 @@ class Log:
 
     def set_config(self, config: TopicConfig) -> None:
         self.config = config
-        self._update_start_offset()
+        self._update_start_offset(self.bounds)
         self.context.changed(self)
 
     async def trim_prefix(self, offset: int) -> None:
@@ -873,6 +883,10 @@ class Log:
         Raises `OffsetOutOfRange` or `StorageError`.
         """
         await self.context.truncator.trim_prefix(self, offset)
+
+    async def drop_prefix(self, offset: int) -> None:
+        """Like `trim_prefix`, but only for this disk: archived records are not deleted."""
+        await self.context.truncator.drop_prefix(self, offset)
 
     async def truncate(self, offset: int) -> None:
         """Durably drop every batch that ends after `offset`. No append may run meanwhile.

@@ -69,8 +69,7 @@ def begin_at(log: Log, offset: int) -> None:
     log.segments, log.bases = [segment], [offset]
     log.active = log.durable_segment = segment
     segment.is_active = True
-    log.local_start_offset = offset
-    log.start_offset = log.first_readable_offset()
+    log.set_bounds(log.bounds.with_disk_from(offset))
     log.context.start_moved()
     log.end_offset = log.durable_offset = log.recovery_offset = offset
     log.recovery_base, log.durable_position, log.recovery_position = offset, 0, 0

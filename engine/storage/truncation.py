@@ -35,20 +35,33 @@ class Truncator:
 
     async def trim_prefix(self, log: Log, offset: int) -> None:
         """Implement `Log.trim_prefix`: checkpoint the new start offset, then remove the files below it."""
+        if offset > min(log.bounds.deleted_below, log.saved_start_offset):
+            await self._prepare_start(log, offset)
+            if offset > log.bounds.deleted_below:
+                log.delete_before(offset)
+            await self._save_start(log, offset)
+
+    async def drop_prefix(self, log: Log, offset: int) -> None:
+        """Implement `Log.drop_prefix`."""
+        await self._prepare_start(log, offset)
+        if offset > log.local_start_offset:
+            log.drop_before(offset)
+        await self._save_start(log, offset)
+
+    async def _prepare_start(self, log: Log, offset: int) -> None:
+        """Make the records below `offset` durable. Raises `OffsetOutOfRange`."""
         if offset > log.local_start_offset and log.on_start_moved is not None:
             with suppress(OSError, StorageError):  # the callback locates this batch, and reports a failure
                 await log.load(log, offset, 1, log.durable_offset)
         if offset > log.end_offset:
             raise OffsetOutOfRange(offset, log.start_offset, log.end_offset)
-        if offset <= min(log.start_offset, log.saved_start_offset):
-            return
         if log.durable_offset < offset:
             await self._context.flusher.run(lambda: None)
             await asyncio.sleep(0)
             if log.durable_offset < offset:
                 raise OffsetOutOfRange(offset, log.start_offset, log.durable_offset)
-        if offset > log.start_offset:
-            log.delete_before(offset)
+
+    async def _save_start(self, log: Log, offset: int) -> None:
         if offset == log.end_offset and log.active.size and not (log.failed or log.suspended):
             log.roll()
         await self._checkpointer.run()

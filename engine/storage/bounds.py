@@ -1,0 +1,44 @@
+"""Where a log starts (ADR 71). A record that is not on disk, or not readable, is not therefore deleted. Pure."""
+
+from typing import NamedTuple
+
+
+class LogBounds(NamedTuple):
+    """The start offsets of one replica's log. No topic config changes them."""
+
+    on_disk_from: int
+    archive_start: int = 0
+    archived_upto: int = 0
+    """The controller has recorded that [archive_start, archived_upto) is in object storage."""
+    trimmed_below: int = 0
+    """The highest trim that this process has applied. The controller's record of it may come later."""
+
+    @property
+    def has_archive(self) -> bool:
+        """Whether anything is in object storage."""
+        return self.archive_start < self.archived_upto
+
+    @property
+    def deleted_below(self) -> int:
+        """The first offset that neither retention nor a trim has deleted."""
+        if not self.has_archive:
+            return self.on_disk_from
+        return min(max(self.archive_start, self.trimmed_below), self.on_disk_from)
+
+    def readable_from(self, *, remote_read: bool) -> int:
+        """Return the log start offset that clients see."""
+        return self.deleted_below if remote_read else self.on_disk_from
+
+    def with_disk_from(self, offset: int) -> "LogBounds":
+        """Return the bounds once the local log starts at `offset`. Archived records remain."""
+        return self._replace(on_disk_from=offset, trimmed_below=min(self.trimmed_below, offset))
+
+    def with_trim(self, offset: int) -> "LogBounds":
+        """Return the bounds once the records below `offset` are deleted, archived or not."""
+        return self._replace(
+            on_disk_from=max(self.on_disk_from, offset), trimmed_below=max(self.trimmed_below, offset)
+        )
+
+    def with_archive(self, start: int, end: int) -> "LogBounds":
+        """Return the bounds once the controller has recorded the archive [start, end)."""
+        return self._replace(archive_start=start, archived_upto=end)
