@@ -71,7 +71,7 @@ class Tables:
                 self._controller,
                 self._network,
                 self._tables.offsets,
-                self._storage.set_table_offsets,
+                self._storage.removal.set_table_offsets,
             )
             self._offsets.start()
 

@@ -1,4 +1,4 @@
-"""Keeps retention from deleting records that are not yet in their topic's Iceberg table.
+"""Keeps retention, compaction and unmounts from removing records that are not yet in their topic's Iceberg table.
 
 The leader of a topic's partition 0 writes the table, and the other brokers poll it for the table's offsets.
 Records count as unwritten until it reports otherwise. Runs on every broker once tables are enabled; loop
@@ -23,9 +23,6 @@ logger = logging.getLogger(__name__)
 
 POLL_INTERVAL_S = 5.0
 REQUEST_TIMEOUT_MS = 5_000
-WAIT_S_MAX = 7 * 24 * 3600.0
-"""Retention stops waiting for a table that has made no progress for this long."""
-NO_LIMIT = 2**63 - 1
 
 
 class TableOffsetsPoller:
@@ -47,8 +44,8 @@ class TableOffsetsPoller:
         self._network = network
         self._local_offsets = local_offsets
         self._set_retained_from = set_retained_from
-        self._progress: dict[int, tuple[int, float]] = {}
-        """The table offset and the time when it last advanced, by log ID."""
+        self._progress: dict[int, int] = {}
+        """The highest reported table offset, by log ID."""
         self._tasks = TaskSet()
 
     def start(self) -> None:
@@ -83,8 +80,7 @@ class TableOffsetsPoller:
             leader = self._controller.leader_of(topic.partitions[0]).node_id
             if leader >= 0:
                 topics_by_leader.setdefault(leader, []).append(topic_id)
-        now_s = asyncio.get_running_loop().time()
-        known: dict[int, tuple[int, float]] = {}
+        known: dict[int, int] = {}
         for response in await asyncio.gather(
             *(self._request_offsets(node, topic_ids) for node, topic_ids in topics_by_leader.items())
         ):
@@ -92,20 +88,12 @@ class TableOffsetsPoller:
                 offsets = dict(entry.offsets)
                 for partition in topics[entry.topic_id].partitions:
                     reported = offsets.get(partition.index, partition.first_offset)
-                    before = self._progress.get(partition.log_id)
-                    known[partition.log_id] = (
-                        (reported, now_s) if before is None or reported > before[0] else before
-                    )
+                    known[partition.log_id] = max(reported, self._progress.get(partition.log_id, 0))
         log_ids = {partition.log_id for topic in topics.values() for partition in topic.partitions}
         self._progress = {
             log_id: entry for log_id, entry in self._progress.items() if log_id in log_ids
         } | known
-        self._set_retained_from(
-            {
-                log_id: NO_LIMIT if now_s > since_s + WAIT_S_MAX else offset
-                for log_id, (offset, since_s) in self._progress.items()
-            }
-        )
+        self._set_retained_from(self._progress)
 
     async def _request_offsets(self, node: int, topic_ids: list[str]) -> Sequence[TableOffsets]:
         if node == self._controller.node_id:

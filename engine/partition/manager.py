@@ -281,7 +281,7 @@ class PartitionManager:
         if config.in_cloud and self.cloud_opened is not None:
             self.cloud_opened()
         if voters is None:
-            log.delete_limit = log.compaction_limit = log.copies = None  # otherwise the group sets them
+            log.delete_limit = log.copies = None  # otherwise the group sets them
             if _lacks_records(partition):
                 self.incomplete.add(partition)
             else:
@@ -682,7 +682,7 @@ class PartitionManager:
 
 def _pause_cleanup(log: "Log") -> None:
     """Stop retention and compaction of the log until a partition has opened on it."""
-    log.delete_limit = log.compaction_limit = log.local_start_offset
+    log.delete_limit = log.local_start_offset
 
 
 def _lacks_records(partition: Partition) -> bool:

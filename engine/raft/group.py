@@ -156,7 +156,7 @@ class Group:
         log.on_start_moved = self._start_moved
         log.on_damage = self._damage_changed
         log.copies = self
-        log.delete_limit = log.compaction_limit = self.high_watermark
+        log.delete_limit = self.high_watermark
 
     def __repr__(self) -> str:
         return f"Group({self.group_id}, {self.core.role.value}, term {self.core.term}, {self.log})"
@@ -644,7 +644,7 @@ class Group:
             self.owner.group_durable(durable)
         committed = min(core.commit.offset, durable)
         if committed > self._settled:
-            self._settled = self.log.delete_limit = self.log.compaction_limit = committed
+            self._settled = self.log.delete_limit = committed
             if self._trim_to:
                 self._maybe_start_trim()
         if core.commit.offset > max(committed, self.high_watermark) and self._may_run_ahead():

@@ -39,6 +39,7 @@ from engine.storage.compaction_worker import handle_request
 from engine.storage.context import StorageContext
 from engine.storage.errors import StorageError
 from engine.storage.log import Log
+from engine.storage.removal import Removal, RemovalLimits
 from engine.storage.retention import newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
@@ -71,14 +72,6 @@ TOMBSTONES_KEPT = Kind(
     after_s=600.0,
     expires_s=120.0,
 )
-
-
-def _compaction_limit(log: Log) -> int:
-    """Return the offset below which the log may be compacted."""
-    limit = (
-        log.durable_offset if log.compaction_limit is None else min(log.compaction_limit, log.durable_offset)
-    )
-    return limit if log.transactions is None else min(limit, log.transactions.last_stable_offset)
 
 
 def _plan_segments(log: Log) -> list[CompactionSegment]:
@@ -122,7 +115,9 @@ class Compactor:
         checkpointer: Checkpointer,
         scrubber: Scrubber,
         swapper: Swapper,
+        limits: RemovalLimits,
     ) -> None:
+        self._limits = limits
         self._context = context
         self._checkpointer = checkpointer
         self._scrubber = scrubber
@@ -260,7 +255,7 @@ class Compactor:
     def _due(self, log: Log) -> float | None:
         if len(log.segments) < 2 or not self._may_compact(log):
             return None
-        limit = _compaction_limit(log)
+        limit = self._limits.removable_below(log, Removal.COMPACTION)
         config = log.config
         return dirty_ratio(
             _plan_segments(log),
@@ -284,7 +279,7 @@ class Compactor:
         if log.copies is None:
             return log.end_offset
         # Only in the clean part: a replica that joins during the round must not copy a record and then miss its tombstone.
-        offset = min(_compaction_limit(log), log.cleaned_offset)
+        offset = min(self._limits.removable_below(log, Removal.COMPACTION), log.cleaned_offset)
         is_due = 0 < log.horizon_ms <= expiry_ms(self._context.clock)
         if not is_due:
             return 0
@@ -295,7 +290,7 @@ class Compactor:
         return 0
 
     def _segments(self, log: Log) -> list[Segment]:
-        limit = _compaction_limit(log)
+        limit = self._limits.removable_below(log, Removal.COMPACTION)
         now_ms = expiry_ms(self._context.clock)
         lag = log.config.min_compaction_lag_ms
         selected: list[Segment] = []
@@ -408,6 +403,7 @@ class Compactor:
                     Swap(old, new, group.next_base, is_compacted=True, index_entries=group.index_entries)
                 )
         if swaps:
+            self._limits.report_overrun(log, Removal.COMPACTION, swaps[-1].old[-1].next_offset)
             await self._swapper.stage(log, swaps)
         log.cleaned_offset = max(log.cleaned_offset, cleaned_offset)
         if result.done and complete:

@@ -23,6 +23,7 @@ from engine.storage.compactor import Compactor, compaction_due_ms
 from engine.storage.context import StorageContext
 from engine.storage.held_back import HeldBackLogs
 from engine.storage.log import Log
+from engine.storage.removal import Hold, Removal, RemovalLimits
 from engine.storage.retention import RetentionSegment, expired_count, expires_ms, newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
@@ -82,6 +83,7 @@ class Housekeeper:
         scrubber: Scrubber,
         set_aside: SetAside,
         swapper: Swapper,
+        limits: RemovalLimits,
     ) -> None:
         self._context = context
         self._logs = logs
@@ -89,18 +91,13 @@ class Housekeeper:
         self._truncator = truncator
         self._scrubber = scrubber
         self._set_aside = set_aside
-        self.table_offsets: Mapping[int, int] = {}
-        """The offset up to which each log's Iceberg table has its records, by log id. A missing entry means 0."""
-        self.waits_for_tables = True
-        """Whether retention waits for Iceberg tables. False while the disk is full, when freeing space takes
-        priority.
-        """
+        self._limits = limits
         self.kept_for_tables: dict[int, int] = {}
         """Expired bytes that are kept only because the Iceberg table lacks them, by log id."""
         self._held_back = HeldBackLogs(context.clock)
         self._take_changed = changes.subscribe()
         self._agenda = Agenda()
-        self.compactor = Compactor(context, checkpointer, scrubber, swapper)
+        self.compactor = Compactor(context, checkpointer, scrubber, swapper, limits)
 
     async def run(
         self, *, wait_for_compaction: bool, authority: DeletionAuthority = STANDALONE
@@ -195,59 +192,45 @@ class Housekeeper:
         if log.config == plan.config:
             count = min(self._deletable(log, authority), bisect_right(log.bases, plan.start) - 1)
             if count > 0 and log.bases[count] > log.local_start_offset:
+                self._limits.report_overrun(log, Removal.LOCAL_RETENTION, log.bases[count])
                 log.drop_before(log.bases[count])
 
     def _deletable(self, log: Log, authority: DeletionAuthority) -> int:
         """Return how many expired segments this replica may delete without a trim from its leader."""
         if not _may_trim(log) or not log.config.deletes:
             return 0
-        count = self._expired(log, authority)
+        count = self._expired(log)
         if log.suspended is not None:
             count = min(count, log.segment_number(log.recovery_base))
         # Deleting the local copy of records that are readable from the bucket does not move the log's start.
         stays_readable = log.config.remote_read and log.has_archive
         return count if count and (stays_readable or authority.leads(log)) else 0
 
-    def _expired(self, log: Log, authority: DeletionAuthority) -> int:
-        """Return how many of the oldest segments may be deleted locally. In a tiered topic, they must have
-        been uploaded.
-        """
-        config = log.config
-        retention_ms, retention_bytes = config.local_retention
+    def _expired(self, log: Log) -> int:
+        """Return how many of the oldest segments may be deleted locally, and note what holds others back."""
+        retention_ms, retention_bytes = log.config.local_retention
         if retention_ms is None and retention_bytes is None:
             return 0
-        limit = log.durable_offset if log.delete_limit is None else min(log.delete_limit, log.durable_offset)
-        local_limit = limit
-        if config.remote_write or (config.remote_read and log.has_archive):
-            limit = min(limit, log.archived_offset)
         aged = [_aged(log.segments, number) for number in range(len(log.segments))]
         now_ms = expiry_ms(self._context.clock)
 
-        def expired(limit: int) -> int:
+        def expired(ignored: Hold) -> int:
+            limit = self._limits.removable_below(log, Removal.LOCAL_RETENTION, ignored)
             return expired_count(
                 aged, retention_ms=retention_ms, retention_bytes=retention_bytes, now_ms=now_ms, limit=limit
             )
 
-        count = expired(limit)
-        self._held_back.check_retention(log, count)
-        if limit < local_limit:
-            # The active segment is left out, because its upload may not be due yet.
-            kept = log.segments[count : min(expired(local_limit), len(aged) - 1)]
-            if kept:
-                self._held_back.awaits_upload(log, sum(segment.size for segment in kept))
+        due = expired(Hold.UPLOAD | Hold.TABLE)
+        uploaded = due and expired(Hold.TABLE)
+        count = uploaded and expired(Hold.NONE)
+        self._held_back.check_retention(log, uploaded)
+        # The active segment is left out, because its upload may not be due yet.
+        if kept := log.segments[uploaded : min(due, len(aged) - 1)]:
+            self._held_back.awaits_upload(log, sum(segment.size for segment in kept))
         self.kept_for_tables.pop(log.log_id, None)
-        if count and self._waits_for_table(config) and not authority.has_full_replica(log):
-            written = expired(min(limit, self.table_offsets.get(log.log_id, 0)))
-            if written < count:
-                self.kept_for_tables[log.log_id] = sum(s.size for s in log.segments[written:count])
-            return written
+        if kept := log.segments[count:uploaded]:
+            self.kept_for_tables[log.log_id] = sum(segment.size for segment in kept)
         return count
-
-    def _waits_for_table(self, config: TopicConfig) -> bool:
-        """Whether records stay until the topic's table has them."""
-        # If consumers can read old records from object storage, so can the table writer.
-        is_tiered = config.remote_write and config.remote_read
-        return config.has_table and self.waits_for_tables and not is_tiered
 
 
 def _roll_ms(log: Log) -> int | None:

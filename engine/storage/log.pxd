@@ -23,7 +23,6 @@ cdef class Log:
     cdef public object bounds
     cdef public set cached_paths
     cdef public long long cleaned_offset
-    cdef public object compaction_limit
     cdef public object config
     cdef public object context
     cdef public tuple damage

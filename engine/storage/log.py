@@ -138,7 +138,6 @@ class Log:
         "bounds",
         "cached_paths",
         "cleaned_offset",
-        "compaction_limit",
         "config",
         "context",
         "copies",
@@ -257,9 +256,7 @@ class Log:
         self.on_start_moved: Callable[[Log], None] | None = None
         """Called on the loop when local_start_offset rose (retention, trimming)."""
         self.delete_limit: int | None = None
-        """Retention stays below this offset, which is committed; None: durable_offset."""
-        self.compaction_limit: int | None = None
-        """Compaction stays below this offset, which is committed; None: durable_offset."""
+        """Retention and compaction stay below this offset, which is committed; None: durable_offset."""
         self.transactions: LogTransactions | None = None
         self.copies: LogReplicas | None = None
         """The log's replicas on other brokers, which hold back the removal of tombstones, or None."""

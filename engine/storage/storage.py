@@ -50,6 +50,7 @@ from engine.storage.own_name import write_name
 from engine.storage.recovery.apply import Recovered, Recovery
 from engine.storage.recovery.plan import LogPlan
 from engine.storage.recovery.scan import SegmentScanner
+from engine.storage.removal import RemovalLimits
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
@@ -166,6 +167,7 @@ class Storage:
             start_moved=self._count_start_move,
             changed=self.changes.add,
         )
+        self.removal = RemovalLimits(self.context.clock)
         self._housekeeper = Housekeeper(
             self.context,
             self.logs,
@@ -175,6 +177,7 @@ class Storage:
             self.scrubber,
             self.set_aside,
             self.swapper,
+            self.removal,
         )
         self._housekeeping = asyncio.Lock()
         self.report = recovered.report
@@ -808,16 +811,6 @@ class Storage:
     def _sync_failed(self, log: Log, error: StorageError) -> None:
         self._faults.sync_failed(log, error)
 
-    def set_table_offsets(self, offsets: Mapping[int, int]) -> None:
-        """Set the offset up to which each log's Iceberg table has its records, by log id. Retention keeps
-        later records.
-        """
-        self._housekeeper.table_offsets = offsets
-
-    @property
-    def table_offsets(self) -> Mapping[int, int]:
-        return self._housekeeper.table_offsets
-
     def kept_for_tables(self) -> Mapping[TopicPartition, int]:
         """Return the expired bytes of each partition that are kept only for its Iceberg table."""
         kept = self._housekeeper.kept_for_tables
@@ -834,7 +827,7 @@ class Storage:
             return HousekeepingReport(0, 0, 0)
         async with self._housekeeping:
             self.lost.tails.clear()  # all logs have been opened by now
-            self._housekeeper.waits_for_tables = not self.full
+            self.removal.has_full_disk = lambda log: self.full or authority.has_full_replica(log)
             return await self._housekeeper.run(wait_for_compaction=wait_for_compaction, authority=authority)
 
     # --- state of the logs' owners ---

@@ -32,12 +32,14 @@ from engine.controller.tables.mounts import (
     MountedTopic,
 )
 from engine.controller.tables.topics import ArchiveOrigin, TopicMetadata
+from engine.lakehouse.mode import has_table
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from engine.objectstore.errors import StoreError, TieredError
 from engine.objectstore.names import RemoteTopic
 from engine.rpc.errors import RpcError
 from engine.rpc.messages import ClosedLog
 from engine.rpc.methods import Method
+from engine.storage.removal import Removal
 from engine.tiered.find_topic import newest_manifests
 from engine.tiered.manifest import TopicManifest
 from engine.tiered.owners import Owner, read_ownership, return_ownership, take_over
@@ -76,6 +78,7 @@ class MountService:
         self._controller = broker.controller
         self._partitions = broker.partitions
         self._network = broker.network
+        self._limits = broker.storage.removal
         self._open_store = open_store
         self._closed_s: dict[int, float] = {}
         """When each log was first seen closed to writes, by log ID."""
@@ -197,7 +200,7 @@ class MountService:
     # ---- this broker's logs
 
     async def _handle_request(self, _sender: int, log_ids: Sequence[int]) -> list[ClosedLog]:
-        """Return the offset ranges of the requested logs that are on this broker and closed to writes."""
+        """Return the offset ranges of the requested logs that are on this broker, closed to writes and removable."""
         now_s, requested = asyncio.get_running_loop().time(), set(log_ids)
         closed = {
             partition.log.log_id: partition
@@ -208,11 +211,15 @@ class MountService:
         }
         kept = {log_id: since_s for log_id, since_s in self._closed_s.items() if log_id not in requested}
         self._closed_s = {**kept, **{log_id: self._closed_s.get(log_id, now_s) for log_id in closed}}
-        return [
-            ClosedLog(log_id, partition.log.start_offset, partition.log.end_offset)
+        logs = [
+            partition.log
             for log_id, partition in closed.items()
             if now_s >= self._closed_s[log_id] + APPEND_DRAIN_S
+            and self._limits.removable_below(partition.log, Removal.UNMOUNT) == partition.log.durable_offset
         ]
+        for log in logs:
+            self._limits.report_overrun(log, Removal.UNMOUNT, log.durable_offset)
+        return [ClosedLog(log.log_id, log.start_offset, log.end_offset) for log in logs]
 
     # ---- steps on the controller leader
 
@@ -287,7 +294,12 @@ class MountService:
                         for node, closed_log in zip(metadata.holders, logs, strict=True)
                         if closed_log is None
                     ]
-                    return f"{name} has not stopped accepting writes on broker {', '.join(unconfirmed)}"
+                    table = (
+                        "is not yet complete in its Iceberg table, or " if has_table(topic.configs) else ""
+                    )
+                    return (
+                        f"{name} {table}has not stopped accepting writes on broker {', '.join(unconfirmed)}"
+                    )
                 start, end = (
                     min(closed_log.start for closed_log in confirmed),
                     max(closed_log.end for closed_log in confirmed),

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from engine.base.clock import expiry_ms
 from engine.objectstore.errors import ObjectMissing
+from engine.storage.removal import Removal
 from engine.tiered.manifest import Segment, may_hide_timestamps
 from engine.tiered.upload.ownership import check_owner
 from engine.tiered.upload.plan import start_after_retention
@@ -38,9 +39,7 @@ async def apply_retention(job: Job) -> None:
         tail_bytes = sum(
             segment.size for segment in log.segments if segment.base_offset >= manifest.end_offset
         )
-        local_start = log.local_start_offset
-        if led.table_offset is not None:
-            local_start = min(local_start, led.table_offset)
+        local_start = min(log.local_start_offset, led.limits.removable_below(log, Removal.REMOTE_RETENTION))
         segments = [segment for segment in oldest if segment.next_offset > start]
         if config.retention_ms is not None:
             await _date_by_upload(
@@ -59,6 +58,7 @@ async def apply_retention(job: Job) -> None:
         return
     confirm = job.context.recorder.confirm
     if (confirm is None or await confirm()) and log.config == config:
+        led.limits.report_overrun(log, Removal.REMOTE_RETENTION, start)
         archive.manifest = await job.start_at(manifest, start)
         archive.is_changed = True
 

@@ -189,7 +189,7 @@ class UploadService:
                 aborted=partition.aborted_transactions,
                 topic=topic_manifest(remote, topic) if partition_metadata.index == 0 else None,
                 shared_folder=shared_folder(self._controller.cluster_uuid) if log.config.in_cloud else "",
-                table_offset=self._storage.table_offsets.get(log.log_id, 0) if log.config.has_table else None,
+                limits=self._storage.removal,
                 topic_id=topic.topic_id,
             )
 

@@ -10,6 +10,7 @@ from engine.base.clock import Clock
 from engine.objectstore.names import RemotePartition, SpilloverName
 from engine.objectstore.store import ObjectStore
 from engine.storage.log import Log
+from engine.storage.removal import RemovalLimits
 from engine.tiered.manifest import PartitionManifest, Segment, Spillover, TopicManifest, decode_segments
 from engine.tiered.owners import Owners
 from engine.tiered.upload.segment import Range
@@ -60,6 +61,7 @@ class LeaderPartition:
 
     partition: RemotePartition
     log: Log
+    limits: RemovalLimits
     term: int
     stable_offset: int
     aborted: Callable[[int, int], Sequence[tuple[int, int, int]]]
@@ -68,8 +70,6 @@ class LeaderPartition:
     """Set for partition 0, whose leader uploads it."""
     shared_folder: str = ""
     """For a cloud topic, the key prefix of the shared objects; otherwise empty."""
-    table_offset: int | None = None
-    """Retention keeps the records from here on for the topic's Iceberg table; None without a table."""
     topic_id: UUID | None = None
     """The topic's id in this cluster; None: the id in its object names."""
 

@@ -80,7 +80,7 @@ def test_reads_and_lookups_are_the_same_before_and_after_the_sync(with_cluster):
             durable = partition.end_offset
             await write(random.sample(range(5, 30), 25))
             log = partition.log
-            assert log.durable_offset == log.delete_limit == log.compaction_limit == durable
+            assert log.durable_offset == log.delete_limit == durable
             assert all(partition.read(offset, 700, 0).bytes <= 700 for offset in range(log.end_offset))
             ahead = await results()
         await outcome(partition.when_durable, partition.end_offset)

@@ -25,7 +25,7 @@ def test_unreplicated_partition_resumes_after_suspension(with_local_broker):
         )
         log = broker.storage.logs[1]
         assert log.durable_offset == log.end_offset == end
-        assert log.delete_limit == log.compaction_limit == 0
+        assert log.delete_limit == 0
         await broker.manager.suspend("t", 0, 1)
         again = await broker.partition()
         assert again is not partition

@@ -34,10 +34,10 @@ async def test_records_stay_until_a_table_has_them(tmp_path):
     await storage.housekeep()
     assert log.start_offset == 0
     assert storage.kept_for_tables()[PARTITION] > 300
-    storage.set_table_offsets({1: 6})
+    storage.removal.set_table_offsets({1: 6})
     await storage.housekeep()
     assert 0 < log.start_offset <= 6
-    storage.set_table_offsets({1: 12})
+    storage.removal.set_table_offsets({1: 12})
     await storage.housekeep()
     assert log.start_offset > 6
     assert not storage.kept_for_tables()

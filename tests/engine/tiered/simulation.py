@@ -168,6 +168,7 @@ class Simulation:
         return LeaderPartition(
             partition=PARTITION,
             log=self.log,
+            limits=self.storage.removal,
             term=term,
             stable_offset=self.log.durable_offset,
             aborted=lambda start, end: [(7, start, end - 1)] if start % 2 else [],

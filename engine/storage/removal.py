@@ -1,0 +1,122 @@
+"""Decides which records of a log may be removed, from the positions of everything that still needs them (ADR 71)."""
+
+import logging
+from collections.abc import Callable, Mapping
+from enum import Enum, Flag, auto
+
+from engine.base.clock import Clock
+from engine.base.conditions import Kind
+from engine.storage.log import Log
+
+logger = logging.getLogger(__name__)
+
+TABLE_WAIT_S_MAX = 7 * 24 * 3600.0
+"""A table that stays behind at one offset for this long no longer holds records back."""
+
+TABLE_OVERRUN = Kind(
+    name="iceberg_wait_abandoned",
+    area="iceberg",
+    summary="records of {subject} were removed without waiting for its table, which may lack rows",
+    fix="free the disk or repair the table, then compare the table's offsets as in docs/iceberg-tables.md",
+    logger=logger,
+    resource="topic",
+    expires_s=24 * 3600.0,
+)
+
+
+class Hold(Flag):
+    """What needs the records from its position on."""
+
+    NONE = 0
+    RAFT = auto()
+    TRANSACTIONS = auto()
+    UPLOAD = auto()
+    TABLE = auto()
+
+
+class Removal(Enum):
+    """A way in which records leave a topic."""
+
+    LOCAL_RETENTION = "retention"
+    REMOTE_RETENTION = "retention in object storage"
+    COMPACTION = "compaction"
+    UNMOUNT = "an unmount"
+
+
+_HOLDS = {
+    # As in Apache Kafka, an open transaction does not delay retention.
+    Removal.LOCAL_RETENTION: Hold.RAFT | Hold.UPLOAD | Hold.TABLE,
+    # The bucket needs only the latest value of each key.
+    Removal.COMPACTION: Hold.RAFT | Hold.TRANSACTIONS | Hold.TABLE,
+    # These two act on uploaded records, which are committed and stable.
+    Removal.REMOTE_RETENTION: Hold.TABLE,
+    Removal.UNMOUNT: Hold.TABLE,
+}
+_FREES_DISK = (Removal.LOCAL_RETENTION, Removal.COMPACTION)
+
+
+def _holds(log: Log, removal: Removal) -> Hold:
+    """Return the holds of a removal that apply with the log's config."""
+    config, holds = log.config, _HOLDS[removal]
+    if not (config.remote_write or (config.remote_read and log.has_archive)):
+        holds &= ~Hold.UPLOAD
+    # If consumers can read old records from object storage, so can the table writer.
+    stays_readable = removal is Removal.LOCAL_RETENTION and config.remote_write and config.remote_read
+    return holds if config.has_table and not stays_readable else holds & ~Hold.TABLE
+
+
+class RemovalLimits:
+    """The limits of retention, compaction and unmounts for the logs of one storage. Loop thread only."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._table_offsets: Mapping[int, int] = {}
+        self._behind_since_s: dict[int, float] = {}
+        """When each log was first seen with records beyond its table's present offset, by log ID."""
+        self.has_full_disk: Callable[[Log], bool] = lambda _log: False
+        """Returns whether the disk of any replica of a log is full."""
+
+    def set_table_offsets(self, offsets: Mapping[int, int]) -> None:
+        """Set the offset up to which each log's table has its records, by log ID. Omit those that are unknown."""
+        self._behind_since_s = {
+            log_id: since_s
+            for log_id, since_s in self._behind_since_s.items()
+            if offsets.get(log_id) == self._table_offsets[log_id]
+        }
+        self._table_offsets = offsets
+
+    def removable_below(self, log: Log, removal: Removal, ignored: Hold = Hold.NONE) -> int:
+        """Return the offset below which `removal` may act. `ignored` shows what the limit would be without a hold."""
+        holds, limit = _holds(log, removal) & ~ignored, log.durable_offset
+        if Hold.RAFT in holds and log.delete_limit is not None:
+            limit = min(limit, log.delete_limit)
+        if Hold.TRANSACTIONS in holds and log.transactions is not None:
+            limit = min(limit, log.transactions.last_stable_offset)
+        if Hold.UPLOAD in holds:
+            limit = min(limit, log.archived_offset)
+        if Hold.TABLE in holds and self._table_offset(log) < limit and not self._escape(log, removal):
+            limit = self._table_offset(log)
+        return limit
+
+    def report_overrun(self, log: Log, removal: Removal, end: int) -> None:
+        """Raise a condition if the table may lack records below `end`. Call it just before they are removed."""
+        if Hold.TABLE in _holds(log, removal) and (first := self._table_offset(log)) < end:
+            topic, index = log.partition
+            reason = self._escape(log, removal) or "it had already begun"
+            TABLE_OVERRUN.report(
+                topic,
+                f"{removal.value} passed offsets {first} to {end - 1} of partition {index}, because {reason}",
+            )
+
+    def _table_offset(self, log: Log) -> int:
+        return max(self._table_offsets.get(log.log_id, 0), log.bounds.deleted_below)
+
+    def _escape(self, log: Log, removal: Removal) -> str:
+        """Return why a table that is behind is not awaited, or an empty string."""
+        if removal in _FREES_DISK and self.has_full_disk(log):
+            return "a replica's disk is full"
+        if log.log_id in self._table_offsets:
+            now_s = self._clock.monotonic()
+            if now_s > self._behind_since_s.setdefault(log.log_id, now_s) + TABLE_WAIT_S_MAX:
+                return "the table has made no progress for a week"
+        return ""

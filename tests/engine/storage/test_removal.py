@@ -1,0 +1,41 @@
+"""Every kind of removal waits for a topic's table, and reports it when it stops waiting."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine.base.conditions import TABLE
+from engine.storage.removal import TABLE_WAIT_S_MAX, Removal
+from tests.engine.storage.housekeeping_helpers import compacting, records_of
+from tests.engine.storage.test_housekeeping_authority import CONFIG, Authority, half_expired
+
+RETAINED = replace(CONFIG, has_table=True)
+COMPACTED = compacting(segment_bytes=100, segment_ms=None, has_table=True)
+
+
+@pytest.mark.parametrize("config", [RETAINED, COMPACTED], ids=["retention", "compaction"])
+@pytest.mark.parametrize("release", ["written", "full disk", "stalled"])
+async def test_records_stay_for_the_table_and_an_escape_is_reported(tmp_path, config, release):
+    storage, clock, log = await half_expired(tmp_path, config)
+    storage.removal.set_table_offsets({1: 0})
+    await storage.housekeep()
+    assert len(records_of(log)) == 4
+    storage.removal.set_table_offsets({1: 4 if release == "written" else 0})
+    clock.advance(TABLE_WAIT_S_MAX + 1 if release == "stalled" else 1)
+    await storage.housekeep(authority=Authority(is_full=release == "full disk"))
+    assert len(records_of(log)) < 4
+    reported = [each.kind.name for each in TABLE.active()]
+    assert reported == ([] if release == "written" else ["iceberg_wait_abandoned"])
+    await storage.close()
+
+
+@pytest.mark.parametrize("removal", Removal)
+async def test_only_a_week_behind_at_one_offset_is_a_stall(tmp_path, removal):
+    storage, clock, log = await half_expired(tmp_path, RETAINED)
+    for offset in (1, 2):
+        storage.removal.set_table_offsets({1: offset})
+        clock.advance(2 * TABLE_WAIT_S_MAX)
+        assert storage.removal.removable_below(log, removal) == offset
+    clock.advance(TABLE_WAIT_S_MAX + 1)
+    assert storage.removal.removable_below(log, removal) == 4
+    await storage.close()
