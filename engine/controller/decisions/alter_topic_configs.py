@@ -20,6 +20,7 @@ from engine.controller.decisions.topic_configs import (
     COPY_DISABLE,
     ICEBERG_MODE,
     REMOTE,
+    REMOTE_DEFAULTS,
     REPLICATION_FACTOR,
     WARNING_CHARS_MAX,
     check_config,
@@ -166,6 +167,18 @@ def _check_mode(before: str, after: str) -> None:
         )
 
 
+def _kept_on_replace(requested: Mapping[str, str]) -> set[str]:
+    """Return the configs that keep their values if an AlterConfigs request omits them.
+
+    An omission must not end an import, make a read replica writable or switch tiered storage off. A config that
+    would override one of the request's switches is not kept.
+    """
+    off = {name for name in REMOTE if name in requested and not first_enabled(requested, (name,))}
+    if not off:
+        return {*_KEPT_ON_REPLACE, *REMOTE, STORAGE_MODE}
+    return {*_KEPT_ON_REPLACE, *(REMOTE_DEFAULTS if off <= REMOTE_DEFAULTS.keys() else ())}
+
+
 def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str]:
     _check_changes(topic, request.changes)
     configs = {} if request.replace else dict(with_safe_policy(topic.name, topic.configs))
@@ -179,8 +192,9 @@ def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str
                 configs.pop(change.name, None)
             case _:
                 _alter_list(configs, change)
-    if request.replace:  # omitting them must not end an import or make a read replica writable
-        configs = {name: value for name, value in topic.configs.items() if name in _KEPT_ON_REPLACE} | configs
+    if request.replace:
+        kept = _kept_on_replace(configs)
+        configs = {name: value for name, value in topic.configs.items() if name in kept} | configs
     if configs.get(IMPORT_SOURCE) not in (None, topic.configs.get(IMPORT_SOURCE)):
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG, f"{IMPORT_SOURCE} can be set only when a topic is created"
