@@ -35,6 +35,14 @@ PURGE_FAILED = _kind(
     fix=f"{_CHECK_BUCKET} list and delete objects; the purge is retried",
     resource="topic",
 )
+ARCHIVE_NOT_RETURNED = _kind(
+    name="archive_not_returned",
+    summary="a cluster that had recovered {subject} mixed its own records into objects that this cluster needs",
+    fix="those offsets are no longer served: produce their keys again, and rehearse recoveries on a copy of the bucket",
+    resource="topic",
+    expires_s=24 * 3600.0,
+    log_level=logging.ERROR,
+)
 OBJECTS_MISSING = _kind(
     name="tiered_objects_missing",
     summary="objects of {subject} are missing from the bucket",

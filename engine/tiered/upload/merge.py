@@ -25,6 +25,7 @@ async def merge_segments(job: Job) -> bool:
         start=merge_start(manifest, log.local_start_offset, led.term),
         size_min=size_min if settings.merges else 0,
         size_max=size_max,
+        boundary=led.inherited_end,
         reuploads_compacted=settings.reuploads_compacted,
     )
     if run is None:

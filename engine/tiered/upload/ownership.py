@@ -1,11 +1,13 @@
 """Fences the archiver when another cluster has taken a topic over (`engine.tiered.owners`)."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from engine.objectstore.errors import StoreError
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER
+from engine.tiered.conditions import ARCHIVE_NOT_RETURNED
 from engine.tiered.find_topic import newest_manifest
-from engine.tiered.manifest import PartitionManifest
+from engine.tiered.manifest import PartitionManifest, Segment, Spillover
 from engine.tiered.owners import read_ownership, takeover_error
 from engine.tiered.upload.state import Job
 
@@ -45,6 +47,44 @@ async def begin_as_owner(
         return manifest
     # An interim owner applied retention. If the log is compacted, it may have replaced any object.
     if empty is not None:
-        return empty
+        return await _below_local_log(job, manifest, newest[1], empty)
     start = min(newest[1].start_offset, manifest.end_offset)
     return await job.start_at(manifest, start)
+
+
+async def _below_local_log(
+    job: Job, own: PartitionManifest, interim: PartitionManifest, empty: PartitionManifest
+) -> PartitionManifest:
+    """Return `empty` with the interim owner's copy of the records that this compacted log lacks on disk.
+
+    A log lacks some if it became compacted after local retention. The others are uploaded again.
+    """
+    log = job.led.log
+    needed_end = min(log.local_start_offset, own.end_offset)
+    start = max(own.start_offset, interim.start_offset)
+    segments: Sequence[Segment] = interim.segments
+    spillovers = tuple(each for each in interim.spillovers if each.next_offset <= needed_end)
+    if len(spillovers) < len(interim.spillovers) and start < needed_end:
+        segments = await job.spilled_segments(interim, interim.spillovers[len(spillovers)])
+    # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
+    segments = tuple(
+        each
+        for each in segments
+        if each.base_offset < needed_end and interim.start_offset < each.next_offset <= own.end_offset
+    )
+    entries: tuple[Segment | Spillover, ...] = (*spillovers, *segments)
+    end = max(start, entries[-1].next_offset) if entries else start
+    if end < needed_end:
+        topic, index = log.partition
+        ARCHIVE_NOT_RETURNED.report(topic, f"offsets {end} to {needed_end - 1} of partition {index}")
+    if start >= min(end, needed_end):
+        return empty.start_at(log.local_start_offset)
+    kept = replace(
+        empty,
+        start_offset=interim.start_offset,
+        end_offset=end,
+        segments=segments,
+        spillovers=spillovers,
+        epochs=tuple(pair for pair in own.start_at(start).epochs if pair[1] < end),
+    )
+    return await job.start_at(kept, start)

@@ -62,10 +62,12 @@ def next_merge(
     size_min: int,
     size_max: int,
     reuploads_compacted: bool = False,
+    boundary: int = 0,
 ) -> tuple[int, int] | None:
     """Return the next index range [first, last) of `segments` to re-upload as one object, or None.
 
-    The merged object holds at most `size_max` bytes.
+    The merged object holds at most `size_max` bytes. It does not span the offset `boundary`, so that a previous owner
+    can take back its records without this cluster's.
 
     Segments below `size_min` are merged once they reach it together. On a quiet partition, a run of
     `MERGED_MIN` is merged earlier if none has more than half of the bytes, so each record is re-uploaded only
@@ -91,7 +93,7 @@ def next_merge(
             if (
                 not is_chosen
                 or size > listed_segment.size_bytes
-                or (last > first and total + size > size_max)
+                or (last > first and (total + size > size_max or listed_segment.base_offset == boundary))
             ):
                 break
             is_renewed = is_renewed or has_shrunk

@@ -190,6 +190,7 @@ class UploadService:
                 topic=topic_manifest(remote, topic) if partition_metadata.index == 0 else None,
                 shared_folder=shared_folder(self._controller.cluster_uuid) if log.config.in_cloud else "",
                 limits=self._storage.removal,
+                inherited_end=partition_metadata.returned_end,
                 topic_id=topic.topic_id,
             )
 

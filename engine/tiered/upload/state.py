@@ -70,6 +70,8 @@ class LeaderPartition:
     """Set for partition 0, whose leader uploads it."""
     shared_folder: str = ""
     """For a cloud topic, the key prefix of the shared objects; otherwise empty."""
+    inherited_end: int = 0
+    """For a recovered compacted topic, the offset after the previous owner's records."""
     topic_id: UUID | None = None
     """The topic's id in this cluster; None: the id in its object names."""
 

@@ -256,6 +256,30 @@ async def test_compacted_topic_is_uploaded_again_after_its_ownership_is_returned
     await storage.close()
 
 
+@pytest.mark.parametrize("spilled", [0, 1, 2, 3])
+@pytest.mark.parametrize("local_start", [1, 20, 30])
+async def test_returned_compacted_topic_keeps_the_records_that_left_its_disk(tmp_path, spilled, local_start):
+    clock = ManualClock()
+    storage = await open_storage(tmp_path, clock)
+    simulation = Simulation(storage, clock, 1)
+    await simulation.write_and_work(60, 6)
+    await simulation.log.drop_prefix(local_start)
+    simulation.log.set_config(replace(simulation.config, cleanup_policy=frozenset({"compact"})))
+
+    store, other, manifest = simulation.store, Owner(UUID(int=9), UUID(int=7), "t"), simulation.manifest()
+    number = await take_over(store, TOPIC, other) // EPOCHS_PER_OWNER * MANIFEST_NUMBERS_PER_OWNER + 1
+    if spilled:
+        manifest, name, data = manifest.spill(spilled)
+        await store.put(PARTITION.spillover_key(name), data, timeout_s=60)
+    name, data = manifest.encode(term=1001, number=number)
+    await store.put(PARTITION.manifest_key(name), data, timeout_s=60)
+    await return_ownership(store, TOPIC, other)
+    await simulation.write_and_work(10, 8)
+    simulation.check()
+    assert (simulation.log.start_offset, simulation.known.end_offset) == (0, 70)
+    await storage.close()
+
+
 @pytest.mark.parametrize("when", ["before", "after"])
 async def test_manifest_is_not_recorded_if_a_takeover_occurs_during_its_upload(tmp_path, when):
     clock = ManualClock()
