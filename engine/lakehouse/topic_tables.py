@@ -112,8 +112,10 @@ class TopicTables:
 
     def _topics_deleted(self, topics: Sequence[TopicMetadata]) -> None:
         for topic in topics:
-            if topic.topic_id in self._topics and effective_value(
-                DELETE, topic.configs, self._controller.cluster_config
+            if (
+                topic.topic_id in self._topics
+                and not self._controller.state.mounts.was_unmounted(topic.topic_id)
+                and effective_value(DELETE, topic.configs, self._controller.cluster_config)
             ):
                 self._deleted.append(topic)
 

@@ -10,7 +10,7 @@ from engine.base.conditions import Kind
 from engine.client.client import Client
 from engine.client.errors import ReadRefused
 from engine.client.next_record import CommittedRange
-from engine.controller.tables.topics import TopicMetadata
+from engine.controller.tables.topics import READ_REPLICA, TopicMetadata
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import LATEST, MODE, Mode
 from engine.lakehouse.settings import DEAD_LETTER_SUFFIX
@@ -176,6 +176,7 @@ class WriteCycle:
             "first_offsets": {
                 each.index: max(each.first_offset, each.returned_end) for each in topic.partitions
             },
+            "is_read_replica": READ_REPLICA in topic.configs,
             "mode": topic.configs[MODE],
             "schema": schema,
             "spec": topic.configs.get(SPEC),

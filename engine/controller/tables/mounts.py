@@ -118,6 +118,15 @@ class Mounts:
         """Yield the mounts and unmounts that are still in progress."""
         return (mount for mount in self.by_id.values() if mount.state not in ENDED)
 
+    def was_unmounted(self, topic_id: UUID) -> bool:
+        """Return whether a topic that was just removed is part of an unmount."""
+        return any(
+            mount.leaves
+            and mount.state in (EXECUTING, CUT_OVER, FINISHED)  # the removal may be replayed first
+            and any(topic.topic_id == topic_id for topic in mount.topics)
+            for mount in self.by_id.values()
+        )
+
     def is_leaving(self, topic_id: UUID) -> bool:
         """Return whether the topic is being unmounted, and therefore rejects writes."""
         return any(

@@ -198,6 +198,11 @@ class TopicTable:
         return Progress(self._topic_id, offsets, self._origin)
 
     @property
+    def has_rows_of_origin(self) -> bool:
+        """Whether the topic that first had these records has written to the table."""
+        return f"{PROGRESS}.{self._origin}" in self._table.properties
+
+    @property
     def needs_history(self) -> bool:
         """Whether the table has union columns without a branch label."""
         return has_unlabelled_branches(self._table.metadata)

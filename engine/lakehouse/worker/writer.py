@@ -7,6 +7,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import KEY_VALUE, Mode
 from engine.lakehouse.rows import SCHEMA, SYSTEM, SYSTEM_FIELD, Row, table
 from engine.lakehouse.settings import TableSettings
@@ -69,6 +70,11 @@ class Writer:
         first_offsets = {int(index): offset for index, offset in head["first_offsets"].items()}
         restored = head["origin"], first_offsets
         self._table = TopicTable(self._catalog, self._topic, self._topic_id, schema, head["spec"], restored)
+        if head.get("is_read_replica") and self._table.has_rows_of_origin:
+            raise TableError(
+                "the table belongs to the source of this read replica: "
+                f"run rpk topic alter-config {self._topic} --set redpanda.iceberg.mode=disabled"
+            )
         flags = {"needs_history": True} if self._table.needs_history else {}
         return {"offsets": self._table.progress.offsets, **flags}
 

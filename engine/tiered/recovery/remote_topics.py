@@ -1,18 +1,19 @@
 """Prepares read replicas and recovered topics from the bucket, before the controller creates them."""
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from uuid import uuid4
 
 from engine.controller.decisions.commands import ArchivedTopic, NewTopic, TopicOutcome
 from engine.controller.decisions.create_topics import RECOVERY
+from engine.controller.decisions.topic_configs import ICEBERG_MODE
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import READ_REPLICA, Archive, ArchiveOrigin
 from engine.controller.tables.versions import OBJECT_STORAGE
 from engine.model.ids import NO_TOPIC_ID
-from engine.model.topic_config import STORAGE_MODE, TOPIC_PROPERTIES
+from engine.model.topic_config import SCHEMA_CHECKS, STORAGE_MODE, TOPIC_PROPERTIES
 from engine.objectstore.errors import BucketUnusable, ObjectMissing, TieredError
 from engine.objectstore.names import RemoteTopic
 from engine.objectstore.store import ObjectStore
@@ -76,7 +77,7 @@ class RemoteTopics:
                 if name not in requested
                 and name in TOPIC_PROPERTIES
                 and TOPIC_PROPERTIES[name].effect != "create_only"
-                and not (bucket is not None and name in READ_REPLICA_CONFLICTS)
+                and (bucket is None or name not in _not_inherited(controller.state.config.values, bucket))
             )
             if bucket is None:
                 explicit = {name: value for name, value in requested.items() if value is not None}
@@ -115,6 +116,15 @@ class RemoteTopics:
                 continue
             owner = Owner(self._controller.cluster_uuid, topic.topic_id, topic.name)
             await return_archive(self._bucket(""), topic.archived.origin.remote, owner)
+
+
+def _not_inherited(properties: Mapping[str, object], bucket: str) -> set[str]:
+    """Return the configs that a read replica of `bucket` does not take from its source."""
+    validation = (name for switches in SCHEMA_CHECKS.values() for name, _ in switches)
+    has_own_tables = (
+        properties.get("iceberg_enabled") is True and properties.get("cloud_storage_bucket") != bucket
+    )
+    return {*READ_REPLICA_CONFLICTS, *validation, *(() if has_own_tables else (ICEBERG_MODE,))}
 
 
 async def take_archive(

@@ -1,0 +1,59 @@
+"""A table keeps exactly its topic's rows through an unmount, and beside a read replica."""
+
+import pytest
+
+from tests.engine.lakehouse.test_broker_tables import FAST_COMMIT_CONFIG, Table, enable_iceberg, produce
+from tests.engine.tiered.broker_clients import finish_migration, run_rpk, start_migration
+from tests.support.brokers.broker import BrokerProcess
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+MODE = "redpanda.iceberg.mode"
+PROPERTIES = {
+    **FAST_COMMIT_CONFIG,
+    "cloud_storage_segment_max_upload_interval_sec": 1,
+    "cloud_storage_manifest_max_upload_interval_sec": 1,
+}
+
+
+@pytest.fixture
+def bucket(tmp_path_factory):
+    return tmp_path_factory.mktemp("bucket")
+
+
+@pytest.fixture
+def source(tmp_path, bucket):
+    """A broker whose tiered topic `t` has ten rows in its table."""
+    with BrokerProcess(tmp_path, cluster=PROPERTIES) as broker:
+        enable_iceberg(broker, bucket)
+        run_rpk(
+            broker, "topic", "create", "t", "-p2", "-credpanda.storage.mode=tiered", f"-c{MODE}=key_value"
+        )
+        produce(broker, "t", range(10))
+        wait_until(lambda: len(Table(bucket, "t").numbers()) == 10, "the table has the records")
+        yield broker
+
+
+def test_unmount_completes_the_table_and_a_mount_continues_it(source, bucket):
+    table = Table(bucket, "t")
+    run_rpk(source, "topic", "trim-prefix", "t", "-o", "4", "--no-confirm")
+    produce(source, "t", range(10, 20))
+    finish_migration(source, start_migration(source, "unmount", "t"), kills=False)
+    assert table.numbers() == list(range(20))
+    finish_migration(source, start_migration(source, "mount", "t"), kills=False)
+    produce(source, "t", range(20, 30))
+    wait_until(lambda: {28, 29} <= set(table.numbers()), "the table continues")
+    assert table.numbers() == list(range(30))
+
+
+@pytest.mark.usefixtures("source")
+def test_read_replica_never_writes_to_the_table_of_its_source(bucket, tmp_path_factory):
+    wait_until(lambda: any(bucket.rglob("topic_manifest.json")), "the topic is in the bucket")
+    with BrokerProcess(tmp_path_factory.mktemp("reader"), cluster=PROPERTIES) as reader:
+        enable_iceberg(reader, bucket)
+        run_rpk(reader, "topic", "create", "t", f"-credpanda.remote.readreplica=file://{bucket}")
+        assert "key_value" not in run_rpk(reader, "topic", "describe", "t", "-c")
+        run_rpk(reader, "topic", "alter-config", "t", "--set", f"{MODE}=key_value")
+        wait_until(lambda: "belongs to the source" in reader.log(), "the replica reports the conflict")
+    assert Table(bucket, "t").numbers() == list(range(10))
