@@ -10,6 +10,7 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Se
 from typing import NamedTuple
 
 from engine.base.clock import Clock, expiry_ms
+from engine.base.conditions import Kind
 from engine.base.tasks import settle
 from engine.client.errors import ClientError
 from engine.coordinator.errors import CoordinatorError
@@ -70,6 +71,16 @@ _FENCED = {
     ErrorCode.GROUP_ID_NOT_FOUND: ErrorCode.INVALID_RECORD_STATE,
 }
 """The store's errors that discard a share-partition's state, mapped to the errors for pending acknowledgements."""
+
+RECORDS_SKIPPED = Kind(
+    name="share_records_skipped",
+    area="groups",
+    summary="records of {subject} were deleted or became unreadable before a share group received them",
+    fix="raise the topic's retention, or add consumers; on a tiered topic, keep redpanda.remote.read on",
+    logger=_log,
+    resource="topic",
+    expires_s=600.0,
+)
 
 
 class _SharePartition:
@@ -439,6 +450,10 @@ class ShareLeader:
         if delivery is None or share_partition.is_reading or share_partition.is_dropped:
             return False
         delivery.limits = self._limits(share_partition.key.group_id)
+        if delivery.end < partition.log_start_offset:
+            topic, index = partition.topic_partition
+            skipped = f"offsets {delivery.end} to {partition.log_start_offset - 1} of partition {index}"
+            RECORDS_SKIPPED.report(topic, f"a share group skipped {skipped}")
         delivery.advance_log_start(partition.log_start_offset)
         offset = delivery.next_offset()
         return offset is not None and offset < partition.readable_upto(

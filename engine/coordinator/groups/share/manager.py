@@ -47,6 +47,8 @@ _log = logging.getLogger("engine.coordinator.groups.share_groups")
 MEMBERS_MAX = 200
 """The maximum number of members per group, as in Apache Kafka."""
 _EPOCH_BITS = 31
+_NO_LEADER = -1
+"""The leader epoch of a state that no leader has loaded and no operator has set."""
 
 
 class ShareGroups:
@@ -256,14 +258,34 @@ class ShareGroups:
         elif self._state.is_write_queue_full:
             response(ErrorCode.COORDINATOR_NOT_AVAILABLE)
         else:
-            state = ShareState(self._new_epoch(), leader_epoch, NO_OFFSET)
-            if latest is not None:
-                state = latest._replace(leader_epoch=leader_epoch)
+            states = {key: latest} if latest is not None else self._first_states([key])
+            state = states[key] = states[key]._replace(leader_epoch=leader_epoch)
             self._write_states(
                 key.group_id,
-                {key: state},
+                states,
                 lambda error: response(error, state if error is ErrorCode.NONE else None),
             )
+
+    def _first_states(self, keys: Collection[StateKey]) -> dict[StateKey, ShareState]:
+        """Return initial states for these share-partitions of one group, and those that must be stored with them.
+
+        A group's first state in a topic is stored with one for the topic's last partition. Any partition beyond
+        the last stored one was therefore added later, and starts at its beginning instead of at
+        share.auto.offset.reset (ADR 71).
+        """
+        starts = dict.fromkeys(keys, NO_OFFSET)
+        for key in {key.topic_id: key for key in sorted(keys)}.values():
+            known = [
+                each.partition for each in self._state_keys(key.group_id) if each.topic_id == key.topic_id
+            ]
+            if known:
+                added = range(max(known) + 1, key.partition + 1)
+                starts |= {key._replace(partition=index): 0 for index in added}
+                continue
+            for topic in map(self._topics.find, self._topics.names()):
+                if topic is not None and topic.topic_id == key.topic_id:
+                    starts[key._replace(partition=topic.partitions - 1)] = NO_OFFSET
+        return {key: ShareState(self._new_epoch(), _NO_LEADER, start) for key, start in starts.items()}
 
     def _new_epoch(self) -> int:
         return self._state.new_uuid().int & ((1 << _EPOCH_BITS) - 1)
@@ -308,11 +330,11 @@ class ShareGroups:
             self._state.reply(token, error)
             return
         self._groups[group_id] = group
-        states: dict[StateKey, ShareState | None] = {}
+        states = self._first_states([StateKey(group_id, *partition) for partition in starts])
         for (topic_id, partition), start in starts.items():
             key = StateKey(group_id, topic_id, partition)
             latest = self._latest(key)
-            leader_epoch = 0 if latest is None else latest.leader_epoch
+            leader_epoch = 0 if latest is None else max(latest.leader_epoch, 0)
             states[key] = ShareState(self._new_epoch(), leader_epoch, start)
         self._write_states(group_id, states, partial(self._state.reply, token), is_new=not group.is_stored)
         group.is_stored = True
@@ -347,7 +369,8 @@ class ShareGroups:
         if group_id not in self._groups:
             return ShareOffsets(error=ErrorCode.GROUP_ID_NOT_FOUND, states={})
         stored = self._state.share_table.groups.get(group_id)
-        return ShareOffsets(states={} if stored is None else stored.states)
+        states = () if stored is None else stored.states.items()
+        return ShareOffsets(states={key: state for key, state in states if state.leader_epoch != _NO_LEADER})
 
     def delete(self, token: int, group_id: str) -> None:
         """Process DeleteGroups for one group, which must be empty."""

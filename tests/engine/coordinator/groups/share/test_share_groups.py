@@ -276,3 +276,19 @@ def test_group_configs_override_session_timeout_and_heartbeat_interval(world):
     assert world.send_heartbeat("a", 0, "t").interval_ms == 2000
     world.pass_time(7)
     assert world.send_heartbeat("a", 1).error is ErrorCode.UNKNOWN_MEMBER_ID
+
+
+@pytest.mark.parametrize("began_by", ["fetch", "seek"])
+@pytest.mark.parametrize("order", [(1, 3, 4, 5), (5, 4, 3, 1)])
+def test_only_added_partitions_start_at_their_beginning(world, began_by, order):
+    if began_by == "seek":
+        world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 7})
+    world.send_heartbeat("a", 0, "t")
+    world.call(world.shard.share.open, KEY, 0)
+    assert list(world.shard.share.offsets("g").states) == [KEY]
+    world.topics["t"] = KnownTopic("t", T, 6)
+    world.start()
+    starts = {
+        index: world.call(world.shard.share.open, StateKey("g", T, index), 0).state.start for index in order
+    }
+    assert starts == {1: NO_OFFSET, 3: NO_OFFSET, 4: 0, 5: 0}
