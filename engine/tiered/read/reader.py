@@ -5,7 +5,9 @@ cached.
 """
 
 import asyncio
+from bisect import bisect_right
 from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import replace
 from typing import TypeVar
 
 from engine.base.bounded import BoundedDict
@@ -22,9 +24,12 @@ from engine.tiered.manifest import (
     time_candidates,
 )
 from engine.tiered.read.segment_reader import SegmentObject, SegmentReader
+from engine.wire.batch_header import iter_headers, stamp
 
 CACHED_LISTS_MAX = 64
 """Number of cached lists of each kind."""
+RESTAMPED_BYTES_MAX = 256 << 10
+"""Size limit of a read that is copied to memory to change its epochs, unless its first batch is larger."""
 
 T = TypeVar("T")
 
@@ -61,6 +66,8 @@ class ArchiveReader:
             if batches is not None:
                 break
             offset = segment.next_offset  # compaction removed the rest of this segment
+        if 0 <= _epoch_at(manifest, segment.next_offset - 1) < segment.name.segment_term:
+            batches = await asyncio.to_thread(_restamped, batches.within(RESTAMPED_BYTES_MAX), manifest)
         aborted: tuple[tuple[int, int, int], ...] = ()
         if segment.aborted_bytes:
             key = manifest.partition.aborted_key(segment.name)
@@ -83,7 +90,8 @@ class ArchiveReader:
         async for segment in self._time_candidates(manifest, timestamp, start_offset):
             record = await self._segments.first_record_at_timestamp(segment, timestamp, start_offset)
             if record is not None:
-                return record
+                epoch = _epoch_at(manifest, record.offset)
+                return record._replace(leader_epoch=epoch) if 0 <= epoch < record.leader_epoch else record
         return None
 
     async def max_timestamp(self, manifest: PartitionManifest, start_offset: int) -> int:
@@ -141,3 +149,21 @@ def _segment_object(partition: RemotePartition, segment: Segment) -> SegmentObje
         segment.next_offset,
         segment.size_bytes,
     )
+
+
+def _epoch_at(manifest: PartitionManifest, offset: int) -> int:
+    """Return the leader epoch in which `offset` was first written, or -1 if it is unknown."""
+    count = bisect_right(manifest.epochs, offset, key=lambda pair: pair[1])
+    return manifest.epochs[count - 1][0] if count else -1
+
+
+def _restamped(batches: SegmentBatches, manifest: PartitionManifest) -> SegmentBatches:
+    """Return a copy of `batches` with the manifest's leader epochs; blocks on the disk.
+
+    A cluster that recovers a compacted topic uploads it again in its own, higher epochs. If the previous owner
+    served those after taking the topic back (ADR 47), its clients would treat its metadata as stale.
+    """
+    data = bytearray(batches.read())
+    for at, header in iter_headers(data):
+        stamp(data, at, header.base_offset, _epoch_at(manifest, header.next_offset - 1))
+    return replace(batches, parts=(memoryview(data),))

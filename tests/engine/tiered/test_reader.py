@@ -134,3 +134,19 @@ async def test_corrupt_cache_chunk_is_downloaded_again_and_a_corrupt_object_is_r
     with pytest.raises(CorruptFile):
         await archive.read_all(manifest, 0, 1000)
     await archive.cache.close()
+
+
+async def test_object_that_another_owner_rewrote_is_served_with_the_manifests_epochs(tmp_path):
+    def batches(*epochs):
+        return [
+            bytes(build_batch([(b"k", b"v")], base_offset=offset, leader_epoch=epoch, timestamp_ms=5))
+            for offset, epoch in enumerate(epochs)
+        ]
+
+    bucket = MemoryBucket()
+    interim = WrittenLog(batches(1001, 1001, 1002), []).upload(bucket, [])
+    manifest = PartitionManifest.empty(interim.partition, 0).add(interim.segments[0], [(1, 0), (3, 1)])
+    archive = Archive(str(tmp_path), bucket, 100)
+    assert (await archive.read_all(manifest, 0, 1000, fits=1))[0] == b"".join(batches(1, 3, 3))
+    assert await archive.reader.first_record_at_timestamp(manifest, 5, 1) == (1, 5, 3)
+    await archive.cache.close()
