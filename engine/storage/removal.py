@@ -115,6 +115,8 @@ class RemovalLimits:
         """Return why a table that is behind is not awaited, or an empty string."""
         if removal in _FREES_DISK and self.has_full_disk(log):
             return "a replica's disk is full"
+        if removal is Removal.UNMOUNT and log.start_offset == log.end_offset:
+            return "remote reads are off"  # the writer skips hidden records only once another follows
         if log.log_id in self._table_offsets:
             now_s = self._clock.monotonic()
             if now_s > self._behind_since_s.setdefault(log.log_id, now_s) + TABLE_WAIT_S_MAX:
