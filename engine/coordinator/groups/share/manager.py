@@ -276,7 +276,9 @@ class ShareGroups:
         starts = dict.fromkeys(keys, NO_OFFSET)
         for key in {key.topic_id: key for key in sorted(keys)}.values():
             known = [
-                each.partition for each in self._state_keys(key.group_id) if each.topic_id == key.topic_id
+                each.partition
+                for each in self._state_keys(key.group_id)
+                if each.topic_id == key.topic_id and self._latest(each) is not None
             ]
             if known:
                 added = range(max(known) + 1, key.partition + 1)

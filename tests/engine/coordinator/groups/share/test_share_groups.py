@@ -292,3 +292,11 @@ def test_only_added_partitions_start_at_their_beginning(world, began_by, order):
         index: world.call(world.shard.share.open, StateKey("g", T, index), 0).state.start for index in order
     }
     assert starts == {1: NO_OFFSET, 3: NO_OFFSET, 4: 0, 5: 0}
+
+
+def test_offsets_that_are_being_deleted_do_not_make_partitions_look_added(world):
+    share = world.shard.share
+    world.call(share.set_offsets, group_id="g", starts={(T, 0): 7})
+    share.delete_offsets(-1, "g", [T])  # still in flight during the next call
+    world.call(share.set_offsets, group_id="g", starts={(T, 0): 9})
+    assert world.call(share.open, StateKey("g", T, 2), 0).state.start == NO_OFFSET
