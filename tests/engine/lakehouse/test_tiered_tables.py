@@ -3,7 +3,7 @@
 import pytest
 
 from tests.engine.lakehouse.test_broker_tables import FAST_COMMIT_CONFIG, Table, enable_iceberg, produce
-from tests.engine.tiered.broker_clients import finish_migration, run_rpk, start_migration
+from tests.engine.tiered.broker_clients import finish_migration, migration, run_rpk, start_migration
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -57,3 +57,21 @@ def test_read_replica_never_writes_to_the_table_of_its_source(bucket, tmp_path_f
         run_rpk(reader, "topic", "alter-config", "t", "--set", f"{MODE}=key_value")
         wait_until(lambda: "belongs to the source" in reader.log(), "the replica reports the conflict")
     assert Table(bucket, "t").numbers() == list(range(10))
+
+
+def test_unmount_waits_for_rows_but_not_for_markers_or_empty_partitions(source, bucket):
+    run_rpk(source, "topic", "add-partitions", "t", "-n1")
+    run_rpk(source, "topic", "alter-config", "t", "--set", f"{MODE}=value_schema_latest")
+    produce(source, "t", range(10, 20), **{"transactional.id": "a"}).commit_transaction(30)
+    produce(source, "t", range(20, 30), **{"transactional.id": "a"}).abort_transaction(30)
+    wait_until(lambda: "cannot write topic t" in source.log(), "the table lacks a schema")
+    held = start_migration(source, "unmount", "t")
+    # A later unmount without a table shows that nothing else delays the first.
+    run_rpk(source, "topic", "create", "plain", "-p2", "-credpanda.storage.mode=tiered")
+    produce(source, "plain", range(10))
+    finish_migration(source, start_migration(source, "unmount", "plain"), kills=False)
+    assert migration(source, held)["state"] == "executing"
+    run_rpk(source, "topic", "alter-config", "t", "--set", f"{MODE}=key_value")
+    finish_migration(source, held, kills=False)
+    assert Table(bucket, "t").numbers() == list(range(20))
+    assert "without waiting for its table" not in source.log()

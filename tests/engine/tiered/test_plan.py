@@ -134,3 +134,12 @@ def test_common_end_is_where_the_leader_epochs_diverge(common, archived, local, 
     pairs = list(zip(archived_offsets, local_offsets, strict=False))
     same = next((at for at, (a, b) in enumerate(pairs) if a != b and at >= local_start), len(pairs))
     assert end == same
+
+
+def test_merge_does_not_span_the_boundary():
+    segments = [Segment(SegmentName(number, number, 10, 1, 1), 0, 0) for number in range(4)]
+    runs = [
+        next_merge(segments, [10] * 4, start=0, size_min=20, size_max=100, boundary=boundary)
+        for boundary in range(5)
+    ]
+    assert runs == [(0, 4), (1, 4), (0, 2), (0, 3), (0, 4)]

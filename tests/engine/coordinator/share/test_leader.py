@@ -8,6 +8,7 @@ from uuid import UUID
 import pytest
 
 from engine.base.clock import SystemClock
+from engine.base.conditions import TABLE
 from engine.coordinator.groups.share.state import NO_OFFSET, ShareState
 from engine.coordinator.share.delivery import Acknowledgement, AcknowledgementBatch
 from engine.coordinator.share.leader import ShareLeader
@@ -399,5 +400,19 @@ def test_fetch_does_not_spin_on_records_that_it_cannot_acquire(with_world, is_au
         _, acquired = await member.fetch(wait_ms=100, bytes_max=bytes_max)
         assert acquired == []
         assert next(reads) < 10
+
+    with_world(scenario)
+
+
+@pytest.mark.parametrize(("start", "conditions"), [(20, []), (30, ["share_records_skipped"])])
+def test_only_a_trim_of_undelivered_records_is_reported(with_world, start, conditions):
+    async def scenario(world):
+        partition, member = await partition_with_batches(world, 10, 10, 10, 10), world.member()
+        await partition.trim_prefix(10)  # before the group's start
+        assert await member.fetch_until_acquired(records=10) == [(10, 19, 1)]
+        assert await member.acknowledge((10, 19, ACCEPT)) is ErrorCode.NONE
+        await partition.trim_prefix(start)
+        assert await member.fetch_until_acquired(records=10) == [(start, start + 9, 1)]
+        assert [each.kind.name for each in TABLE.active()] == conditions
 
     with_world(scenario)
