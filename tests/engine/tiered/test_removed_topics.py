@@ -13,6 +13,7 @@ def test_closed_logs_are_forgotten_once_no_unmount_is_in_progress() -> None:
         closed = Mock(log=Mock(log_id=1), config=Mock(takes_records=False), failed=False)
         broker, unmounts = Mock(partitions=[closed], controller=Mock(leading=False)), [Mock()]
         broker.controller.state.mounts.in_progress = lambda: unmounts
+        broker.storage.removal.removable_below = lambda log, _removal: log.durable_offset
         service = MountService(broker, Mock())
         service.start()
         assert not await service._handle_request(0, [1])
