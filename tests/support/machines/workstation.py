@@ -34,9 +34,9 @@ class Workstation(Administrator):
         }
 
     def deploy(self, *assignments: str) -> "subprocess.Popen[str]":
-        """Start `make deploy` in a process group of its own. Its stdout includes stderr."""
+        """Start `make deploy` in a process group of its own. Ctrl-C reaches it even from a background job."""
         defaults = (f"PYTHON={sys.executable}", f"HOSTS={self.hosts}", f"ARGS={' '.join(self.ssh)}")
         return subprocess.Popen(
-            ["make", "deploy", *defaults, *assignments], cwd=self.clone, env=self._variables, text=True,
+            ["env", "--default-signal=INT", "make", "deploy", *defaults, *assignments], cwd=self.clone, env=self._variables, text=True,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
         )  # fmt: skip
