@@ -61,7 +61,7 @@ $(STAMP): pyproject.toml setup.py $(LOCK)
 # Bytecode is a separate step: the first record needs few modules, but sandboxed workers cannot write theirs.
 # Some libraries ship files that do not compile.
 $(BYTES): $(STAMP)
-	@$(BIN)/python -m compileall -qq -j 0 engine rpk $(VENV)/lib || true
+	@$(BIN)/python -m compileall -qq -j 0 $(VENV)/lib || true
 	@touch $@
 
 $(DEV): $(STAMP)
@@ -75,11 +75,12 @@ $(PACKER): $(STAMP)
 interpreted: $(STAMP)
 
 bytecode: $(BYTES)
+	@$(BIN)/python -m compileall -qq -j 0 engine rpk || true
 
 compiled: $(STAMP)
 	@$(BIN)/python -m tools.compilation --must-succeed
 
-install: $(BYTES)
+install: bytecode
 	@$(BIN)/python -m tools.compilation
 
 # In sequence, because both steps change the environment.
