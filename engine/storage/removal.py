@@ -25,7 +25,7 @@ TABLE_OVERRUN = Kind(
 
 
 class Hold(Flag):
-    """What needs the records from its position on."""
+    """A component that still needs the records at and after its position."""
 
     NONE = 0
     RAFT = auto()
