@@ -40,6 +40,7 @@ Until then an upgrade can be rolled back.
 | 24 | calls relayed around a broken link | relayed_calls |
 | 25 | brokers that report being unfit to lead, hand over their leaderships, and forward topic lookups | leader_fitness |
 | 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata; fencing | |
+| 27 | pending drops of Iceberg tables; the predecessors of mounted topics | table_drops |
 """
 
 from collections.abc import Iterable
@@ -63,7 +64,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=26)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=27)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
@@ -101,6 +102,7 @@ RELAYED_CALLS = "relayed_calls"
 STATIC_STREAMS_MEMBERS = "static_streams_members"
 ON_WRITE_BEFORE_TOPIC = "on_write_before_topic"
 LEADER_FITNESS = "leader_fitness"
+TABLE_DROPS = "table_drops"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -137,6 +139,7 @@ FEATURES = {
     STATIC_STREAMS_MEMBERS: 24,
     ON_WRITE_BEFORE_TOPIC: 24,
     LEADER_FITNESS: 25,
+    TABLE_DROPS: 27,
 }
 """Feature → the version that introduced it."""
 
