@@ -361,16 +361,17 @@ class Processor:
 
     async def _first_offset(self) -> int:
         """Return the start offset for a transform without committed offsets."""
-        partition, transform = self.partition, self._transform
+        partition = self.partition
+        position, value = self._transform.start_of(self._index)
         first, end = partition.log_start_offset, partition.readable_upto(READ_COMMITTED)
-        if transform.start == FROM_START:
-            return min(first + transform.start_value, end)
-        if transform.start == FROM_END:
-            return max(end - transform.start_value, first)
+        if position == FROM_START:
+            return min(first + value, end)
+        if position == FROM_END:
+            return max(end - value, first)
         worker = self._context.worker
         listed = await self._context.partitions.list_offset(
             partition,
-            transform.start_value,
+            value,
             READ_COMMITTED,
             run=lambda look: worker.run(self, lambda _: look()),
         )

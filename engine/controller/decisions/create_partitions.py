@@ -15,7 +15,10 @@ from engine.controller.tables.topics import (
     READ_REPLICA_EPOCH,
     PartitionMetadata,
     PartitionsAdded,
+    TopicMetadata,
 )
+from engine.controller.tables.transforms import TransformSet
+from engine.controller.tables.versions import TRANSFORM_STARTS
 from engine.wire.error_codes import ErrorCode
 
 
@@ -40,8 +43,20 @@ def decide_create_partitions(
         current = state.topics.by_name[topic.name]
         outcomes.append(TopicOutcome(name=topic.name, topic_id=current.topic_id, topic=current))
         if not command.validate_only:
+            records += _limit_transform_starts(state, current)
             records.append(PartitionsAdded(topic_id=current.topic_id, partitions=tuple(added)))
     return outcomes, records
+
+
+def _limit_transform_starts(state: ClusterState, topic: TopicMetadata) -> list[TransformSet]:
+    """Return the records that limit the start position of the topic's transforms to its current partitions."""
+    if not state.features.has(TRANSFORM_STARTS):
+        return []
+    return [
+        TransformSet(transform=replace(each, first_added_partition=len(topic.partitions)))
+        for each in state.transforms.by_name.values()
+        if each.input_topic == topic.name and not each.on_write and each.first_added_partition is None
+    ]
 
 
 def _grow(

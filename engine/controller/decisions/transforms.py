@@ -68,7 +68,11 @@ def decide_deploy(state: ClusterState, command: DeployTransform, limits: Limits)
     if before is not None:
         # The committed offsets remain valid, so keep the id and the start position.
         new = replace(
-            new, transform_id=before.transform_id, start=before.start, start_value=before.start_value
+            new,
+            transform_id=before.transform_id,
+            start=before.start,
+            start_value=before.start_value,
+            first_added_partition=before.first_added_partition,
         )
     return Decision(records=[] if command.validate_only else [TransformSet(transform=new)])
 

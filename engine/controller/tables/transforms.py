@@ -61,6 +61,8 @@ class Transform:
     start: str = TIMESTAMP
     start_value: int = 0
     """A timestamp in ms or a number of records, depending on `start`."""
+    first_added_partition: int | None = None
+    """The first input partition that was added after the deployment, if any."""
     on_error: str = STOP
     dead_letter: str = ""
     """The topic for records that the transform fails to process."""
@@ -83,6 +85,12 @@ class Transform:
         """The output topics, plus the dead-letter topic if there is one."""
         return (*self.output_topics, self.dead_letter) if self.dead_letter else self.output_topics
 
+    def start_of(self, partition: int) -> tuple[str, int]:
+        """Return an input partition's start position and value. An added partition is read from its beginning."""
+        if self.first_added_partition is not None and partition >= self.first_added_partition:
+            return FROM_START, 0
+        return self.start, self.start_value
+
     def to_json(self) -> dict[str, Json]:
         body: dict[str, Json] = {
             "name": self.name,
@@ -101,6 +109,8 @@ class Transform:
         }
         if self.allowed_hosts:
             body["hosts"] = list(self.allowed_hosts)
+        if self.first_added_partition is not None:
+            body["first_added_partition"] = self.first_added_partition
         return body
 
     @classmethod
@@ -116,6 +126,7 @@ class Transform:
             compression=string(body["compression"]),
             start=string(body["start"]),
             start_value=integer(body["start_value"]),
+            first_added_partition=convert(body.get("first_added_partition"), int | None),
             on_error=string(body["on_error"]),
             dead_letter=string(body["dead_letter"]),
             allowed_hosts=tuple(map(string, items(body.get("hosts", [])))),

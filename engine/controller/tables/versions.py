@@ -41,6 +41,7 @@ Until then an upgrade can be rolled back.
 | 25 | brokers that report being unfit to lead, hand over their leaderships, and forward topic lookups | leader_fitness |
 | 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata; fencing | |
 | 27 | pending drops of Iceberg tables; the predecessors of mounted topics | table_drops |
+| 27 | the partitions that a transform's start position applies to | transform_starts |
 """
 
 from collections.abc import Iterable
@@ -103,6 +104,7 @@ STATIC_STREAMS_MEMBERS = "static_streams_members"
 ON_WRITE_BEFORE_TOPIC = "on_write_before_topic"
 LEADER_FITNESS = "leader_fitness"
 TABLE_DROPS = "table_drops"
+TRANSFORM_STARTS = "transform_starts"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -140,6 +142,7 @@ FEATURES = {
     ON_WRITE_BEFORE_TOPIC: 24,
     LEADER_FITNESS: 25,
     TABLE_DROPS: 27,
+    TRANSFORM_STARTS: 27,
 }
 """Feature → the version that introduced it."""
 

@@ -257,6 +257,22 @@ def test_new_transform_starts_at_the_end_regardless_of_timestamps(transforms, st
     assert transforms.values(output, len(expected_values)) == expected_values
 
 
+@pytest.mark.parametrize("position", ["timestamp", "from_start", "from_end"])
+def test_added_partitions_are_transformed_from_their_beginning(transforms, position):
+    topic, output = f"grown-{position}", f"all-{position}"
+    transforms.create(topic, output)
+    offset = {"format": position, "value": 2000 if position == "timestamp" else 1}
+    assert transforms.deploy(topic, IDENTITY, output, topic=topic, offset=offset) == (200, None)
+    assert transforms.call("PUT", f"/{topic}/meta", b'{"is_paused": true}') == (200, None)
+    for index in (1, 2):
+        transforms.grow(topic, index + 1)
+    for index in (1, 2):
+        transforms.produce(topic, [f"{index}a", f"{index}b"], partition=index, timestamp=1000)
+    # A second deploy resumes the transform, and must not forget which partitions were added.
+    assert transforms.deploy(topic, IDENTITY, output, topic=topic) == (200, None)
+    assert sorted(transforms.values(output, 4)) == ["1a", "1b", "2a", "2b"]
+
+
 def test_2021_api_script_declares_its_own_topics(transforms):
     """A script for Redpanda's 2021 `@vectorizedio/wasm-api` package names its input and output topics in its
     code.

@@ -10,7 +10,14 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
+from confluent_kafka.admin import (
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    NewPartitions,
+    NewTopic,
+)
 
 from tests.support.waiting import WAIT_SECONDS_MAX
 
@@ -38,6 +45,10 @@ class Transforms:
         ]
         for future in self._admin.create_topics(new).values():
             future.result()
+
+    def grow(self, topic, partitions):
+        """Raise a topic's partition count to `partitions`."""
+        self._admin.create_partitions([NewPartitions(topic, partitions)])[topic].result()
 
     def configure(self, topic, **configs):
         """Change configs of a topic."""

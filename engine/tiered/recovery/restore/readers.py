@@ -149,10 +149,11 @@ def _corrected_offsets(
         outputs = range(len(transform.output_topics))
         keys = [OffsetKey(transform.transform_id, partition.index, output) for output in outputs]
         known = {key: offset for key in keys if (offset := offsets.get(key)) is not None}
+        position, value = transform.start_of(partition.index)
         if known:
             corrected |= {key: end for key, offset in known.items() if offset > end}
-        elif transform.start == FROM_START:
-            corrected |= dict.fromkeys(keys, min(start + transform.start_value, end))
-        elif transform.start == FROM_END:
-            corrected |= dict.fromkeys(keys, max(end - transform.start_value, start))
+        elif position == FROM_START:
+            corrected |= dict.fromkeys(keys, min(start + value, end))
+        elif position == FROM_END:
+            corrected |= dict.fromkeys(keys, max(end - value, start))
     return corrected
