@@ -4,7 +4,7 @@ Every request carries a `session` number; a session is one write cycle of one to
 thread, so a slow catalog blocks no other session. The response is the result, or ``{"fault": reason}``, which
 ends the session and discards its rows.
 
-    open    {settings, topic, topic_id, origin, first_offsets, mode, schema, spec, misfits}
+    open    {settings, topic, topic_id, origin, first_offsets, is_read_replica, mode, schema, spec, misfits}
             Starts a session. Returns the table's {offsets}, and possibly {needs_history}.
     add     {partition, start}, with record batches as the body
             Returns {bytes}, the approximate size of all uncommitted rows,
@@ -16,8 +16,9 @@ ends the session and discards its rows.
     commit  {offsets}
             Commits the rows with these offsets. Returns {rows, misfits, reason}: the numbers of
             written and invalid records, and why the latest invalid one was rejected.
-    drop    {settings, topic, topic_id, misfits}
+    drop    {settings, topic, topic_id, misfits, mounts}
             Starts a session and drops the tables, unless they now belong to another topic.
+            `mounts` is the key prefix of the topic's mount records, or null.
     close   {}
             Ends the session.
 

@@ -6,7 +6,7 @@ never references a file that a power failure can lose.
 
 import asyncio
 import threading
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from functools import cache
 from io import BytesIO
 from types import TracebackType
@@ -76,13 +76,9 @@ class Bucket(FileIO):  # type: ignore[misc]  # the library's types are not looke
         pages = self._store.list(folder, timeout_s=TIMEOUT_S)
         return [each.key.removeprefix(folder) async for page in pages for each in page]
 
-    def delete_folder(self, location: str) -> None:
-        """Delete all objects under `location`. Raises `StoreError`."""
-        self._run(self._delete_folder(f"{self.key(location)}/"))
-
-    async def _delete_folder(self, folder: str) -> None:
-        async for page in self._store.list(folder, timeout_s=TIMEOUT_S):
-            await self._store.delete([each.key for each in page], timeout_s=TIMEOUT_S)
+    def delete_all(self, locations: Sequence[str]) -> None:
+        """Delete these objects. Raises `StoreError`."""
+        self._run(self._store.delete([self.key(each) for each in locations], timeout_s=TIMEOUT_S))
 
     # ---- FileIO
 

@@ -3,6 +3,7 @@
 import logging
 from contextlib import suppress
 from functools import partial
+from uuid import UUID
 
 import pyarrow as pa
 from pyiceberg.catalog import Catalog
@@ -100,11 +101,17 @@ class TableCatalog:
         location = None if self._location is None else self._location + name
         return self._catalog.create_table((NAMESPACE, name), schema, location, properties=properties)
 
-    def drop(self, topic: str) -> None:
-        """Delete the table and, if the catalog allows it, its files."""
-        name = self.load(topic).name()[-1]
+    def drop(self, topic: str, table_uuid: UUID | None = None) -> None:
+        """Delete the table and, if the catalog allows it, its files. Keep one that is not `table_uuid`."""
+        table = self.load(topic)
+        if table_uuid not in (None, table.metadata.table_uuid):
+            return
+        name = table.name()[-1]
         try:
-            self._catalog.purge_table((NAMESPACE, name))
+            if isinstance(self._catalog, FileCatalog):
+                self._catalog.purge(table)
+            else:
+                self._catalog.purge_table((NAMESPACE, name))
         except (BadRequestError, ForbiddenError) as error:
             if "purge" not in str(error).lower():
                 raise

@@ -212,8 +212,17 @@ class FileCatalog(NoopCatalog):  # type: ignore[misc]  # the library's types are
                     with suppress(StoreError, ValueError):  # the commit has already succeeded
                         self._bucket.delete(entry.metadata_file)
 
-    def purge_table(self, identifier: str | Identifier) -> None:
-        self._bucket.delete_folder(self.location(_parts(identifier)))
+    def purge(self, table: Table) -> None:
+        """Delete the table's directory. Raises `TableError` if the table has changed since it was loaded."""
+        location = self.location(table.name())
+        # Listed before the check, so that a slow drop does not find the files of a later table.
+        files = [f"{location}/{name}" for name in self._bucket.names(location)]
+        current = self.load_table(table.name())
+        if current.metadata != table.metadata:
+            raise TableError("the table changed while it was being dropped")
+        # The current metadata goes last: it tells the retry of an interrupted drop whose files these are.
+        self._bucket.delete_all([each for each in files if each != current.metadata_location])
+        self._bucket.delete(current.metadata_location)
 
 
 def _parts(identifier: str | Identifier) -> Identifier:

@@ -24,7 +24,7 @@ from pyiceberg.transforms import parse_transform
 
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.rows import SCHEMA, SYSTEM, SYSTEM_FIELD
-from engine.lakehouse.worker.catalogs import TableCatalog, TableNameTaken
+from engine.lakehouse.worker.catalogs import TableCatalog
 from engine.lakehouse.worker.format_versions import check_writable
 from engine.lakehouse.worker.json_columns import json_labels, with_json_columns
 from engine.lakehouse.worker.reasons import storage_error_reason
@@ -42,6 +42,8 @@ PROGRESS = "redpanda.topic-offsets"
 The latest value is also a table property, in case other engines expire those snapshots. It is also kept per
 topic, as PROGRESS.ID, because clusters that share a bucket may write topics of the same name to one table.
 """
+CREATOR = "redpanda.created-by"
+"""The table property that says whose table it is until the first commit: a `Progress` without offsets."""
 ATTEMPTS_MAX = 10
 """Attempts per commit while other writers commit to the same table."""
 NO_ROWS = pa.schema([SYSTEM_FIELD]).empty_table()
@@ -115,16 +117,21 @@ class Progress(NamedTuple):
     """The first offset not yet in the table, by partition."""
     origin: str = ""
     """The ID of the topic that this one was restored from, or its own ID."""
+    is_read_replica: bool = False
 
     def text(self) -> str:
         """Serialize as JSON for the table's metadata."""
-        return json.dumps(self._asdict(), separators=(",", ":"))
+        fields = self._asdict()
+        if not self.is_read_replica:
+            del fields["is_read_replica"]
+        return json.dumps(fields, separators=(",", ":"))
 
     @classmethod
     def parse(cls, text: str) -> "Progress":
         fields = json.loads(text)
         offsets = {int(name): offset for name, offset in fields["offsets"].items()}
-        return cls(fields["topic_id"], offsets, fields.get("origin", fields["topic_id"]))
+        origin = fields.get("origin", fields["topic_id"])
+        return cls(fields["topic_id"], offsets, origin, fields.get("is_read_replica", False))
 
 
 def progress_of(metadata: TableMetadata, topic_id: str | None = None) -> Progress | None:
@@ -137,6 +144,13 @@ def progress_of(metadata: TableMetadata, topic_id: str | None = None) -> Progres
             return progress
     text = metadata.properties.get(PROGRESS if topic_id is None else f"{PROGRESS}.{topic_id}")
     return None if text is None else Progress.parse(text)
+
+
+def writers_of(metadata: TableMetadata) -> list[Progress]:
+    """Return the progress of each topic that has committed to the table, or else that of its creator."""
+    properties = metadata.properties
+    names = [name for name in properties if name.startswith(f"{PROGRESS}.")]
+    return [Progress.parse(properties[name]) for name in names or properties.keys() & {CREATOR}]
 
 
 def _is_own_append(snapshot: Snapshot) -> bool:
@@ -155,6 +169,8 @@ class TopicTable:
         schema: pa.Schema = SCHEMA,
         spec: str | None = None,
         restored: tuple[str, Mapping[int, int]] | None = None,
+        *,
+        is_read_replica: bool = False,
     ) -> None:
         """`schema` is used for a new table, and `spec` is its partition spec (see `partition_fields`).
 
@@ -167,6 +183,7 @@ class TopicTable:
         self._catalog = catalog
         self._topic = topic
         self._topic_id = topic_id
+        self._is_read_replica = is_read_replica
         self._accepted_schemas: list[pa.Schema] = []
         catalog.check_commits()
         self._appender = catalog.appender(topic)
@@ -179,28 +196,47 @@ class TopicTable:
         try:
             return self._catalog.load(self._topic)
         except NoSuchTableError:
-            return self._catalog.create(self._topic, self._schema, PROPERTIES)
+            properties = {**PROPERTIES, CREATOR: self._progress_at({}).text()}
+            return self._catalog.create(self._topic, self._schema, properties)
+
+    def _progress_at(self, offsets: Mapping[int, int]) -> Progress:
+        return Progress(self._topic_id, offsets, self._origin, self._is_read_replica)
 
     def _read_progress(self) -> Progress:
+        """Return where the topic continues. Raises `TableError` for a read replica in its source's table."""
         metadata = self._table.metadata
+        related = [each for each in writers_of(metadata) if each.origin == self._origin]
+        if self._is_read_replica and any(
+            each.topic_id != self._topic_id and not each.is_read_replica for each in related
+        ):
+            raise TableError(
+                "the table belongs to the source of this read replica: "
+                f"run rpk topic alter-config {self._topic} --set redpanda.iceberg.mode=disabled"
+            )
         latest = progress_of(metadata)
-        own = (
-            latest if latest and latest.topic_id == self._topic_id else progress_of(metadata, self._topic_id)
+        if latest is None or latest.origin != self._origin:  # an unrelated topic has had the name since
+            latest = max(related, key=lambda each: sum(each.offsets.values()), default=None)
+            latest = None if latest is None else progress_of(metadata, latest.topic_id)
+        if latest is not None and (latest.topic_id == self._topic_id or latest.is_read_replica):
+            return self._progress_at(latest.offsets)  # a read replica has the offsets of its source
+        if (own := progress_of(metadata, self._topic_id)) is not None:
+            return self._progress_at(own.offsets)
+        # The table already has the restored records. Later offsets are reused for new records, so resume
+        # no later than the restore point.
+        first, offsets = self._first_offsets, {} if latest is None else latest.offsets
+        return self._progress_at(
+            {index: min(offset, first.get(index, 0)) for index, offset in offsets.items()}
         )
-        if own is not None:
-            return own
-        offsets: dict[int, int] = {}
-        if latest is not None and latest.origin == self._origin:
-            # The table already has the restored records. Later offsets are reused for new records, so resume
-            # no later than the restore point.
-            first = self._first_offsets
-            offsets = {index: min(offset, first.get(index, 0)) for index, offset in latest.offsets.items()}
-        return Progress(self._topic_id, offsets, self._origin)
 
-    @property
-    def has_rows_of_origin(self) -> bool:
-        """Whether the topic that first had these records has written to the table."""
-        return f"{PROGRESS}.{self._origin}" in self._table.properties
+    def dead_letters(self, name: str) -> "TopicTable":
+        """Load or create the topic's dead-letter table."""
+        return TopicTable(
+            self._catalog,
+            name,
+            self._topic_id,
+            restored=(self._origin, {}),
+            is_read_replica=self._is_read_replica,
+        )
 
     @property
     def needs_history(self) -> bool:
@@ -281,7 +317,7 @@ class TopicTable:
         """Commit rows together with the new `offsets`. Raises `OffsetsChanged` if the table's offsets no longer match
         `progress`.
         """
-        new_progress = Progress(self._topic_id, {**self.progress.offsets, **offsets}, self._origin)
+        new_progress = self._progress_at({**self.progress.offsets, **offsets})
         by_schema: dict[pa.Schema, list[pa.Table]] = {}
         for each in tables:
             by_schema.setdefault(each.schema, []).append(each)
@@ -292,7 +328,9 @@ class TopicTable:
             if self._partition() and self._appender.append(self._table, rows, summary, properties, own):
                 self.progress = new_progress
                 return
-            self._table = self._catalog.load(self._topic)
+            before, self._table = self._table, self._catalog.load(self._topic)
+            if self._table.metadata.table_uuid != before.metadata.table_uuid:
+                raise TableError("the table was dropped and created again during a commit")
             check_writable(self._table.metadata)
             if self._read_progress() != self.progress:
                 raise OffsetsChanged
@@ -339,14 +377,3 @@ class TopicTable:
             logger.error(
                 "snapshot expiry of the table %s failed: %s", self._topic, storage_error_reason(error)
             )
-
-
-def drop_table(catalog: TableCatalog, topic: str, topic_id: str) -> None:
-    """Drop the table if all its records came from `topic_id`."""
-    try:
-        metadata = catalog.load(topic).metadata
-    except (NoSuchTableError, TableNameTaken):
-        return
-    written = {name.removeprefix(f"{PROGRESS}.") for name in metadata.properties if name.startswith(PROGRESS)}
-    if written - {PROGRESS} == {topic_id}:
-        catalog.drop(topic)

@@ -7,13 +7,14 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import KEY_VALUE, Mode
 from engine.lakehouse.rows import SCHEMA, SYSTEM, SYSTEM_FIELD, Row, table
 from engine.lakehouse.settings import TableSettings
+from engine.lakehouse.worker.bucket import Bucket
 from engine.lakehouse.worker.catalogs import shared_catalog
+from engine.lakehouse.worker.drops import drop_table, earlier_ids
 from engine.lakehouse.worker.reasons import REASON_CHARS_MAX
-from engine.lakehouse.worker.table import TopicTable, drop_table
+from engine.lakehouse.worker.table import TopicTable
 from engine.lakehouse.worker.translation import (
     InvalidRecord,
     Schemas,
@@ -38,6 +39,7 @@ class Writer:
 
     def __init__(self, settings: TableSettings) -> None:
         self._catalog = shared_catalog(settings)
+        self._store = settings.store
         self._history: list[pa.Schema] = []
         self._schemas = Schemas()
         self._topic = ""
@@ -69,12 +71,15 @@ class Writer:
         schema = SCHEMA if mode.kind == KEY_VALUE else SYSTEM_SCHEMA
         first_offsets = {int(index): offset for index, offset in head["first_offsets"].items()}
         restored = head["origin"], first_offsets
-        self._table = TopicTable(self._catalog, self._topic, self._topic_id, schema, head["spec"], restored)
-        if head.get("is_read_replica") and self._table.has_rows_of_origin:
-            raise TableError(
-                "the table belongs to the source of this read replica: "
-                f"run rpk topic alter-config {self._topic} --set redpanda.iceberg.mode=disabled"
-            )
+        self._table = TopicTable(
+            self._catalog,
+            self._topic,
+            self._topic_id,
+            schema,
+            head["spec"],
+            restored,
+            is_read_replica=head.get("is_read_replica", False),
+        )
         flags = {"needs_history": True} if self._table.needs_history else {}
         return {"offsets": self._table.progress.offsets, **flags}
 
@@ -155,7 +160,7 @@ class Writer:
         This precedes the main commit, so skip records that an attempt which crashed in between has already
         written.
         """
-        kept = TopicTable(self._catalog, name, self._topic_id)
+        kept = rows.dead_letters(name)
         done = rows.progress.offsets
         existing: set[tuple[int, int]] = set()
         if any(offset > done.get(partition, 0) for partition, offset in kept.progress.offsets.items()):
@@ -173,8 +178,10 @@ class Writer:
     def drop(self, head: dict[str, Any], _body: Buffer) -> dict[str, Any]:
         """Drop a topic's table and dead-letter table, if they exist."""
         self._discard_rows()
+        topic_id, mounts = head["topic_id"], head.get("mounts")
+        earlier = () if mounts is None else earlier_ids(Bucket(self._store), mounts, topic_id)
         for name in (head["topic"], head["misfits"]):
-            drop_table(self._catalog, name, head["topic_id"])
+            drop_table(self._catalog, name, topic_id, earlier)
         return {}
 
 

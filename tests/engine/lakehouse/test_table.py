@@ -17,7 +17,8 @@ from engine.lakehouse.rows import Row, table
 from engine.lakehouse.settings import RestCatalog, TableSettings
 from engine.lakehouse.worker.bucket import Bucket
 from engine.lakehouse.worker.catalogs import TableCatalog
-from engine.lakehouse.worker.table import OffsetsChanged, TopicTable, drop_table
+from engine.lakehouse.worker.drops import drop_table
+from engine.lakehouse.worker.table import OffsetsChanged, TopicTable
 from engine.lakehouse.worker.translation import SchemaText
 from engine.lakehouse.worker.writer import Writer
 from engine.objectstore.errors import ConditionalWriteUnsupported
