@@ -11,6 +11,7 @@
     meta/kafka/TOPIC/LABEL/REVISION/
         topic_manifest.json
         owner.NUMBER                            a takeover of the topic (`engine.tiered.owners`)
+        mounted.ID                              the ID that a mounted topic had at its unmount
 
 LABEL is the UUID of the cluster that created the topic. REVISION is the topic ID, which differs for a
 recreated topic. TERM is the leader epoch of the uploading replica. A partition's objects are therefore never
@@ -46,6 +47,11 @@ class RemoteTopic(NamedTuple):
     @property
     def manifest_key(self) -> str:
         return f"{self.folder}topic_manifest.json"
+
+    @property
+    def mounts_prefix(self) -> str:
+        """The key of a mount's record, without the ID of the mounted topic."""
+        return f"{self.folder}mounted."
 
     def partition(self, number: int) -> "RemotePartition":
         return RemotePartition(self, number)

@@ -41,12 +41,28 @@ async def mountable(store: ObjectStore) -> list[RemoteTopic]:
 async def _is_outdated(store: ObjectStore, topic: RemoteTopic) -> bool:
     """Return whether the topic has another owner. A delayed or repeated write can recreate a marker after the mount."""
     try:
-        unmounted = UUID(hex=json.loads(await store.get(marker_key(topic), timeout_s=TIMEOUT_S))["topic_id"])
+        unmounted = await _unmounted_id(store, topic)
+        if unmounted is None:
+            return False
         return (await read_ownership(store, topic)).owner_other_than(unmounted) is not None
     except ObjectMissing:
         return True
-    except (AttributeError, KeyError, ManifestError, TypeError, ValueError):
-        return False  # markers of earlier releases are empty
+    except ManifestError:
+        return False
+
+
+async def _unmounted_id(store: ObjectStore, topic: RemoteTopic) -> UUID | None:
+    data = await store.get(marker_key(topic), timeout_s=TIMEOUT_S)
+    try:
+        return UUID(hex=json.loads(data)["topic_id"])
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return None  # markers of earlier releases are empty
+
+
+async def record_mount(store: ObjectStore, topic: RemoteTopic, topic_id: UUID) -> None:
+    """Record that `topic_id` continues the unmounted topic, and so owns its table. Raises `TieredError`."""
+    if (unmounted := await _unmounted_id(store, topic)) is not None:
+        await store.put(f"{topic.mounts_prefix}{topic_id}", str(unmounted).encode(), timeout_s=TIMEOUT_S)
 
 
 async def marked(store: ObjectStore) -> list[RemoteTopic]:
