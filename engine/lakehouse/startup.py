@@ -61,6 +61,7 @@ class Tables:
             self._tables = TopicTables(
                 controller=self._controller,
                 partitions=self._partitions,
+                network=self._network,
                 client=self._client,
                 schemas=self._schemas,
                 tables_config=lambda: tables_config(self._config),

@@ -98,10 +98,13 @@ class TableOffsetsPoller:
     async def _request_offsets(self, node: int, topic_ids: list[str]) -> Sequence[TableOffsets]:
         if node == self._controller.node_id:
             return await self._handle_request(node, topic_ids)
-        try:
-            return await Method.TABLE_OFFSETS.call(
-                self._network, node, topic_ids, timeout_ms=REQUEST_TIMEOUT_MS
-            )
-        except RpcError as error:
-            logger.debug("broker %d did not report its table offsets: %s", node, error)
-            return ()
+        return await request_offsets(self._network, node, topic_ids)
+
+
+async def request_offsets(network: RpcNetwork, node: int, topic_ids: list[str]) -> Sequence[TableOffsets]:
+    """Return the offsets of those topics' tables that another broker works on; none if it does not respond."""
+    try:
+        return await Method.TABLE_OFFSETS.call(network, node, topic_ids, timeout_ms=REQUEST_TIMEOUT_MS)
+    except RpcError as error:
+        logger.debug("broker %d did not report its table offsets: %s", node, error)
+        return ()

@@ -8,7 +8,8 @@ harmless if two brokers both believe that they are the leader.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any, NamedTuple
 from uuid import UUID
@@ -18,20 +19,19 @@ from engine.base.tasks import TaskSet
 from engine.client.client import Client
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import TopicMetadata
-from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import has_table
-from engine.lakehouse.settings import DEAD_LETTER_SUFFIX, TableSettings
+from engine.lakehouse.settings import TableSettings
+from engine.lakehouse.table_drops import TableDropper
 from engine.lakehouse.topic_turn import TableState, WriteCycle, dead_letter_table
-from engine.lakehouse.worker_process import WorkerProcess
+from engine.lakehouse.worker_process import Session, WorkerProcess
 from engine.metrics.sources import TableSample
-from engine.model.topic_config import effective_value
 from engine.partition.manager import PartitionManager
 from engine.registry.store import Store
 from engine.rpc.messages import TableInvalidRecords
+from engine.rpc.network import RpcNetwork
 
 logger = logging.getLogger(__name__)
 
-DELETE = "redpanda.iceberg.delete"
 TARGET_LAG = "redpanda.iceberg.target.lag.ms"
 POLL_S = 1.0
 """Maximum interval between checks for topics that are due."""
@@ -45,6 +45,7 @@ SHARD_ROWS_BYTES_MIN = 16 << 20
 """A smaller share would produce many small data files."""
 IDLE_S = 300.0
 """The worker process exits after being idle for this long."""
+DROP_STEP = "the table of a deleted topic with this name to be dropped"
 INVALID_REPORT_S = 24 * 3600.0
 """How long invalid records are reported to operators."""
 
@@ -65,6 +66,7 @@ class TopicTables:
         *,
         controller: Controller,
         partitions: PartitionManager,
+        network: RpcNetwork,
         client: Client,
         schemas: Store,
         tables_config: Callable[[], TablesConfig | None],
@@ -78,16 +80,19 @@ class TopicTables:
         self._tables_config = tables_config
         self._rows_bytes_max = max(ROWS_BYTES_MAX // shard_count, SHARD_ROWS_BYTES_MIN)
         self._topics: dict[object, TableState] = {}
-        self._deleted: list[TopicMetadata] = []
-        """Topics whose tables are to be deleted."""
+        self._dropper = TableDropper(controller, network)
         self._worker: WorkerProcess | None = None
         self._used_s = 0.0
         self._cycles: dict[str, asyncio.Task[None]] = {}
         """The running or queued task of each table, by table name."""
+        self._busy: set[UUID] = set()
+        """The IDs of the topics of those tasks."""
         self._slots = asyncio.Semaphore(CYCLES_MAX)
         self._retry_slots = asyncio.Semaphore(RETRIES_MAX)
         self._writing = 0
         """Number of write cycles that hold a slot."""
+        self._dropping = 0
+        """Number of drops that hold a slot."""
         self._tasks = TaskSet()
 
     def start(self) -> None:
@@ -112,17 +117,17 @@ class TopicTables:
 
     def _topics_deleted(self, topics: Sequence[TopicMetadata]) -> None:
         for topic in topics:
-            if (
-                topic.topic_id in self._topics
-                and not self._controller.state.mounts.was_unmounted(topic.topic_id)
-                and effective_value(DELETE, topic.configs, self._controller.cluster_config)
-            ):
-                self._deleted.append(topic)
+            if topic.topic_id in self._topics:
+                self._dropper.topic_deleted(topic)
 
     def offsets(self, topic_id: UUID) -> Mapping[int, int] | None:
         """Return the table's offset for each partition, or None if this broker does not write it or has not
         loaded it.
+
+        A deleted topic has empty offsets while this broker still works on its table, which delays the drop.
         """
+        if topic_id not in self._controller.topic_by_id:
+            return {} if topic_id in self._busy else None
         state = self._topics.get(topic_id)
         if state is None or state.table is None:
             return None
@@ -162,25 +167,35 @@ class TopicTables:
                 yield TableInvalidRecords(topic.name, state.invalid_count, table, state.invalid_reason)
 
     async def _run(self) -> None:
-        now = asyncio.get_running_loop().time
         while True:
             tables_config = self._tables_config()
             if self._worker is not None and self._is_worker_obsolete(self._worker, tables_config):
                 await self._stop_worker()
             led = [] if tables_config is None else list(self._topics_led_here())
             self._topics = {each.topic_id: self._topics.get(each.topic_id) or TableState() for each in led}
+            drops = self._dropper.due()
             if tables_config is not None:
-                self._start_deletions(tables_config.tables)
-                for topic in led:
-                    state = self._topics[topic.topic_id]
-                    lag_ms = topic.configs.get(TARGET_LAG)
-                    next_s = now() + (tables_config.interval_s if lag_ms is None else int(lag_ms) / 2000)
-                    state.next_s = min(state.next_s, next_s)  # the interval may have been lowered
-                    if topic.name not in self._cycles and now() >= state.next_s:
-                        state.next_s = next_s
-                        self._start(topic.name, partial(self._write, topic, state, tables_config.tables))
-                    self._log_problem(topic.name, state)
+                open_session = partial(self._drop_session, tables_config.tables)
+                for drop in drops:
+                    if drop.name not in self._cycles:  # the topic's last cycle would recreate the table
+                        self._start(drop.name, drop.topic_id, partial(self._dropper.drop, drop, open_session))
+                self._start_writes(led, tables_config)
             await asyncio.sleep(POLL_S if tables_config is None else min(POLL_S, tables_config.interval_s))
+
+    def _start_writes(self, topics: Sequence[TopicMetadata], config: TablesConfig) -> None:
+        now_s, awaiting_drop = asyncio.get_running_loop().time(), self._dropper.pending_names()
+        for topic in topics:
+            state = self._topics[topic.topic_id]
+            lag_ms = topic.configs.get(TARGET_LAG)
+            next_s = now_s + (config.interval_s if lag_ms is None else int(lag_ms) / 2000)
+            state.next_s = min(state.next_s, next_s)  # the interval may have been lowered
+            if topic.name in awaiting_drop:
+                if state.step != DROP_STEP:
+                    state.begin_step(DROP_STEP)
+            elif topic.name not in self._cycles and now_s >= state.next_s:
+                state.next_s = next_s
+                self._start(topic.name, topic.topic_id, partial(self._write, topic, state, config.tables))
+            self._log_problem(topic.name, state)
 
     def _topics_led_here(self) -> Iterator[TopicMetadata]:
         """Yield the topics with tables whose partition 0 this broker leads."""
@@ -192,7 +207,7 @@ class TopicTables:
         if tables_config is None or worker.settings != tables_config.tables:
             return True
         # Keep the worker after an error: it may hold a commit whose outcome is unknown.
-        is_needed = self._writing or self._deleted or any(state.fault for state in self._topics.values())
+        is_needed = self._writing or self._dropping or any(state.fault for state in self._topics.values())
         return not is_needed and asyncio.get_running_loop().time() > self._used_s + IDLE_S
 
     def _worker_for(self, tables: TableSettings) -> WorkerProcess:
@@ -201,32 +216,24 @@ class TopicTables:
         self._used_s = asyncio.get_running_loop().time()
         return self._worker
 
-    def _start(self, name: str, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    def _start(self, name: str, topic_id: UUID, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        def finished(_cycle: asyncio.Task[None]) -> None:
+            del self._cycles[name]
+            self._busy.remove(topic_id)
+
         cycle = self._cycles[name] = asyncio.get_running_loop().create_task(work(), name=f"table {name}")
-        cycle.add_done_callback(lambda _turn: self._cycles.pop(name))
+        self._busy.add(topic_id)
+        cycle.add_done_callback(finished)
 
-    def _start_deletions(self, tables: TableSettings) -> None:
-        """Start dropping the tables of deleted topics.
-
-        A drop runs after the topic's last write cycle, which would recreate the table, and before the first
-        cycle of a new topic with the same name.
-        """
-        for topic in list(self._deleted):
-            if topic.name not in self._cycles:
-                self._start(topic.name, partial(self._delete_table, topic, tables))
-
-    async def _delete_table(self, topic: TopicMetadata, tables: TableSettings) -> None:
-        try:
-            async with self._retry_slots, self._worker_for(tables).session() as session:
-                await session.send_request(
-                    "drop",
-                    topic=topic.name,
-                    topic_id=str(topic.topic_id),
-                    misfits=topic.name + DEAD_LETTER_SUFFIX,
-                )
-        except TableError as error:
-            logger.warning("cannot drop the table of the deleted topic %s: %s", topic.name, error)
-        self._deleted.remove(topic)
+    @asynccontextmanager
+    async def _drop_session(self, tables: TableSettings) -> AsyncIterator[Session]:
+        async with self._retry_slots:
+            self._dropping += 1
+            try:
+                async with self._worker_for(tables).session() as session:
+                    yield session
+            finally:
+                self._dropping -= 1
 
     async def _write(self, topic: TopicMetadata, state: TableState, tables: TableSettings) -> None:
         cycle = WriteCycle(
@@ -235,6 +242,7 @@ class TopicTables:
             client=self._client,
             schemas=self._schemas,
             rows_bytes_max=lambda: self._rows_bytes_max // self._writing,
+            is_deleted=lambda: topic.topic_id not in self._controller.topic_by_id,
         )
         try:
             if await cycle.is_needed():

@@ -115,6 +115,7 @@ class WriteCycle:
         client: Client,
         schemas: Store,
         rows_bytes_max: Callable[[], int],
+        is_deleted: Callable[[], bool],
     ) -> None:
         """`rows_bytes_max` returns the size of uncommitted rows at which the cycle must commit."""
         self._topic = topic
@@ -122,6 +123,7 @@ class WriteCycle:
         self._client = client
         self._schemas = schemas
         self._rows_bytes_max = rows_bytes_max
+        self._is_deleted = is_deleted
         self._needs_history = False
         self._subjects_sent: set[str] = set()
 
@@ -140,6 +142,8 @@ class WriteCycle:
         mode = Mode.parse(self._topic.configs[MODE])
         subject = (mode.subject or f"{self._topic.name}-value") if mode.kind == LATEST else None
         open_request = await self._open_request(subject)
+        if self._is_deleted():
+            return  # opening would recreate the table
         async with worker.session(
             lambda request: state.begin_step(_STEP_DESCRIPTIONS.get(request, "the table writer process"))
         ) as session:
@@ -229,6 +233,8 @@ class WriteCycle:
         while offset < committed_range.end_offset:
             state.begin_step(f"the records of partition {index}")
             fetched = await self._client.read_batches(topic, index, offset, max_bytes=READ_BYTES)
+            if self._is_deleted():
+                break  # the records were read by name, and may be those of a new topic
             if fetched.next_offset <= offset:
                 break  # a transaction is open
             if fetched.data:

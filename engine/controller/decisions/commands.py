@@ -286,6 +286,13 @@ class FinishPurge:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class FinishTableDrop:
+    """Record that a deleted topic's Iceberg tables have been dropped. Sent by the controller leader itself."""
+
+    topic_id: UUID
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class StartMount:
     """Start unmounting topics to object storage (`leaves`), or mounting them from it."""
 
@@ -472,6 +479,7 @@ Command: TypeAlias = (
     | ForceRecovery
     | ArchivePartitions
     | FinishPurge
+    | FinishTableDrop
     | StartMount
     | AdvanceMount
     | BeginRestore

@@ -12,7 +12,7 @@ from engine.controller.decisions.commands import AllocateProducerIds, Command, T
 from engine.controller.decisions.create_partitions import decide_create_partitions
 from engine.controller.decisions.create_topics import decide_create_topics
 from engine.controller.decisions.decision import Decision
-from engine.controller.decisions.delete_topics import decide_delete_topics
+from engine.controller.decisions.delete_topics import decide_delete_topics, decide_table_dropped
 from engine.controller.decisions.disable_partitions import decide_disable
 from engine.controller.decisions.features import decide_feature
 from engine.controller.decisions.force_recovery import decide_force
@@ -104,6 +104,7 @@ DECISIONS: dict[type[Command], _Decide] = {
     commands.ForceRecovery: _unlimited(decide_force),
     commands.ArchivePartitions: _unlimited(decide_archive),
     commands.FinishPurge: _unlimited(decide_purged),
+    commands.FinishTableDrop: _unlimited(decide_table_dropped),
     commands.BeginRestore: _unlimited(decide_begin_restore),
     commands.EndRestoreItems: _unlimited(decide_end_restore_items),
     commands.AlterUsers: _unlimited(decide_users),

@@ -3,15 +3,18 @@
 from collections import Counter
 from uuid import UUID
 
-from engine.controller.decisions.commands import DeleteTopics, TopicOutcome
+from engine.controller.decisions.commands import DeleteTopics, FinishTableDrop, TopicOutcome
+from engine.controller.decisions.decision import Decision
 from engine.controller.decisions.limits import Limits
-from engine.controller.decisions.topic_configs import UPLOADING, object_storage_config
+from engine.controller.decisions.topic_configs import ICEBERG_MODE, UPLOADING, object_storage_config
 from engine.controller.tables.purges import PurgeBegun
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
+from engine.controller.tables.table_drops import TableDropBegun, TableDropFinished
 from engine.controller.tables.topics import READ_REPLICA, TopicDeleted, TopicMetadata
-from engine.controller.tables.versions import OBJECT_STORAGE
+from engine.controller.tables.versions import OBJECT_STORAGE, TABLE_DROPS
 from engine.model.ids import TopicId
+from engine.model.topic_config import effective_value
 from engine.wire.error_codes import ErrorCode
 
 
@@ -50,7 +53,25 @@ def decide_delete_topics(
                         origin=topic.origin,
                     )
                 )
+            if state.features.has(TABLE_DROPS) and drops_table(state, topic):
+                records.append(TableDropBegun(topic_id=topic.topic_id, name=topic.name, origin=topic.origin))
     return outcomes, records
+
+
+def drops_table(state: ClusterState, topic: TopicMetadata) -> bool:
+    """Return whether the topic's removal from the cluster drops its Iceberg table."""
+    return (
+        state.config.values.get("iceberg_enabled") is True
+        and topic.configs.get(ICEBERG_MODE, "disabled") != "disabled"
+        and bool(effective_value("redpanda.iceberg.delete", topic.configs, state.config.values))
+        and not state.mounts.was_unmounted(topic.topic_id)
+    )
+
+
+def decide_table_dropped(state: ClusterState, command: FinishTableDrop) -> Decision:
+    """Record that a deleted topic's tables have been dropped. Idempotent."""
+    known = command.topic_id in state.table_drops.by_id
+    return Decision(records=[TableDropFinished(topic_id=command.topic_id)] if known else [])
 
 
 def _needs_purge(state: ClusterState, topic: TopicMetadata) -> bool:

@@ -15,6 +15,7 @@ from engine.controller.tables import purges as purges_table
 from engine.controller.tables import quotas as quotas_table
 from engine.controller.tables import restore as restore_table
 from engine.controller.tables import roles as roles_table
+from engine.controller.tables import table_drops as drops_table
 from engine.controller.tables import topics as topics_table
 from engine.controller.tables import transforms as transforms_table
 from engine.controller.tables import users as users_table
@@ -34,6 +35,7 @@ CODEC = RecordCodec(
         *group_configs_table.KINDS,
         *transforms_table.KINDS,
         *purges_table.KINDS,
+        *drops_table.KINDS,
         *mounts_table.KINDS,
         *restore_table.KINDS,
         *snapshot.KINDS,
@@ -58,6 +60,7 @@ class ClusterState:
     transforms: transforms_table.Transforms = field(default_factory=transforms_table.Transforms)
     group_configs: group_configs_table.GroupConfigs = field(default_factory=group_configs_table.GroupConfigs)
     purges: purges_table.Purges = field(default_factory=purges_table.Purges)
+    table_drops: drops_table.TableDrops = field(default_factory=drops_table.TableDrops)
     mounts: mounts_table.Mounts = field(default_factory=mounts_table.Mounts)
     restore: restore_table.Restore = field(default_factory=restore_table.Restore)
     _parts: list[snapshot.SnapshotPart] = field(default_factory=list, compare=False)
@@ -81,6 +84,7 @@ class ClusterState:
             self.transforms,
             self.group_configs,
             self.purges,
+            self.table_drops,
             self.mounts,
             self.restore,
         )
@@ -108,6 +112,7 @@ class ClusterState:
         self.transforms = transforms_table.Transforms()
         self.group_configs = group_configs_table.GroupConfigs()
         self.purges = purges_table.Purges()
+        self.table_drops = drops_table.TableDrops()
         self.mounts = mounts_table.Mounts()
         self.restore = restore_table.Restore()
         for record in snapshot.records_of(parts, CODEC):
@@ -127,5 +132,6 @@ class ClusterState:
         yield from self.transforms.snapshot()
         yield from self.group_configs.snapshot()
         yield from self.purges.snapshot()
+        yield from self.table_drops.snapshot()
         yield from self.mounts.snapshot()
         yield from self.restore.snapshot()

@@ -213,6 +213,7 @@ def test_every_command_that_a_client_can_cause_has_audit_effects():
         "FinishMove",
         "ArchivePartitions",
         "FinishPurge",
+        "FinishTableDrop",
         "EndRestoreItems",
     }
 

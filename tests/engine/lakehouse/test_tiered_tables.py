@@ -75,3 +75,30 @@ def test_unmount_waits_for_rows_but_not_for_markers_or_empty_partitions(source, 
     finish_migration(source, held, kills=False)
     assert Table(bucket, "t").numbers() == list(range(20))
     assert "without waiting for its table" not in source.log()
+
+
+def test_a_topic_that_was_mounted_twice_drops_its_table(source, bucket):
+    for first in (10, 20):
+        produce(source, "t", range(first, first + 10))
+        for action in ("unmount", "mount"):
+            finish_migration(source, start_migration(source, action, "t"), kills=False)
+    run_rpk(source, "topic", "delete", "t")
+    wait_until(lambda: not any(bucket.rglob("*.metadata.json")), "the table is dropped")
+
+
+def test_a_failed_drop_survives_a_restart_and_precedes_the_successor(source, bucket):
+    catalog = bucket / "redpanda-iceberg-catalog"
+    away = catalog.rename(bucket / "away")
+    catalog.symlink_to(catalog.name)
+    run_rpk(source, "topic", "delete", "t")
+    wait_until(lambda: "iceberg_drop_failed" in source.log(), "the failure is reported")
+    run_rpk(source, "topic", "create", "t", "-p2", f"-c{MODE}=key_value")
+    produce(source, "t", range(100, 110))
+    source.kill()
+    catalog.unlink()
+    old_files = [catalog / each.relative_to(away) for each in away.rglob("*.avro")]
+    away.rename(catalog)
+    source.start()
+    wait_until(lambda: set(catalog.rglob("*.avro")) - set(old_files), "the new topic writes")
+    wait_until(lambda: {108, 109} <= set(Table(bucket, "t").numbers()), "the new topic has a table")
+    assert Table(bucket, "t").numbers() == list(range(100, 110))

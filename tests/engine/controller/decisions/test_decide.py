@@ -33,6 +33,7 @@ from engine.controller.decisions.commands import (
     DisablePartitions,
     FinishMove,
     FinishPurge,
+    FinishTableDrop,
     ForceRecovery,
     MoveReplicas,
     NewPartitions,
@@ -167,7 +168,7 @@ archive_commands = st.builds(
         ),
         max_size=3,
     ).map(tuple),
-) | st.builds(FinishPurge, topic_id=uuids)
+) | st.one_of(st.builds(kind, topic_id=uuids) for kind in (FinishPurge, FinishTableDrop))
 origins = st.builds(ArchiveOrigin, cluster=uuids, name=names, topic_id=uuids)
 mount_commands = st.builds(
     StartMount,
