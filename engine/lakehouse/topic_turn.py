@@ -58,6 +58,11 @@ class TableState:
         """The offsets stored in the table, by partition, or None if they must be loaded."""
         self.next_offsets: dict[int, int] = {}
         """The next offset to read, by partition. It is ahead of `table` when only transaction markers follow."""
+        self.skipped_from: dict[int, int] = {}
+        """Where each partition's unreadable records begin, until a later record is read.
+
+        The table stays at that offset, since switching remote reads on can bring them back.
+        """
         self.waiting_bytes = 0
         """Size of the uncommitted rows in the worker."""
         self.end_offsets: dict[int, int] = {}
@@ -151,9 +156,12 @@ class WriteCycle:
             offsets = {int(index): offset for index, offset in opened["offsets"].items()}
             if offsets != state.table:
                 state.table, state.next_offsets = offsets, dict(offsets)
+                state.skipped_from.clear()
             state.waiting_bytes, state.is_commit_confirmed = 0, True
             self._needs_history = "needs_history" in opened
             await self._send_history([subject or f"{self._topic.name}-value"], session)
+            for index, each in ranges.items():
+                self._skip_to(index, each.start_offset)
             for index, each in ranges.items():
                 await self._add(index, each, session)
             if state.waiting_bytes:
@@ -218,18 +226,24 @@ class WriteCycle:
             else:
                 state.end_offsets[index] = ranges[index].end_offset
                 state.unreadable.pop(index, None)
+                if index in state.skipped_from and ranges[index].start_offset < state.next_offsets[index]:
+                    state.next_offsets[index] = state.skipped_from.pop(index)
         return ranges
+
+    def _skip_to(self, index: int, start_offset: int) -> None:
+        """Pass the records that can no longer be read, so that nothing waits for them."""
+        topic, state = self._topic.name, self._state
+        offset = state.next_offsets.get(index, 0)
+        if offset < start_offset:
+            state.next_offsets[index] = start_offset
+            state.skipped_from.setdefault(index, offset)
+            if state.table:  # a new table begins with the retained records
+                TABLE_GAP.report(topic, f"offsets {offset} to {start_offset - 1} of {topic}-{index}")
 
     async def _add(self, index: int, committed_range: CommittedRange, session: Session) -> None:
         """Send one partition's new records to the worker."""
         topic, state = self._topic.name, self._state
         offset = state.next_offsets.get(index, 0)
-        if offset < committed_range.start_offset:
-            if state.next_offsets:
-                TABLE_GAP.report(
-                    topic, f"offsets {offset} to {committed_range.start_offset - 1} of {topic}-{index}"
-                )
-            offset = committed_range.start_offset
         while offset < committed_range.end_offset:
             state.begin_step(f"the records of partition {index}")
             fetched = await self._client.read_batches(topic, index, offset, max_bytes=READ_BYTES)
@@ -241,6 +255,7 @@ class WriteCycle:
                 added = await self._add_batches(index, offset, fetched.data, session)
                 state.waiting_bytes = added["bytes"]
             offset = state.next_offsets[index] = fetched.next_offset
+            state.skipped_from.pop(index, None)
             if state.waiting_bytes >= self._rows_bytes_max():
                 await self._commit(session)
 
@@ -269,7 +284,10 @@ class WriteCycle:
 
     async def _commit(self, session: Session) -> None:
         state = self._state
-        committed = await session.send_request("commit", offsets=state.next_offsets)
+        if not state.table:
+            state.skipped_from.clear()  # the first commit fixes where the table begins
+        offsets = state.next_offsets | state.skipped_from
+        committed = await session.send_request("commit", offsets=offsets)
         if committed["misfits"]:
             state.invalid_count += committed["misfits"]
             state.invalid_reason = committed["reason"]
@@ -280,7 +298,7 @@ class WriteCycle:
             )
         state.rows += committed["rows"]
         state.commits += 1
-        state.table = dict(state.next_offsets)
+        state.table = offsets
         state.waiting_bytes, state.is_commit_confirmed = 0, False
 
 

@@ -1,6 +1,12 @@
-"""A table that makes no progress is reported as stalled, even if no request has failed."""
+"""A write cycle reports stalls and skipped records."""
 
-from engine.lakehouse.topic_turn import QUEUED_STALL_S, STALL_S, TableState
+from contextlib import nullcontext
+from unittest.mock import AsyncMock, Mock
+
+from engine.base.conditions import TABLE
+from engine.client.next_record import CommittedRange
+from engine.lakehouse.mode import KEY_VALUE, MODE
+from engine.lakehouse.topic_turn import QUEUED_STALL_S, STALL_S, TableState, WriteCycle
 
 
 async def test_stalls_are_reported_until_there_is_progress():
@@ -17,3 +23,46 @@ async def test_stalls_are_reported_until_there_is_progress():
     written.begin_step("")
     written.unreadable[3] = written.step_s - STALL_S - 1
     assert written.problem() == "records are waiting in partitions that cannot be read: 3"
+
+
+async def run_cycle(state, table, *ranges):
+    """Write partitions with these (start, end) ranges to a table with the offsets `table`; return what was read."""
+    reads = []
+
+    async def read_batches(_topic, index, offset, **_options):
+        reads.append((index, offset))
+        return Mock(next_offset=ranges[index][1])
+
+    async def send_request(_request, _body=b"", **head):
+        table.update(head.get("offsets", {}))
+        return {"offsets": table, "bytes": 1, "rows": 1, "misfits": 0}
+
+    partitions = [Mock(index=index, first_offset=0, returned_end=0) for index in range(len(ranges))]
+    topic = Mock(configs={MODE: KEY_VALUE}, partitions=partitions)
+    topic.name = "t"
+    committed = AsyncMock(side_effect=lambda _topic, index, **_options: CommittedRange(*ranges[index]))
+    client = Mock(committed=committed, read_batches=read_batches)
+    cycle = WriteCycle(
+        topic, state, client=client, schemas=Mock(), rows_bytes_max=lambda: 1, is_deleted=lambda: False
+    )
+    if await cycle.is_needed():
+        await cycle.run(Mock(session=lambda _on_request: nullcontext(Mock(send_request=send_request))))
+    return reads
+
+
+async def test_hidden_records_are_skipped_once_and_written_if_they_return():
+    state, table = TableState(), {0: 1}
+    for _ in range(2):
+        await run_cycle(state, table, (4, 4), (0, 2))
+    assert state.next_offsets == {0: 4, 1: 2}
+    assert table == {0: 1, 1: 2}
+    assert [(each.cause, each.occurrences) for each in TABLE.active()] == [("offsets 1 to 3 of t-0", 1)]
+    assert await run_cycle(state, table, (0, 4), (0, 2)) == [(0, 1)]
+    assert table == {0: 4, 1: 2}
+
+
+async def test_a_new_table_lacks_nothing_that_was_deleted_before_it():
+    table = {}
+    await run_cycle(TableState(), table, (3, 5), (3, 5), (3, 3))
+    assert table == {0: 5, 1: 5, 2: 3}
+    assert not TABLE.active()
