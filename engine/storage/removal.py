@@ -77,7 +77,7 @@ class RemovalLimits:
         """Returns whether the disk of any replica of a log is full."""
 
     def set_table_offsets(self, offsets: Mapping[int, int]) -> None:
-        """Set the offset up to which each log's table has its records, by log ID. Omit those that are unknown."""
+        """Set the offset up to which each log's table has its records, by log ID. An omitted log waits without limit."""
         self._behind_since_s = {
             log_id: since_s
             for log_id, since_s in self._behind_since_s.items()
@@ -100,13 +100,16 @@ class RemovalLimits:
 
     def report_overrun(self, log: Log, removal: Removal, end: int) -> None:
         """Raise a condition if the table may lack records below `end`. Call it just before they are removed."""
-        if Hold.TABLE in _holds(log, removal) and (first := self._table_offset(log)) < end:
-            topic, index = log.partition
-            reason = self._escape(log, removal) or "it had already begun"
-            TABLE_OVERRUN.report(
-                topic,
-                f"{removal.value} passed offsets {first} to {end - 1} of partition {index}, because {reason}",
-            )
+        if cause := self.overrun(log, removal, end):
+            TABLE_OVERRUN.report(log.partition.topic, cause)
+
+    def overrun(self, log: Log, removal: Removal, end: int) -> str:
+        """Describe the records below `end` that the table may lack, or return an empty string."""
+        if Hold.TABLE not in _holds(log, removal) or (first := self._table_offset(log)) >= end:
+            return ""
+        _, index = log.partition
+        reason = self._escape(log, removal) or "it had already begun"
+        return f"{removal.value} passed offsets {first} to {end - 1} of partition {index}, because {reason}"
 
     def _table_offset(self, log: Log) -> int:
         return max(self._table_offsets.get(log.log_id, 0), log.bounds.deleted_below)
@@ -115,8 +118,6 @@ class RemovalLimits:
         """Return why a table that is behind is not awaited, or an empty string."""
         if removal in _FREES_DISK and self.has_full_disk(log):
             return "a replica's disk is full"
-        if removal is Removal.UNMOUNT and log.start_offset == log.end_offset:
-            return "remote reads are off"  # the writer skips hidden records only once another follows
         if log.log_id in self._table_offsets:
             now_s = self._clock.monotonic()
             if now_s > self._behind_since_s.setdefault(log.log_id, now_s) + TABLE_WAIT_S_MAX:

@@ -40,7 +40,7 @@ from engine.objectstore.names import RemoteTopic
 from engine.rpc.errors import RpcError
 from engine.rpc.messages import ClosedLog
 from engine.rpc.methods import Method
-from engine.storage.removal import Removal
+from engine.storage.removal import TABLE_OVERRUN, Removal
 from engine.tiered.find_topic import newest_manifests
 from engine.tiered.manifest import TopicManifest
 from engine.tiered.owners import Owner, read_ownership, return_ownership, take_over
@@ -80,10 +80,13 @@ class MountService:
         self._controller = broker.controller
         self._partitions = broker.partitions
         self._network = broker.network
+        self._storage = broker.storage
         self._limits = broker.storage.removal
         self._open_store = open_store
         self._closed_s: dict[int, float] = {}
         """When each log was first seen closed to writes, by log ID."""
+        self._overruns: dict[int, tuple[TopicMetadata, str]] = {}
+        """What a topic's table will lack if its unmount completes, by log ID."""
         self._wait_reasons: dict[int, str] = {}
         """The last logged reason why each mount is waiting."""
         self._tasks = TaskSet()
@@ -220,14 +223,28 @@ class MountService:
             and self._limits.removable_below(partition.log, Removal.UNMOUNT) == partition.log.durable_offset
         ]
         for log in logs:
-            self._limits.report_overrun(log, Removal.UNMOUNT, log.durable_offset)
+            cause = self._limits.overrun(log, Removal.UNMOUNT, log.durable_offset)
+            if cause and (topic := self._controller.topics.get(log.partition.topic)) is not None:
+                self._overruns[log.log_id] = topic, cause
+            else:
+                self._overruns.pop(log.log_id, None)
         return [ClosedLog(log.log_id, log.start_offset, log.end_offset) for log in logs]
+
+    def _report_overruns(self) -> None:
+        """Report each overrun once its log is gone: deleting a log ends the conditions of its topic."""
+        for log_id, (topic, cause) in list(self._overruns.items()):
+            if not self._controller.state.mounts.was_unmounted(topic.topic_id):  # cancelled
+                del self._overruns[log_id]
+            elif log_id not in self._storage.logs:
+                del self._overruns[log_id]
+                TABLE_OVERRUN.report(topic.name, cause)
 
     # ---- steps on the controller leader
 
     async def _run(self) -> None:
         while True:
             await asyncio.sleep(POLL_S)
+            self._report_overruns()
             in_progress = list(self._controller.state.mounts.in_progress())
             if not in_progress:
                 self._closed_s.clear()

@@ -41,18 +41,14 @@ async def test_only_a_week_behind_at_one_offset_is_a_stall(tmp_path, removal):
     await storage.close()
 
 
-@pytest.mark.parametrize(
-    ("remote_read", "on_disk_from", "limit"), [(True, 4, 1), (False, 3, 1), (False, 4, 4)]
-)
-async def test_unmount_waits_only_for_records_that_the_table_can_read(
-    tmp_path, remote_read, on_disk_from, limit
-):
+@pytest.mark.parametrize("remote_read", [True, False])
+async def test_uploaded_records_wait_until_the_table_writes_or_skips_them(tmp_path, remote_read):
     storage, _, log = await half_expired(
         tmp_path, replace(RETAINED, remote_write=True, remote_read=remote_read)
     )
     log.set_archive(0, 4)
-    await log.drop_prefix(on_disk_from)
+    await log.drop_prefix(4)
     storage.removal.set_table_offsets({1: 1})
-    assert storage.removal.removable_below(log, Removal.UNMOUNT) == limit
+    assert storage.removal.removable_below(log, Removal.UNMOUNT) == 1
     assert storage.removal.removable_below(log, Removal.REMOTE_RETENTION) == 1
     await storage.close()
