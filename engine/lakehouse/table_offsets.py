@@ -45,7 +45,7 @@ class TableOffsetsPoller:
         self._local_offsets = local_offsets
         self._set_retained_from = set_retained_from
         self._progress: dict[int, int] = {}
-        """The highest reported table offset, by log ID."""
+        """The highest reported table offset, by log ID; 0 until there is one."""
         self._tasks = TaskSet()
 
     def start(self) -> None:
@@ -66,7 +66,8 @@ class TableOffsetsPoller:
         return response
 
     def _topics_with_tables(self) -> Iterator[TopicMetadata]:
-        return (topic for topic in self._controller.topics.values() if has_table(topic.configs))
+        if self._controller.cluster_config.get("iceberg_enabled") is True:
+            yield from (topic for topic in self._controller.topics.values() if has_table(topic.configs))
 
     async def _run(self) -> None:
         while True:
@@ -90,9 +91,7 @@ class TableOffsetsPoller:
                     reported = offsets.get(partition.index, partition.first_offset)
                     known[partition.log_id] = max(reported, self._progress.get(partition.log_id, 0))
         log_ids = {partition.log_id for topic in topics.values() for partition in topic.partitions}
-        self._progress = {
-            log_id: entry for log_id, entry in self._progress.items() if log_id in log_ids
-        } | known
+        self._progress = {log_id: self._progress.get(log_id, 0) for log_id in log_ids} | known
         self._set_retained_from(self._progress)
 
     async def _request_offsets(self, node: int, topic_ids: list[str]) -> Sequence[TableOffsets]:
