@@ -5,9 +5,10 @@ lists a lost log until it is complete again. Raft decides what its replica may d
 """
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
+from engine.base.conditions import Kind
 from engine.storage import log_end
 from engine.wire.batch_header import HEADER_BYTES, BatchHeader, parse_header
 
@@ -18,6 +19,37 @@ if TYPE_CHECKING:
     from engine.storage.wal_frame import Frame
 
 logger = logging.getLogger(__name__)
+
+_WITHOUT_WAL_KEY = "without_wal"
+"""The checkpoint's key for the ids of the lost logs whose write-ahead log was missing after a crash."""
+
+WAL_MISSING = Kind(
+    name="write_ahead_log_missing",
+    area="disk",
+    summary="topic {subject} may have lost its latest acknowledged records",
+    fix="if a copy of the data directory has wal/, see docs/disaster-recovery.md#get-a-topic-back-from-its-files; "
+    "restart the broker to clear this report",
+    logger=logger,
+    resource="topic",
+)
+
+
+def _without_wal(others: dict[str, object]) -> set[int]:
+    log_ids = others.get(_WITHOUT_WAL_KEY)
+    return set(log_ids) if isinstance(log_ids, list) else set()
+
+
+def record_missing_wal(
+    others: dict[str, object], log_ids: Iterable[int], still_lost: Collection[int]
+) -> None:
+    """Add logs without a write-ahead log to a checkpoint's `others`, and drop those that are complete again.
+
+    The process that finds the loss may not be the one that serves the logs and can report it.
+    """
+    listed = _without_wal(others).intersection(still_lost).union(log_ids)
+    others.pop(_WITHOUT_WAL_KEY, None)
+    if listed:
+        others[_WITHOUT_WAL_KEY] = sorted(listed)
 
 
 class Tail:
@@ -56,6 +88,7 @@ class LostLogs:
         self._flusher = flusher
         self.ends = checkpointer.lost_logs
         """By log id, the offset where the log is known to have ended."""
+        self._without_wal = _without_wal(checkpointer.others)
         self.tails = tails
         """The write-ahead log's records of logs whose files were missing at startup. Cleared once all logs are open."""
         self.records_gone: dict[str, str] = {}
@@ -63,6 +96,10 @@ class LostLogs:
 
     def __contains__(self, log_id: int) -> bool:
         return log_id in self.ends
+
+    def lacks_wal(self, log_id: int) -> bool:
+        """Return whether the log may lack records that only a missing write-ahead log had."""
+        return log_id in self._without_wal
 
     def mark_incomplete(self, log: "Log") -> None:
         """Mark the log as lost, because another broker found that it lacks records that were durable here."""
@@ -77,6 +114,7 @@ class LostLogs:
             self.ends.setdefault(log_id, 0)
 
     def mark_complete(self, log_id: int) -> None:
+        self._without_wal.discard(log_id)
         if self.ends.pop(log_id, None) is not None:
             self._checkpointer.request_next()
 
@@ -89,6 +127,11 @@ class LostLogs:
         end = self.ends.get(log.log_id)
         if end is None:
             return
+        if self.lacks_wal(log.log_id):
+            WAL_MISSING.report(
+                log.partition.topic,
+                "the write-ahead log was missing after an unclean shutdown, and there is no other replica",
+            )
         if log.local_start_offset == log.end_offset < end:
             tail = self.tails.pop(log.log_id, Tail())
             batches = tail.batches if tail.end == end else []

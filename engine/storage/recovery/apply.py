@@ -13,7 +13,7 @@ from engine.storage.disk import FREE_STEP_BYTES, Disk
 from engine.storage.errors import CorruptFile
 from engine.storage.formats import refuse_newer
 from engine.storage.key_value import decode_changes
-from engine.storage.lost_logs import Tail
+from engine.storage.lost_logs import Tail, record_missing_wal
 from engine.storage.own_name import restore_misplaced
 from engine.storage.recovery import no_checkpoint, plan
 from engine.storage.recovery.scan import LogFiles, SegmentScanner, WalFiles, scan_directories
@@ -89,6 +89,9 @@ class Recovery:
         logs = [(planned, self._apply(planned)) for planned in plans]
         if not clean:
             sync_each(self._sync_log, plans)
+        # Without a checkpoint, `wal_lost` also counts the files that were recycled.
+        lacks_wal = wal_lost if stored is not None else clean_number is None and not wal.headers
+        record_missing_wal(checkpoint.others, states if lacks_wal else (), checkpoint.lost_logs)
         checkpoint.lost_logs = lost
         for state in checkpoint.logs.values():
             state.facts.pop(FAILED_AT, None)

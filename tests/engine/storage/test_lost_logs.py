@@ -97,6 +97,22 @@ async def test_unreplicated_lost_log_recovers_records_from_the_wal(tmp_path):
     await storage.close()
 
 
+@pytest.mark.parametrize("clean", [True, False])
+@pytest.mark.parametrize("removed", [("wal",), ("checkpoint*",), ("wal", "checkpoint*")])
+async def test_only_a_wal_that_is_missing_after_a_crash_is_reported(tmp_path, removed, clean):
+    storage = await open_storage(tmp_path / "a")
+    await append_durably(storage.create_log(7, PARTITION, TopicConfig()), b"a")
+    await crashed(storage, tmp_path / "b")
+    path = tmp_path / "c"
+    shutil.copytree(tmp_path / ("a" if clean else "b"), path, ignore=shutil.ignore_patterns(*removed))
+    await (await open_storage(path)).close()  # the finding outlasts a start that serves nothing
+    for expected in ("wal" in removed and not clean, False):
+        storage = await open_storage(path)
+        assert storage.lost.lacks_wal(7) is expected
+        storage.lost.mark_complete(7)
+        await storage.close()
+
+
 @pytest.mark.parametrize("removed", ["wal", "checkpoint"])
 async def test_missing_wal_or_checkpoint_marks_logs_as_lost(tmp_path, removed):
     storage = await open_storage(tmp_path / "a")
