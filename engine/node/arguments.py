@@ -32,6 +32,8 @@ usage: python -m engine.node --redpanda-cfg FILE [flags]
   --ready-fd N               write a line to this descriptor when ready, then close it
   --recover plan|apply|replace
                              with the broker stopped: rebuild its cluster metadata
+  --recover-snapshot         with --recover: prepare a data directory restored from a snapshot instead
+  --recover-topic NAME       with --recover: import this topic instead, from each --recover-from DIR
   --version                  print the version
 """
 
@@ -42,7 +44,9 @@ MODES = ("dev-container",)
 RECOVER = ("plan", "apply", "replace")
 PID_MAX = 2**22
 MEMORY_BYTES_MIN = 128 * 2**20
-_SWITCH_FLAGS = frozenset({"overprovisioned", "version", "help", "lock-memory", "unsafe-bypass-fsync"})
+_SWITCH_FLAGS = frozenset(
+    {"overprovisioned", "version", "help", "lock-memory", "unsafe-bypass-fsync", "recover-snapshot"}
+)
 """Flags that take a value only in the form ``--name=value``."""
 
 
@@ -79,6 +83,9 @@ class Arguments:
     ready_fd: int | None = None
     recover: str | None = None
     """The mode of metadata recovery after the loss of the controller log; see `engine.node.recover`."""
+    recover_snapshot: bool = False
+    recover_topic: str | None = None
+    recover_from: tuple[str, ...] = ()
     version: bool = False
     help: bool = False
     ignored: tuple[str, ...] = ()
@@ -208,6 +215,8 @@ _FIELDS: dict[str, tuple[str, Callable[[str, str | None], object]]] = {
     "join-token-file": ("join_token_file", _path),
     "ready-fd": ("ready_fd", lambda flag, raw: _number(flag, raw, 3, 65_535)),
     "recover": ("recover", lambda flag, raw: _choice(flag, raw, RECOVER)),
+    "recover-snapshot": ("recover_snapshot", _boolean),
+    "recover-topic": ("recover_topic", lambda _flag, raw: raw or ""),
     "version": ("version", _boolean),
     "help": ("help", _boolean),
 }
@@ -218,6 +227,7 @@ def parse_arguments(argv: Sequence[str]) -> Arguments:
     """Parse the command line, excluding the program name. Raises `StartFailed` with the usage exit code."""
     values: dict[str, object] = {}
     sets: list[str] = []
+    sources: list[str] = []
     ignored: list[str] = []
     levels: dict[str, str] = {}
     for flag, raw in _split(argv):
@@ -226,8 +236,11 @@ def parse_arguments(argv: Sequence[str]) -> Arguments:
             values[name] = read(flag, raw)
         elif flag == "set":
             sets.append(raw or "")
+        elif flag == "recover-from":
+            sources.append(_path(flag, raw))
         elif flag == "logger-log-level":
             levels |= _levels(flag, raw)
         else:
             ignored.append(f"--{flag}" if raw is None else f"--{flag}={raw}")
+    values["recover_from"] = tuple(sources)
     return Arguments(sets=tuple(sets), ignored=tuple(ignored), logger_levels=levels, **values)  # type: ignore[arg-type]  # typed above, by flag

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from typer import Option
 
 from rpk.config.run import Run, current
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Column, Table, Text
 from rpk.redpanda import engines
 from rpk.system import paths
@@ -19,6 +19,8 @@ EXAMPLES = (
         "rpk redpanda recover --config ./redpanda.yaml",
         "show the plan, confirm and recover the broker of that file",
     ),
+    ("rpk redpanda recover --snapshot", "prepare a data directory that was restored from a snapshot"),
+    ("rpk redpanda recover --topic orders --from ./saved", "import a topic from a saved data directory"),
 )
 OUTPUT = {
     "schema_version": "integer",
@@ -27,6 +29,8 @@ OUTPUT = {
     "brokers": "list of integers",
     "topics": "list of {name, partitions, configs: known or lost, internal}",
     "missing_partitions": "list of strings; partitions without a local log, which are recreated empty",
+    "without_wal": "list of strings; topics that may lack their latest records, as the write-ahead log is missing",
+    "directories": "list of strings; the shards read by --snapshot and --topic, which omit copy, copy_fault and brokers",
 }
 COLUMNS = (
     Column("TOPIC", "name"),
@@ -51,49 +55,86 @@ def command(
         int,
         Option("--shard", min=-1, help="Shard to recover, if the host runs several; -1 for its only shard."),
     ] = -1,
+    snapshot: Annotated[
+        bool, Option("--snapshot", help="Prepare all shards of a data directory restored from a snapshot.")
+    ] = False,
+    topic: Annotated[
+        str | None, Option("--topic", metavar="NAME", help="Topic to import from the --from directories.")
+    ] = None,
+    sources: Annotated[
+        list[str] | None,
+        Option("--from", metavar="DIR", help="Saved data directory, or its set_aside/N (repeatable)."),
+    ] = None,
 ) -> None:
-    """Rebuild lost cluster metadata from the data directory.
+    """Recover cluster metadata, a disk snapshot or a topic's files.
 
-    Use this for a single-broker cluster, or on one broker after a majority of brokers lost their metadata. If
-    only a minority lost it, they replicate it from the others at startup. Stop all brokers first. Choose a
-    broker that still has its metadata and pass --majority-lost; otherwise choose the broker that ran last.
-    Start that broker first, so that the others replicate its metadata.
+    By default, this rebuilds lost cluster metadata from the data directory. Use it for a single-broker cluster,
+    or on one broker after a majority of brokers lost their metadata. If only a minority lost it, they replicate
+    it from the others at startup. Stop all brokers first. Choose a broker that still has its metadata and pass
+    --majority-lost; otherwise choose the broker that ran last. Start that broker first, so that the others
+    replicate its metadata.
 
     Topics, partitions, configs and cluster properties are restored from a local backup of the metadata. A
     topic missing from the backup is rebuilt from its logs: its configs are lost, and it retains all records
     until you set retention again. Records and consumer group offsets are stored in the logs and are not
     changed.
+
+    Use --snapshot after restoring the data directory, before starting the broker. It replays the write-ahead
+    logs, and keeps the replicas from voting until they have caught up with the other hosts, which keep running.
+
+    --topic imports a topic into a stopped single-broker cluster, including the records that are only in the
+    saved write-ahead logs. The --from directories are not modified.
     """
     run = current()
     path = run.options.config or paths.redpanda_yaml(run.environment)
-    arguments = [] if shard < 0 else [f"--shard={shard}"]
+    if bool(sources) != (topic is not None) or "" in (topic, *(sources or ())):
+        raise UsageError("an import needs both --topic and --from", hint="--topic orders --from ./saved")
+    if sum((snapshot, bool(sources), majority_lost or shard >= 0)) > 1:
+        raise UsageError(
+            "--snapshot and --topic cannot be combined with each other, --majority-lost or --shard",
+            hint="remove one of the flags",
+        )
+    if snapshot:
+        arguments = ["--recover-snapshot"]
+        question = "Treat the replicas of {count} topics as restored from a snapshot?"
+        outcome = "The restored data directory is ready."
+    elif sources:
+        arguments = [
+            f"--recover-topic={topic}",
+            *(f"--recover-from={os.path.abspath(each)}" for each in sources),
+        ]
+        question, outcome = "Import this topic?", f"Topic {topic} has been imported."
+    else:
+        arguments = [] if shard < 0 else [f"--shard={shard}"]
+        question, outcome = "Rebuild the metadata of {count} topics?", "The metadata has been rebuilt."
     plan = run_engine(run, path, ["--recover=plan", *arguments])
-    if plan["controller_log"] and not dry_run and not majority_lost:
+    if plan.get("controller_log") and not dry_run and not majority_lost:
         run.out.warning("the data directory already contains metadata; it is replaced only if it is damaged")
     if dry_run:
-        show(run, plan)
+        show(run, plan, imports=bool(sources))
         return
     prompts = not (no_confirm or run.out.assume_yes)
     if prompts:
         run.out.preview(Table(COLUMNS, plan["topics"]))
-    question = f"Rebuild the metadata of {len(plan['topics'])} topics?"
+    question = question.format(count=len(plan["topics"]))
     if not run.out.confirm(question, flag="--no-confirm", assume_yes=no_confirm):
         raise OperationFailed("not confirmed: nothing was changed")
     show(
         run,
         run_engine(run, path, [f"--recover={'replace' if majority_lost else 'apply'}", *arguments]),
-        Text("The metadata has been rebuilt. Start the broker."),
+        Text(f"{outcome} Start the broker."),
+        imports=bool(sources),
         topics=not prompts,
     )
 
 
-def show(run: Run, result: dict[str, Any], *last: Text, topics: bool = True) -> None:
+def show(run: Run, result: dict[str, Any], *last: Text, imports: bool, topics: bool = True) -> None:
     """Print the recovery's warnings, the topic table if `topics` is set, and then the `last` lines."""
-    del result["controller_log"]
+    result.pop("controller_log", None)
     lost = [
         topic["name"] for topic in result["topics"] if topic["configs"] == "lost" and not topic["internal"]
     ]
-    if result["copy_fault"]:
+    if result.get("copy_fault"):
         run.out.warning(f"the metadata backup cannot be used: {result['copy_fault']}")
     if lost:
         run.out.warning(
@@ -101,8 +142,14 @@ def show(run: Run, result: dict[str, Any], *last: Text, topics: bool = True) -> 
             "set again (rpk topic alter-config)"
         )
     if result["missing_partitions"]:
+        effect = (
+            "another host's directory may have them (--from)" if imports else "these partitions start empty"
+        )
+        run.out.warning(f"no log remains for {', '.join(result['missing_partitions'])}: {effect}")
+    if result["without_wal"]:
         run.out.warning(
-            f"no log remains for {', '.join(result['missing_partitions'])}: these partitions start empty"
+            f"the write-ahead log is missing: {', '.join(result['without_wal'])} may lack the latest acknowledged "
+            "records. If a saved data directory has wal/, import them from it with --topic and --from"
         )
     run.out.document(result, *([Table(COLUMNS, result["topics"])] if topics else []), *last)
 

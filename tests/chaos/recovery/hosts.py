@@ -228,6 +228,35 @@ class Site:
         self.run(self.spares[1], f"rpk topic create {topic} -p {PARTITIONS} -r {replicas} {configs}")
         self.run(self.spares[1], f"seq {RECORDS} | rpk topic produce {topic} -f '%k\\n' -o ''")
 
+    @contextmanager
+    def load(self, *topics):
+        """Produce continuously, and yield a function that returns each topic's acknowledged (partition, offset) pairs."""
+        paths = {topic: self._directory / f"{topic}.acknowledged" for topic in topics}
+        producers = []
+
+        def acknowledged():
+            return {topic: set(path.read_text().split("\n")[:-1]) for topic, path in paths.items()}
+
+        try:
+            for topic, path in paths.items():
+                keys = f"for ((key = {RECORDS} + 1; ; key++)); do echo $key; sleep 0.02; done"
+                line = f"{keys} | rpk topic produce {topic} -f '%k\\n' -o '%p %o\\n'"
+                with path.open("wb") as output:
+                    producers.append(self._popen(self.spares[1], line, stdout=output))
+            self.lan.wait(
+                lambda: all(len(each) > 100 for each in acknowledged().values()), "acknowledgements"
+            )
+            yield acknowledged
+        finally:
+            for producer in producers:
+                os.killpg(producer.pid, signal.SIGKILL)
+                producer.wait()
+
+    def offsets(self, topic):
+        """Return the (partition, offset) pairs of the records, in the form of `load`."""
+        line = f"rpk topic consume {topic} -o :end -f '%p %o\\n' --timeout 60s"
+        return set(self.run(self.spares[1], line).splitlines())
+
     def records(self, topic):
         """Return the (partition, key) of each record."""
         output = self.run(self.spares[1], f"rpk topic consume {topic} -o :end -f '%p %k,' --timeout 60s")

@@ -147,16 +147,50 @@ def take_snapshot(site, host):
 
 def test_restore_a_disk_snapshot(site):
     third = site.hosts[2]
+    with site.load("single", "orders") as acknowledged:
+        before_snapshot = acknowledged()["single"]
+        restore = take_snapshot(site, third)
+        site.create("newer", 3)
+        site.kill(third)
+    restore()
+    with Procedure(site, "Restore a disk snapshot") as procedure:
+        procedure.step(1, third)
+        site.wait_for_health(lambda health: health["nodes_down"])
+        procedure.step(2, third)
+    assert "the log of this replica is lost" in site.log(third)
+    assert before_snapshot <= site.offsets("single")
+    assert acknowledged()["orders"] <= site.offsets("orders")
+    assert len(site.records("newer")) == len(site.records("pair")) == RECORDS
+    assert "write-ahead" not in site.run(third, "rpk cluster health")
+
+
+def test_restore_a_disk_snapshot_without_its_write_ahead_log(site):
+    third = site.hosts[2]
     restore = take_snapshot(site, third)
     site.create("newer", 3)
     check = expect(site, topics=(*TOPICS, "newer"))
     site.kill(third)
     restore()
-    with Procedure(site, "Restore a disk snapshot") as procedure:
-        procedure.step(2, third)
-        site.wait_for_health(lambda health: health["nodes_down"])
-        procedure.step(3, third)
+    for name in ("wal", "checkpoint*"):
+        site.remove(third, name)
+    site.start(third)
     check()
+    conditions = site.json("cluster health")["conditions"]
+    assert {each["subject"] for each in conditions if each["kind"] == "write_ahead_log_missing"} == {"single"}
+
+
+def test_get_a_topic_back_after_a_crash(site):
+    first = site.hosts[0]
+    with site.load("pair") as acknowledged:
+        site.kill(*site.hosts)
+    sources = " ".join(f"--from {host.broker.data_directory}" for host in site.hosts[1:])
+    Procedure(site, "A broker has newer metadata").step(1, first)
+    with Procedure(site, "Get a topic back from its files") as procedure:
+        procedure.step(1, first)
+        procedure.step(2, first, replace=[("orders", f"pair {sources}")])
+        site.start(*site.hosts)
+        procedure.step(3, first, replace=[("orders orders", "pair rescued")])
+    assert acknowledged()["pair"] <= site.offsets("rescued")
 
 
 def test_a_broker_has_newer_metadata(site):
