@@ -13,5 +13,6 @@ FORMATS = {
     23: ("0792e890", ["on_write", "imports"]),
     24: ("dfe44854", ["cidr_acls"]),
     25: ("67345f6a", []),
+    26: ("64f24137", []),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""
