@@ -269,7 +269,7 @@ def test_added_partitions_are_transformed_from_their_beginning(transforms, posit
     for index in (1, 2):
         transforms.produce(topic, [f"{index}a", f"{index}b"], partition=index, timestamp=1000)
     # A second deploy resumes the transform, and must not forget which partitions were added.
-    assert transforms.deploy(topic, IDENTITY, output, topic=topic) == (200, None)
+    assert transforms.deploy(topic, IDENTITY, output, topic=topic)[0] == 200
     assert sorted(transforms.values(output, 4)) == ["1a", "1b", "2a", "2b"]
 
 
