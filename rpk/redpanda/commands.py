@@ -38,7 +38,7 @@ GROUP = Group(
         Command(
             "recover",
             "rpk.redpanda.recover",
-            "Rebuild a stopped broker's lost cluster metadata from its data.",
+            "Recover a stopped broker's metadata, a disk snapshot or a topic.",
         ),
         Group(
             "service",
