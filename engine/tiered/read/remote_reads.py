@@ -95,16 +95,23 @@ class StuckRead(NamedTuple):
 class _Read:
     """One read, shared by all fetches of its offset."""
 
-    __slots__ = ("bytes_max", "error", "expiry", "is_done", "result", "task", "waiting")
+    __slots__ = ("bytes_max", "error", "expiry", "is_done", "local_start", "result", "task", "waiting")
 
-    def __init__(self, bytes_max: int) -> None:
+    def __init__(self, bytes_max: int, local_start: int) -> None:
         self.bytes_max = bytes_max
+        self.local_start = local_start
+        """The start of the local log when the read began."""
         self.waiting: dict[DelayedFetch, None] = {}
         self.task: asyncio.Task[None] | None = None
         self.is_done = False
         self.result: ArchivedRead | None = None
         self.error: PartitionError | None = None
         self.expiry: asyncio.TimerHandle | None = None
+
+    def is_outdated(self, offset: int, local_start: int) -> bool:
+        """Return whether the result's placeholders have left the log, and their aborted transactions with them."""
+        is_recent = self.result is not None and self.result.is_recent
+        return is_recent and local_start > max(offset, self.local_start)
 
 
 class ArchivedReads:
@@ -148,11 +155,14 @@ class ArchivedReads:
         log continues, at the result's `next_offset` if it `is_recent`.
         """
         key = (partition.log.log_id, offset)
-        read = self._reads.get(key)
+        read, local_start = self._reads.get(key), partition.log.local_start_offset
+        if read is not None and read.is_outdated(offset, local_start):
+            self._forget(key, read)
+            read = None
         if read is None:
             if len(self._reads) >= TRACKED_READS_MAX and not self._drop_oldest():
                 return None
-            read = self._reads[key] = _Read(bytes_max)
+            read = self._reads[key] = _Read(bytes_max, local_start)
             read.task = asyncio.ensure_future(self._run_read(key, read, partition))
         if not read.is_done:
             read.waiting[fetch] = None
@@ -378,7 +388,10 @@ class ArchivedReads:
         log = partition.log
         if log.config.in_cloud and offset >= log.local_start_offset:
             try:
-                return await self._read_placeholders(partition, offset, bytes_max)
+                recent = await self._read_placeholders(partition, offset, bytes_max)
+                # If the placeholders were removed meanwhile, only the segment lists the aborted transactions.
+                if offset >= log.local_start_offset:
+                    return recent
             except ObjectMissing:
                 if offset >= log.archived_offset:
                     raise
