@@ -37,6 +37,7 @@ class Part:
 
 PARTS = {
     "simulation": Part(("tests/simulation",)),
+    "features": Part(("tests/simulation/features",), workers=0),
     "engine": Part(("tests/engine",), workers=3, packages=("seaweedfs",)),
     "cli": Part(("tests/rpk",), workers=3, packages=("jq",)),
     "compatibility": Part(("tests/compatibility",)),

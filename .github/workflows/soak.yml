@@ -20,6 +20,7 @@ jobs:
       matrix:
         part:
           - simulation
+          - features
           - engine
           - cli
           - compatibility
