@@ -10,18 +10,20 @@ import json
 import types
 import typing
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from uuid import UUID
 
 import pytest
 
 from engine.controller.command_codec import decode_command, decode_decision, encode_command, encode_decision
-from engine.controller.decisions.commands import Command, DeleteTopics
+from engine.controller.decisions.commands import Command, DeleteTopics, DeployTransform
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import UnknownRecord
 from engine.controller.tables.snapshot import parts_of, records_of
 from engine.controller.tables.state import CODEC
 from engine.controller.tables.topics import PartitionMetadata
+from engine.controller.tables.transforms import Transform
 from engine.wire.error_codes import ErrorCode
 
 STORED = json.loads(Path(__file__).with_name("stored_bytes.json").read_text("utf-8"))
@@ -33,7 +35,11 @@ FIXED_VALUES = {
 }
 """Values, by field name, that cannot be derived from the field's type."""
 STORED_SEPARATELY = {(PartitionMetadata, "disabled"), (PartitionMetadata, "archive")}
-ADDED_LATER = {(PartitionMetadata, "founders"), (PartitionMetadata, "revision")}
+ADDED_LATER = {
+    (PartitionMetadata, "founders"),
+    (PartitionMetadata, "revision"),
+    (Transform, "first_added_partition"),
+}
 """Fields that keep their defaults in the examples, so that the recorded bytes stay those of earlier releases."""
 is_full = pytest.mark.parametrize("full", [False, True], ids=["minimal", "full"])
 
@@ -134,6 +140,17 @@ def test_founders_and_revision_are_stored_under_their_own_keys():
     )
     body = {"i": 0, "log": 1, "l": 2, "e": 0, "r": [2], "isr": [2], "v": [], "n": 3}
     assert (partition.to_json(), PartitionMetadata.from_json(body)) == (body, partition)
+
+
+def test_first_added_partition_is_stored_under_its_own_key():
+    before = example(Transform, True)
+    after, body = replace(before, first_added_partition=3), before.to_json() | {"first_added_partition": 3}
+    assert (after.to_json(), Transform.from_json(body)) == (body, after)
+
+
+def test_deploy_command_of_an_earlier_release_is_read():
+    earlier = stored(DeployTransform, True).replace(',"first_added_partition":null', "")
+    assert decode_command(earlier.encode()) == example(DeployTransform, True)
 
 
 def test_snapshot_bytes_are_unchanged():
