@@ -188,6 +188,9 @@ class WriteCycle:
             "first_offsets": {
                 each.index: max(each.first_offset, each.returned_end) for each in topic.partitions
             },
+            "archived_ends": {
+                each.index: each.archive.end_offset for each in topic.partitions if each.archive is not None
+            },
             "is_read_replica": READ_REPLICA in topic.configs,
             "mode": topic.configs[MODE],
             "schema": schema,

@@ -118,12 +118,16 @@ class Progress(NamedTuple):
     origin: str = ""
     """The ID of the topic that this one was restored from, or its own ID."""
     is_read_replica: bool = False
+    restored_ends: Mapping[int, int] | None = None
+    """The offsets below which the topic's records came from its origin's archive."""
 
     def text(self) -> str:
         """Serialize as JSON for the table's metadata."""
         fields = self._asdict()
         if not self.is_read_replica:
             del fields["is_read_replica"]
+        if not self.restored_ends:
+            del fields["restored_ends"]
         return json.dumps(fields, separators=(",", ":"))
 
     @classmethod
@@ -131,7 +135,12 @@ class Progress(NamedTuple):
         fields = json.loads(text)
         offsets = {int(name): offset for name, offset in fields["offsets"].items()}
         origin = fields.get("origin", fields["topic_id"])
-        return cls(fields["topic_id"], offsets, origin, fields.get("is_read_replica", False))
+        ends = {int(name): end for name, end in fields.get("restored_ends", {}).items()}
+        return cls(fields["topic_id"], offsets, origin, fields.get("is_read_replica", False), ends or None)
+
+
+def _capped(offsets: Mapping[int, int], ends: Mapping[int, int]) -> dict[int, int]:
+    return {index: min(offset, ends.get(index, 0)) for index, offset in offsets.items()}
 
 
 def progress_of(metadata: TableMetadata, topic_id: str | None = None) -> Progress | None:
@@ -171,12 +180,14 @@ class TopicTable:
         restored: tuple[str, Mapping[int, int]] | None = None,
         *,
         is_read_replica: bool = False,
+        archived_ends: Mapping[int, int] | None = None,
     ) -> None:
         """`schema` is used for a new table, and `spec` is its partition spec (see `partition_fields`).
 
         For a topic restored from object storage, `restored` holds its origin and the offsets at which its
-        partitions resumed.
+        partitions resumed. Below `archived_ends`, another cluster may have recovered the topic's records.
         """
+        self._archived_ends = archived_ends or {}
         self._origin, self._first_offsets = restored or (topic_id, {})
         self._partitions = partition_fields(spec or catalog.default_spec(topic))
         self._schema = schema
@@ -200,7 +211,8 @@ class TopicTable:
             return self._catalog.create(self._topic, self._schema, properties)
 
     def _progress_at(self, offsets: Mapping[int, int]) -> Progress:
-        return Progress(self._topic_id, offsets, self._origin, self._is_read_replica)
+        ends = {index: end for index, end in self._first_offsets.items() if end}
+        return Progress(self._topic_id, offsets, self._origin, self._is_read_replica, ends or None)
 
     def _read_progress(self) -> Progress:
         """Return where the topic continues. Raises `TableError` for a read replica in its source's table."""
@@ -219,14 +231,17 @@ class TopicTable:
             latest = None if latest is None else progress_of(metadata, latest.topic_id)
         if latest is not None and (latest.topic_id == self._topic_id or latest.is_read_replica):
             return self._progress_at(latest.offsets)  # a read replica has the offsets of its source
-        if (own := progress_of(metadata, self._topic_id)) is not None:
-            return self._progress_at(own.offsets)
         # The table already has the restored records. Later offsets are reused for new records, so resume
         # no later than the restore point.
-        first, offsets = self._first_offsets, {} if latest is None else latest.offsets
-        return self._progress_at(
-            {index: min(offset, first.get(index, 0)) for index, offset in offsets.items()}
-        )
+        offsets = _capped({} if latest is None else latest.offsets, self._first_offsets)
+        for topic_id in {self._topic_id, *(each.topic_id for each in related)}:
+            if (progress := progress_of(metadata, topic_id)) is None:
+                continue
+            written = progress.offsets
+            if topic_id != self._topic_id:  # a recovered copy writes the archived records too
+                written = _capped(_capped(written, progress.restored_ends or {}), self._archived_ends)
+            offsets |= {index: max(offset, offsets.get(index, 0)) for index, offset in written.items()}
+        return self._progress_at(offsets)
 
     def dead_letters(self, name: str) -> "TopicTable":
         """Load or create the topic's dead-letter table."""

@@ -79,6 +79,7 @@ class Writer:
             head["spec"],
             restored,
             is_read_replica=head.get("is_read_replica", False),
+            archived_ends={int(index): end for index, end in head.get("archived_ends", {}).items()},
         )
         flags = {"needs_history": True} if self._table.needs_history else {}
         return {"offsets": self._table.progress.offsets, **flags}

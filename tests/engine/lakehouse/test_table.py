@@ -180,6 +180,21 @@ def test_restored_topic_resumes_at_the_restore_point(tmp_path, settings):
     assert offsets(tmp_path) == [0, 1, 2, 3, 4, 4, 5, 5, 6]
 
 
+@pytest.mark.parametrize(("archived_end", "resumed_at"), [(9, 5), (4, 4), (0, 2)])
+def test_source_skips_its_records_that_a_recovered_copy_wrote(settings, archived_end, resumed_at):
+    catalog = TableCatalog(settings)
+    TopicTable(catalog, "t", "a").append([rows(0, 2)], {0: 2})
+    TopicTable(catalog, "t", "b", restored=("a", {0: 5})).append([rows(2, 7)], {0: 7})
+    assert TopicTable(catalog, "t", "a", archived_ends={0: archived_end}).progress.offsets == {0: resumed_at}
+
+
+def test_recovered_copy_skips_the_records_that_its_source_wrote_meanwhile(settings):
+    catalog = TableCatalog(settings)
+    TopicTable(catalog, "t", "b", restored=("a", {0: 5})).append([rows(0, 2)], {0: 2})
+    TopicTable(catalog, "t", "a", archived_ends={0: 5}).append([rows(2, 7)], {0: 7})
+    assert TopicTable(catalog, "t", "b", restored=("a", {0: 5})).progress.offsets == {0: 5}
+
+
 def test_unreachable_rest_catalog_is_reported(settings):
     with pytest.raises(TableError, match=r"the REST catalog http://127.0.0.1:1 cannot be used: .* refused"):
         TableCatalog(replace(settings, rest=RestCatalog(endpoint="http://127.0.0.1:1")))
