@@ -51,7 +51,7 @@ class Range(NamedTuple):
     """Aborted transactions as (producer ID, first offset, marker offset)."""
     archiver_term: int
     is_compacted: bool = False
-    """Whether the log is compacted, so that the bytes at these offsets may differ between uploads, or be empty."""
+    """Whether the log is compacted, so that the bytes at these offsets may differ between uploads."""
     shared_folder: str = ""
     """For a cloud topic, the key prefix of the shared objects that its placeholders reference; otherwise empty."""
     is_urgent: bool = False

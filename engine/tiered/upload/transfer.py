@@ -110,7 +110,8 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
             held.append(part.file)
             first_offset = read.first_base_offset if first_offset < 0 else first_offset
         written_ms = max(written_ms, last_write_ms(log.segments, log.segment_number(local.base_offset)))
-    if next_offset <= start or (not parts and not is_compacted):
+    # A range may have no batches under any cleanup policy: the topic may have been compacted before.
+    if next_offset <= (start if is_compacted else first):
         raise StoreError(f"cannot read offsets {first} to {end} from the local log")
     log_range = Range(
         start=min(start, first_offset) if parts else start,  # a trim may have ended inside the batch
