@@ -162,7 +162,7 @@ async def _newest_record(
                 break
             if header.base_offset < start_offset < header.next_offset:
                 divided = partial(
-                    _newest_from, header, memoryview(file.read(header.total_bytes, at)), start_offset
+                    newest_from, header, memoryview(file.read(header.total_bytes, at)), start_offset
                 )
             elif header.base_offset >= start_offset and header.record_count and header.max_timestamp > newest:
                 position, newest = at, header.max_timestamp
@@ -175,7 +175,7 @@ async def _newest_record(
     return max(best, await search(position, newest), key=_rank) if newest >= 0 else best
 
 
-def _newest_from(header: BatchHeader, batch: memoryview, start_offset: int) -> Found:
+def newest_from(header: BatchHeader, batch: memoryview, start_offset: int) -> Found:
     """Return the newest record of a batch that the log start offset divides."""
     try:
         records = (record for record in iter_records(batch) if record.offset >= start_offset)

@@ -95,11 +95,20 @@ class ArchiveReader:
         return None
 
     async def max_timestamp(self, manifest: PartitionManifest, start_offset: int) -> int:
-        """Return the largest timestamp of the segments from `start_offset` on, or -1."""
-        entries = (entry for entry in manifest.entries if entry.next_offset > start_offset)
-        newest = max((entry.max_timestamp for entry in entries), default=-1)
+        """Return the largest timestamp of the records from `start_offset` on, or -1."""
+        newest = -1
+        for entry in sorted(manifest.entries, key=lambda each: each.max_timestamp, reverse=True):
+            if entry.max_timestamp <= newest:
+                break
+            if entry.next_offset <= start_offset:
+                continue
+            listed = (entry,) if isinstance(entry, Segment) else await self._spilled_segments(manifest, entry)
+            for each in listed:
+                # The timestamp of a trimmed or empty segment may belong to no record.
+                if each.base_offset >= start_offset and each.size_bytes:
+                    newest = max(newest, each.max_timestamp)
         async for segment in self._time_candidates(manifest, newest + 1, start_offset):
-            newest = max(newest, await self._segments.max_timestamp(segment))
+            newest = max(newest, await self._segments.max_timestamp(segment, start_offset))
         return newest
 
     async def _time_candidates(

@@ -15,7 +15,7 @@ from engine.objectstore.cache import Download, ObjectCache, Piece
 from engine.objectstore.errors import ObjectMissing
 from engine.partition.remote import SegmentBatches
 from engine.storage.errors import CorruptFile
-from engine.storage.lookup import TimestampOffset, may_match, search_batch
+from engine.storage.lookup import TimestampOffset, may_match, newest_from, search_batch
 from engine.storage.read_plan import FileSlice
 from engine.storage.scan import plausible, scan_batches
 from engine.storage.segment_index import SegmentIndex
@@ -157,8 +157,8 @@ class SegmentReader:
         _, result = await self._search(segment, await self._time_position(segment, timestamp), scan)
         return result if isinstance(result, TimestampOffset) else None
 
-    async def max_timestamp(self, segment: SegmentObject) -> int:
-        """Return the largest timestamp of the segment's records, or -1. Raises as `read`."""
+    async def max_timestamp(self, segment: SegmentObject, start_offset: int = 0) -> int:
+        """Return the largest timestamp of the segment's records from `start_offset` on, or -1. Raises as `read`."""
         newest = -1
 
         def scan(chunks: _Chunks, position: int) -> _ScanResult:
@@ -166,7 +166,12 @@ class SegmentReader:
             for at, header, batch in _batches(chunks, segment, position):
                 position = at + header.total_bytes
                 _check(segment, at, header, batch)
-                newest = max(newest, newest_timestamp(batch, header))
+                if header.base_offset >= start_offset and header.record_count:
+                    newest = max(newest, newest_timestamp(batch, header))
+                elif header.next_offset > start_offset and (
+                    match := newest_from(header, batch, start_offset)
+                ):
+                    newest = max(newest, match.timestamp)
             return _ScanResult(position)
 
         await self._search(segment, 0, scan)

@@ -16,7 +16,7 @@ from engine.storage import checked_file, snapshots
 from engine.storage.config import MIB, StorageConfig
 from engine.storage.disk import HostDisk
 from engine.storage.errors import StorageFailed, UnreadableFile
-from engine.storage.lookup import _newest_from, find_max_timestamp
+from engine.storage.lookup import find_max_timestamp, newest_from
 from engine.storage.open_files import OpenFile
 from engine.storage.page_cache import PageCache
 from engine.storage.read_plan import FileSlice
@@ -228,6 +228,6 @@ async def test_the_newest_record_of_an_undecodable_batch_is_not_below_the_log_st
     batch[17:21] = crc32c(batch[21:]).to_bytes(4)
     put(log, batch)
     await log.trim_prefix(2)
-    assert _newest_from(parse_header(batch), memoryview(batch), 2)[:2] == (2, 5_000)
+    assert newest_from(parse_header(batch), memoryview(batch), 2)[:2] == (2, 5_000)
     assert (await find_max_timestamp(log, log.end_offset))[:2] == (2, 5_000)
     await storage.close()
