@@ -1,14 +1,18 @@
 """The dead-letter queue of a share group: a topic that gets the records its members could not process (KIP-1191)."""
 
+import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from math import inf
 
 from engine.client.client import Client
-from engine.client.errors import AppendRefused
+from engine.client.errors import AppendRefused, ReadRefused
 from engine.coordinator.share.delivery import DeadLetter
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import effective_value
 from engine.wire.error_codes import ErrorCode
 from engine.wire.records import NewRecord, Record
+
+_log = logging.getLogger(__name__)
 
 APPEND_RECORDS_MAX = 100
 APPEND_BYTES_MAX = 1 << 19
@@ -47,23 +51,32 @@ class DeadLetters:
         copy_records: bool,
     ) -> None:
         """Write dead letters to the topic `queue`, with the original keys, values and headers if `copy_records`.
-        Raises `ClientError`.
+        A record that cannot be read gets only the origin headers. Raises `ClientError`.
         """
         if effective_value(ENABLE, self._configs_of(queue), {}) is False:
             raise AppendRefused(ErrorCode.INVALID_CONFIG, f"topic {queue} has {ENABLE}=false")
         target = origin.partition % max(self._partitions_of(queue), 1)
         waiting: list[NewRecord] = []
-        size, read_upto, can_read = 0, 0, copy_records
+        size, read_upto, copy_from = 0, 0, 0 if copy_records else inf
         records: dict[int, Record] = {}
         for letter in sorted(letters):
             for offset in range(letter.first, letter.last + 1):
-                if can_read and offset >= read_upto:
-                    fetched = await self._client.read(*origin, offset, timeout_ms=TIMEOUT_MS)
-                    records = {record.offset: record for record in fetched.records}
-                    read_upto = fetched.next_offset
-                    can_read = (
-                        read_upto > offset
-                    )  # false in an open transaction: write only the origin headers
+                if offset >= max(read_upto, copy_from):
+                    try:
+                        fetched = await self._client.read(*origin, offset, timeout_ms=TIMEOUT_MS)
+                    except ReadRefused as error:
+                        _log.warning(
+                            "share group %s: dead letters in %s lack their records: %s",
+                            group_id,
+                            queue,
+                            error,
+                        )
+                        copy_from = await self._next_readable(origin, error)
+                    else:
+                        records = {record.offset: record for record in fetched.records}
+                        read_upto = fetched.next_offset
+                        if read_upto <= offset:
+                            copy_from = inf  # an open transaction: write only the origin headers
                 record = records.get(offset)
                 if record is None and offset < read_upto:
                     continue  # the record no longer exists
@@ -74,6 +87,12 @@ class DeadLetters:
                     waiting, size = [], 0
         if waiting:
             await self._append(queue, target, waiting)
+
+    async def _next_readable(self, origin: TopicPartition, error: ReadRefused) -> float:
+        """Return the offset from which to read again after `error`, or infinity."""
+        if error.code is not ErrorCode.OFFSET_OUT_OF_RANGE:
+            return inf
+        return (await self._client.committed(*origin, timeout_ms=TIMEOUT_MS)).start_offset
 
     async def _append(self, queue: str, target: int, letters: Sequence[NewRecord]) -> None:
         try:

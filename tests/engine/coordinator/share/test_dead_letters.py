@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from engine.client.errors import AppendRefused
+from engine.client.errors import AppendRefused, ReadRefused
+from engine.client.next_record import CommittedRange
 from engine.client.reader import Records
 from engine.coordinator.share.dead_letters import APPEND_RECORDS_MAX, DeadLetters
 from engine.coordinator.share.delivery import DeadLetter
@@ -74,3 +75,23 @@ def test_write_is_rejected_if_the_topic_disables_dead_letters():
             letters.write([DeadLetter(100, 200, 3, True)], PARTITION, "g", "dlq.g", copy_records=False)
         )
     assert not client.queue
+
+
+@pytest.mark.parametrize(
+    ("code", "values"),
+    [(ErrorCode.OFFSET_OUT_OF_RANGE, [None, None, b"v"]), (ErrorCode.KAFKA_STORAGE_ERROR, [None] * 3)],
+)
+def test_unreadable_records_get_dead_letters_without_a_copy(code, values):
+    class UnreadableStart(Client):
+        async def read(self, topic, partition, offset, *, timeout_ms):
+            if offset < 102:
+                raise ReadRefused(code, "unreadable")
+            return await super().read(topic, partition, offset, timeout_ms=timeout_ms)
+
+        async def committed(self, _topic, _partition, *, timeout_ms):
+            return CommittedRange(102, 1_000)
+
+    client = UnreadableStart()
+    letters = DeadLetters(client, lambda _topic: 2)
+    asyncio.run(letters.write([DeadLetter(100, 102, 1, True)], PARTITION, "g", "dlq.g", copy_records=True))
+    assert [record.value for record in client.queue] == values
