@@ -353,3 +353,19 @@ def test_cluster_defaults_apply_without_a_restart(tmp_path):
             member = {"group_id": "workers", "member_id": str(uuid.uuid4()), "member_epoch": 0}
             joining = {**member, "rack_id": None, "subscribed_topic_names": ["jobs"]}
             assert raw.ask(ApiKey.SHARE_GROUP_HEARTBEAT, 1, joining).heartbeat_interval_ms == 700
+
+
+def test_seek_below_the_log_start_stores_the_log_start(bundled_bootstrap, admin, members, topic):
+    group = f"group-{topic}"
+    produce(bundled_bootstrap, topic, 20)
+    consumer, received = members(), []
+    poll_until([consumer], lambda: len(received) == 20, lambda value: received.append(value) or ACCEPT)
+    consumer.close()
+    for trim in admin.delete_records([TopicPartition(topic, index, 5) for index in range(2)]).values():
+        trim.result(30)
+    starts = [{"partition_index": 0, "start_offset": 0}, {"partition_index": 1, "start_offset": 7}]
+    with RawKafka(bundled_bootstrap) as raw:  # rpk would clamp the offsets itself
+        body = {"group_id": group, "topics": [{"topic_name": topic, "partitions": starts}]}
+        assert raw.ask(ApiKey.ALTER_SHARE_GROUP_OFFSETS, 0, body).error_code == ErrorCode.NONE
+    (described,) = rpk(bundled_bootstrap, "describe", group)
+    assert [item["current_offset"] for item in described["partitions"]] == [5, 7]

@@ -1,6 +1,5 @@
 """DescribeShareGroupOffsets 0-1: the start offset and lag of share groups in each partition (KIP-932, KIP-1226)."""
 
-import asyncio
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
@@ -8,6 +7,7 @@ from engine.coordinator.groups.share.records import StateKey
 from engine.coordinator.groups.share.state import NO_OFFSET, ShareState
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
+from engine.kafka.log_ranges import fetch_log_ranges
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -50,7 +50,7 @@ async def _group(
                 indexes_by_topic.setdefault(name, []).append(key.partition)
     else:
         indexes_by_topic = {topic.topic_name: list(topic.partitions) for topic in requested}
-    log_ranges = await _fetch_log_ranges(indexes_by_topic, context) if context.api_version >= LAG_FROM else {}
+    log_ranges = await fetch_log_ranges(indexes_by_topic, context) if context.api_version >= LAG_FROM else {}
     return {
         "group_id": group_id,
         "error_code": ErrorCode.NONE,
@@ -98,33 +98,6 @@ def _topic(
         "topic_id": None if topic is None else topic.topic_id,
         "partitions": results,
     }
-
-
-async def _fetch_log_ranges(
-    indexes_by_topic: Mapping[str, Iterable[int]], context: RequestContext
-) -> dict[int, tuple[int, int]]:
-    """Return (log start offset, high watermark) by log id, omitting partitions whose leader does not respond."""
-    services = context.services
-    log_ranges: dict[int, tuple[int, int]] = {}
-    logs_by_leader: dict[int, list[int]] = {}
-    for name, partitions in indexes_by_topic.items():
-        topic = services.controller.topics.get(name)
-        for index in partitions:
-            if topic is None or not 0 <= index < len(topic.partitions):
-                continue
-            local_partition = services.partitions.get(name, index)
-            log_id = topic.partitions[index].log_id
-            if local_partition is not None:
-                log_ranges[log_id] = local_partition.log_start_offset, local_partition.high_watermark
-            else:
-                leader = services.controller.leader_of(topic.partitions[index]).node_id
-                logs_by_leader.setdefault(leader, []).append(log_id)
-    logs_by_leader.pop(-1, None)
-    if services.fetch_log_ranges is not None and logs_by_leader:
-        requests = [services.fetch_log_ranges(leader, log_ids) for leader, log_ids in logs_by_leader.items()]
-        for response in await asyncio.gather(*requests):
-            log_ranges.update(response)
-    return log_ranges
 
 
 API = ColdApi(key=ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, versions=(0, 1), handle=handle, kips=(932, 1226))
