@@ -32,10 +32,19 @@ DROP_FAILED = Kind(
     name="iceberg_drop_failed",
     area="iceberg",
     summary="the table of the deleted topic {subject} cannot be dropped",
-    fix="let the brokers reach the catalog and drop tables, or drop or rename the table yourself; "
+    fix="let the brokers reach the catalog, or drop or rename the table yourself; "
     "the drop is retried, and the table of a new topic with this name waits for it",
     logger=logger,
     resource="topic",
+)
+DROP_DENIED = Kind(
+    name="iceberg_drop_denied",
+    area="iceberg",
+    summary="the table of the deleted topic {subject} was kept, and a new topic with this name adds to its rows",
+    fix="drop or rename the table yourself; let the brokers drop tables, or set iceberg_delete to false",
+    logger=logger,
+    resource="topic",
+    expires_s=24 * 3600.0,
 )
 
 
@@ -73,7 +82,7 @@ class TableDropper:
     async def drop(
         self, drop: TableDropBegun, open_session: Callable[[], AbstractAsyncContextManager[Session]]
     ) -> None:
-        """Try one drop. A recorded one stays pending unless it succeeds."""
+        """Try one drop. A recorded one stays pending unless it succeeds or is denied."""
         if drop in self._unrecorded:
             try:
                 async with open_session() as session:
@@ -114,10 +123,12 @@ class TableDropper:
 
 
 async def _send(drop: TableDropBegun, session: Session) -> None:
-    await session.send_request(
+    response = await session.send_request(
         "drop",
         topic=drop.name,
         topic_id=str(drop.topic_id),
         misfits=drop.name + DEAD_LETTER_SUFFIX,
         mounts=None if drop.origin is None else drop.origin.remote.mounts_prefix,
     )
+    if "denied" in response:
+        DROP_DENIED.report(drop.name, response["denied"])

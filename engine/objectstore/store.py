@@ -49,6 +49,8 @@ _THREADS_MAX = 2
 """Library threads per process. The default, one per core, adds up on a host with many brokers."""
 _SERVER_ERROR = re.compile(r"<Code>(\w+)</Code>(?:\s*<Message>([^<]*)</Message>)?")
 """Matches the error code and message in an S3 or Azure response."""
+_KEY_ERROR = re.compile(r"DeleteObjects request failed for key .*\(code: (\w+)\)")
+"""Matches the error code of one key in a bulk delete, whose HTTP status is 200."""
 _REQUEST = re.compile(
     r"^.*Error performing (\w+ \S+) in [^-]* - (?:HTTP error: |Server returned non-2xx status code: )?"
 )
@@ -513,7 +515,8 @@ def _sync_file(folder: str, key: str) -> None:
 
 
 def _code(error: Exception) -> str:
-    return match[1] if (match := _SERVER_ERROR.search(str(error))) else ""
+    match = _SERVER_ERROR.search(str(error)) or _KEY_ERROR.search(str(error))
+    return match[1] if match else ""
 
 
 def _reason(error: BaseException) -> str:

@@ -19,6 +19,7 @@ ends the session and discards its rows.
     drop    {settings, topic, topic_id, misfits, mounts}
             Starts a session and drops the tables, unless they now belong to another topic.
             `mounts` is the key prefix of the topic's mount records, or null.
+            Returns {denied}, the reason, if the catalog or bucket does not allow the drop.
     close   {}
             Ends the session.
 
@@ -33,6 +34,7 @@ import msgspec
 
 from engine.base.broker_link import BrokerLink, Request
 from engine.lakehouse.settings import TableSettings
+from engine.lakehouse.worker.drops import DropDenied
 from engine.lakehouse.worker.reasons import storage_error_reason
 from engine.lakehouse.worker.table import OffsetsChanged
 from engine.lakehouse.worker.writer import Writer
@@ -68,6 +70,8 @@ class _Sessions:
             if session not in self._writers:
                 return {"fault": "the table writer process was restarted"}
             response: dict[str, Any] = getattr(self._writers[session], head["request"])(head, request.body)
+        except DropDenied as error:
+            return {"denied": storage_error_reason(error)}
         except OffsetsChanged:
             return {"fault": "another broker wrote to the table"}
         except Exception as error:  # noqa: BLE001 - the libraries raise what they like, and the broker tries again

@@ -12,9 +12,12 @@ import pytest
 pytest.importorskip("pyiceberg")
 pytest.importorskip("obstore")
 
+from pyiceberg.exceptions import RESTError
+
 from engine.config.cluster_config import ClusterConfig
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.startup import tables_config
+from engine.lakehouse.worker import drops
 from engine.lakehouse.worker.catalogs import TableCatalog
 from engine.objectstore.store import StoreSettings
 from tests.support.data.authority import SERVER, Authority
@@ -173,6 +176,28 @@ def test_a_table_is_dropped_where_the_catalog_refuses_to_purge(connect, caplog):
         catalog.drop("t")
     assert server.tables == {}
     assert "its files remain" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("method", "status", "is_final"),
+    [*(("DELETE", each, True) for each in (400, 403, 405, 501)), ("DELETE", 500, False), ("GET", 403, False)],
+)
+def test_only_the_denied_deletion_of_a_readable_table_is_final(connect, method, status, is_final):
+    server = RestCatalogServer()
+    with server as url:
+        catalog = connect(url)
+        append_up_to(catalog, 1)
+        server.intercept = lambda request: status if request.method == method else None
+        with pytest.raises(drops.DropDenied if is_final else RESTError):
+            drops.drop_table(catalog, "t", "id")
+
+
+@pytest.mark.parametrize("status", [400, 403])
+def test_a_rejected_dead_letter_name_does_not_fail_a_drop(connect, status):
+    server = RestCatalogServer()
+    server.intercept = lambda request: status if "dlq" in request.path else None
+    with server as url:
+        drops.drop_table(connect(url), "t~dlq", "id")
 
 
 @pytest.mark.parametrize("has_token", [False, True])

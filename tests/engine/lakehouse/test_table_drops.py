@@ -55,6 +55,14 @@ async def test_an_older_cluster_records_nothing_and_tries_once():
     assert not deletion.dropper.pending_names()
 
 
+async def test_a_denied_drop_is_reported_and_does_not_block_a_successor():
+    deletion = Deletion()
+    deletion.request.return_value = {"denied": "Forbidden"}
+    await deletion.step()
+    assert not deletion.dropper.pending_names()
+    assert [each.kind.name for each in TABLE.active()] == ["iceberg_drop_denied"]
+
+
 def test_a_failing_drop_is_retried_and_reported_by_the_leader_only():
     async def main(_loop):
         deletion = Deletion()

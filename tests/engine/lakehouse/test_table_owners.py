@@ -1,5 +1,6 @@
 """A topic continues and drops its own table, and no other."""
 
+import re
 from contextlib import suppress
 
 import pytest
@@ -11,11 +12,12 @@ from engine.lakehouse.errors import TableError
 from engine.lakehouse.settings import TableSettings
 from engine.lakehouse.worker.bucket import Bucket
 from engine.lakehouse.worker.catalogs import TableCatalog
-from engine.lakehouse.worker.drops import drop_table
+from engine.lakehouse.worker.drops import DropDenied, drop_table
 from engine.lakehouse.worker.table import OffsetsChanged, TopicTable
 from engine.objectstore.errors import StoreError
 from engine.objectstore.store import ObjectStore, StoreSettings
 from tests.engine.lakehouse.test_table import offsets, rows
+from tests.support.fakes.loopback_store import loopback_store
 
 
 @pytest.fixture
@@ -85,6 +87,22 @@ def test_an_interrupted_drop_is_completed(tmp_path, catalog, monkeypatch, suffix
     assert files(tmp_path)
     drop_table(catalog, "t", "a")
     assert not files(tmp_path)
+
+
+@pytest.mark.parametrize("status", [200, 403])
+def test_a_bucket_that_forbids_deletions_denies_the_drop(status):
+    def deny_each_key(request):
+        error = b"<Error>%s<Code>AccessDenied</Code><Message>no</Message></Error>"
+        keys = re.findall(rb"<Key>.*?</Key>", request)
+        return b"<DeleteResult>%s</DeleteResult>" % b"".join(error % key for key in keys)
+
+    with loopback_store(post_status=status) as server:
+        server.post_body = deny_each_key
+        store = StoreSettings(bucket="b", region="r", access_key="a", secret_key="s", **server.settings)
+        catalog = TableCatalog(TableSettings(store=store, base_location="tables"))
+        TopicTable(catalog, "t", "a")
+        with pytest.raises(DropDenied):
+            drop_table(catalog, "t", "a")
 
 
 def test_a_drop_deletes_files_with_escaped_partition_values(tmp_path, catalog):

@@ -19,7 +19,7 @@ class _Handler(BaseHTTPRequestHandler):
         if self.path.partition("?")[2].startswith(("upload", "partNumber")):
             data = self._multipart(key, body)
         elif self.command == "POST":
-            status = server.post_status
+            status, data = server.post_status, server.post_body(body)
         elif server.refusals:
             status = server.refusals.pop()
         elif "list-type" in self.path:
@@ -84,6 +84,7 @@ def loopback_store(post_status=501):
     with _Server(("127.0.0.1", 0), _Handler) as server:
         server.objects, server.requests, server.post_status = {}, [], post_status
         server.uploads, server.refusals, server.has_conditional_writes = {}, [], True
+        server.post_body = lambda _request: b""
         server.settings = {
             "api_endpoint": "127.0.0.1",
             "api_endpoint_port": server.server_port,

@@ -94,6 +94,8 @@ class _Handler(BaseHTTPRequestHandler):
                 self.commit(self.path.rpartition("/")[2], CommitTableRequest.model_validate_json(body))
 
     def do_DELETE(self):
+        if self.is_intercepted():
+            return
         path, _, query = self.path.lower().partition("?")
         if "purgerequested=true" in query:  # as AWS Glue does
             self.respond_with_error(400, "PurgeRequested cannot be true")
