@@ -10,13 +10,25 @@ from pathlib import Path
 
 from engine.base.clock import SystemClock
 from engine.config.cluster_config import ClusterConfig
+from engine.controller.local_partitions import CONTROLLER_PARTITION
+from engine.controller.members import membership
+from engine.controller.tables import state_copy
+from engine.node import pid_file
 from engine.node.memory import plan_memory
-from engine.node.pid_file import PidFile
 from engine.node.settings import storage_config
 from engine.node.shards.directories import required_count, shard_directory
 from engine.storage import layout
 from engine.storage.disk import Disk
 from engine.storage.storage import Storage
+
+_BROKER_ENTRIES = (layout.RESERVED - {layout.LOST_AND_FOUND, layout.SHARDS_DIRECTORY}) | {
+    layout.DEFAULT_NAMESPACE,
+    CONTROLLER_PARTITION.topic.partition("/")[0],
+    membership.FILE_NAME,
+    state_copy.FILE_NAME,
+    pid_file.NAME,
+}
+"""What a recovery may write in a shard's directory. Anything else there may be private to root."""
 
 
 def shard_directories(directory: Path) -> list[Path]:
@@ -28,7 +40,7 @@ def shard_directories(directory: Path) -> list[Path]:
 @contextmanager
 def exclusive(directory: Path) -> Iterator[None]:
     """Keep the shard from starting, and leave its files to their owner. Raises `StartFailed` if it runs."""
-    lock = PidFile(directory)
+    lock = pid_file.PidFile(directory)
     try:
         yield
     finally:
@@ -38,15 +50,20 @@ def exclusive(directory: Path) -> Iterator[None]:
             lock.release()
 
 
+def _is_broker_entry(name: str) -> bool:
+    return name.removesuffix(".new").removesuffix(".copy") in _BROKER_ENTRIES
+
+
 def _restore_owner(directory: Path) -> None:
-    """Give root's files to the owner of the directory, whose broker could not write them."""
+    """Give the broker's files from root to the owner of the directory, who could not write them otherwise."""
     owner = directory.stat()
     if os.geteuid() != 0 or owner.st_uid == 0:
         return
     root = str(directory.resolve())
     for path, directories, files, parent in os.fwalk(root):
         if path == root:
-            directories[:] = set(directories) - {layout.LOST_AND_FOUND, layout.SHARDS_DIRECTORY}
+            directories[:] = filter(_is_broker_entry, directories)
+            files[:] = filter(_is_broker_entry, files)
         for name in (*directories, *files):
             status = os.stat(name, dir_fd=parent, follow_symlinks=False)
             # A file with another hard link may belong to something outside the directory.

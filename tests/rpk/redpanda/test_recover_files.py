@@ -199,6 +199,17 @@ def test_root_leaves_the_files_to_the_directory_owner(tmp_path, target, recover)
     assert {path.stat().st_uid for path in target.data_directory.rglob("*")} == {NOBODY}
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_root_keeps_its_other_files_in_the_directory(tmp_path, target, recover):
+    os.chown(target.data_directory, NOBODY, NOBODY)
+    (target.data_directory / "backup").mkdir()
+    private = [target.data_directory / name for name in ("ca.key", "backup", "backup/checkpoint")]
+    for path in private:
+        path.touch()
+    recover("--topic=orders", "--from", save_shard(tmp_path / "saved", 0, b"a"))
+    assert {path.stat().st_uid for path in private} == {0}
+
+
 def test_wrong_input_is_refused(tmp_path, recover):
     saved = save_shard(tmp_path / "saved", 0, b"a")
     for flags in (["--topic=orders"], ["--from", saved], ["--snapshot", "--shard=1"]):
