@@ -51,6 +51,8 @@ class ControllerQueries:
         """Incremented by every change that affects Metadata responses; not persisted."""
         self.leaders = Leaders(self.touch)
         """The last known leader of each Raft group."""
+        self.takes_partitions: Callable[[int], bool] = lambda _node_id: True
+        """Returns whether a running broker is fit to serve a new partition."""
         self.alive: Callable[[int], bool] = lambda node_id: node_id in self.brokers
         """Whether a broker is up and in contact with this one. For what clients can reach, see `is_running`."""
         self.is_relayed: Callable[[int], bool] = lambda _node_id: False
@@ -180,6 +182,7 @@ class ControllerQueries:
         return replace(
             Limits.of(self._properties()),
             offline=offline,
+            unfit=frozenset(node_id for node_id in self.brokers if not self.takes_partitions(node_id)),
             last_epochs=self._last_epochs,
             ignores_case=self.ignores_case,
         )

@@ -97,7 +97,7 @@ PERMANENT_REJECTIONS = frozenset(
 
 
 class Cluster:
-    """Owns and connects the cluster components. Call `open`, then `start`."""
+    """Owns and connects the cluster components. Call `open`, `start` and `mark_serving`."""
 
     def __init__(
         self,
@@ -214,6 +214,7 @@ class Cluster:
         partitions.is_known = self._is_known
         groups.hubs.on_links = self.gossip.set_links
         controller.leaders.on_leader.append(self._leader_announced)
+        groups.stores_records = self.fitness.stores_records
         groups.assignment = self._assignment
         partitions.has_trim_marks = lambda: controller.state.features.has(TRIM_MARKS)
         partitions.known_name = self._topic_name
@@ -225,6 +226,7 @@ class Cluster:
         self._metadata_check.on_conflict = lambda message: settle(self.expelled, StartFailed(message))
         controller.route.remote = self._remote_controller
         controller.alive = self.gossip.alive
+        controller.takes_partitions = self._takes_partitions
         controller.is_relayed = self.gossip.is_relayed
         # This includes earlier deletions, which gossip can arrive after and a snapshot can skip.
         controller.on_topics_deleted.append(
@@ -279,6 +281,7 @@ class Cluster:
 
     async def start(self) -> None:
         """Start the controller: returns when this broker is registered and its partitions are open."""
+        self._fitness_monitor.start()
         self.reconciler.start()
         self.leader_tasks.start()
         command = registration(self._local, self._identity, self._formation.known)
@@ -305,10 +308,14 @@ class Cluster:
             )  # the metadata was recovered on this broker, and the others replicate it from here
         self.controller.on_records.append(self._metadata_copy.changed)
         self._metadata_copy.start()
-        self._fitness_monitor.start()
+        self._fitness_monitor.connect_freshness()
         self._tasks.spawn(self._advance_directory_age())
         self._tasks.spawn(handle_missing_files(self._storage, self.partitions, self.controller))
         self._addresses.save()
+
+    def mark_serving(self) -> None:
+        """Tell the other brokers that this one accepts Kafka clients, so that they give it work."""
+        self._fitness_monitor.mark_serving()
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
@@ -412,6 +419,12 @@ class Cluster:
 
     def _is_registered(self, host_uuid: UUID) -> bool:
         return any(broker.host_uuid == host_uuid for broker in self.controller.brokers.values())
+
+    def _takes_partitions(self, node: int) -> bool:
+        # Without replicas to open, a start takes a moment, which must not skew a new cluster's first topics.
+        return self.fitness.serves(node) or (
+            self.fitness.is_starting(node) and not self.controller.state.topics.has_replicas_on(node)
+        )
 
     def _other_brokers(self) -> list[int]:
         return [int(node) for node in self.controller.brokers if node != self.controller.node_id]

@@ -56,6 +56,7 @@ SYNCS_SLOW = Kind(
 )
 _CONDITIONS = {Unfit.SYNC_OVERDUE: SYNC_OVERDUE, Unfit.SYNCS_SLOW: SYNCS_SLOW}
 """The storage reports a full disk itself."""
+_NO_FAILURE = (None, "", Unfit.STARTING)
 
 
 class FitnessMonitor(BackgroundTask):
@@ -74,9 +75,23 @@ class FitnessMonitor(BackgroundTask):
         self._polled: LeaderReport | None = None
         self._poll = BackgroundTask(self._poll_earlier_leader, "controller offset poll")
         self._reported_peers: set[int] = set()
-        self.cause: Unfit | None = None
+        self._is_starting = True
+        self.cause: Unfit | None = Unfit.STARTING
         self.sync_ms = 0
         self.clean_start_ms = storage.context.clock.wall_ms() if storage.report.clean else 0
+        gossip.on_fitness = self._publish_now
+
+    def mark_serving(self) -> None:
+        """Report that this broker has begun to accept Kafka clients."""
+        self._is_starting = False
+        if self.cause is Unfit.STARTING:
+            self.cause = None
+            self._publish_now()
+            self._gossip.send_soon()
+
+    def _publish_now(self) -> None:
+        if self._controller.state.features.has(LEADER_FITNESS):
+            self._publish(self._current_reports(), asyncio.get_running_loop().time())
 
     def _leader_report(self) -> LeaderReport | None:
         """Return the most advanced report of a peer that leads the controller. Raft may not know the leader here."""
@@ -99,7 +114,8 @@ class FitnessMonitor(BackgroundTask):
         self._polled = polled
         controller.freshness.compare()
 
-    def _connect_freshness(self) -> None:
+    def connect_freshness(self) -> None:
+        """Let the gossip fence this broker. Call it once the controller has started."""
         controller, gossip, freshness = self._controller, self._gossip, self._controller.freshness
         freshness.leader_report = self._leader_report
         freshness.is_disk_hung = lambda: self.cause is Unfit.SYNC_OVERDUE
@@ -115,16 +131,19 @@ class FitnessMonitor(BackgroundTask):
         """Become unfit before the next tick, because a revocation holds only after the handover."""
         if self.cause is None and self._controller.state.features.has(LEADER_FITNESS):
             self.cause = Unfit.FENCED
-            self._publish(self._current_reports(), asyncio.get_running_loop().time())
+            self._publish_now()
             self._gossip.send_soon()
 
     async def _monitor(self) -> None:
         loop, syncs = asyncio.get_running_loop(), SyncMonitor(self._storage)
-        self._connect_freshness()
         try:
             while True:
                 before = loop.time()
                 await asyncio.sleep(TICK_MS / 1000)
+                if not self._controller.started:
+                    # Replicas take part in elections as soon as they are open, and hand over what they win.
+                    self._publish_now()
+                    continue
                 now, reports = loop.time(), self._current_reports()
                 if any(each.controller_offset > self._controller.replayed for each in reports.values()):
                     self._controller.freshness.compare()
@@ -172,6 +191,8 @@ class FitnessMonitor(BackgroundTask):
         # Peers must still learn of a hung disk, which cannot store a vote.
         is_fenced = self._controller.freshness.is_fenced and cause is not Unfit.SYNC_OVERDUE
         reported = Unfit.FENCED if is_fenced else cause
+        if self._is_starting and cause is not Unfit.SYNC_OVERDUE:
+            reported = Unfit.STARTING
         if (reported, sync_ms) != (self.cause, self.sync_ms):
             self.cause, self.sync_ms = reported, sync_ms
             self._gossip.send_soon()
@@ -207,12 +228,14 @@ class FitnessMonitor(BackgroundTask):
         for node, broker in brokers.by_id.items():
             if node == own:
                 self._relapses[node].observe(
-                    now, is_healthy=not (self.cause or was_paused), is_excused=broker.maintenance
+                    now,
+                    is_healthy=self.cause in _NO_FAILURE and not was_paused,
+                    is_excused=broker.maintenance,
                 )
             elif (report := self._gossip.report_of(node)) is not None:
                 self._relapses[node].observe(
                     now,
-                    is_healthy=node in reports and not report.unfit,
+                    is_healthy=node in reports and report.unfit in _NO_FAILURE,
                     is_excused=is_out_of_contact or broker.maintenance,
                     clean_start_ms=report.clean_start_ms,
                 )

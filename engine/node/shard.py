@@ -248,6 +248,7 @@ class Shard:
             monitor.start()
             stops.push(name, monitor.stop)
         self._serving = True
+        cluster.mark_serving()
         tls.start()
         if registry is not None:
             metrics.registry = schemas.serve(registry, kafka, HttpAudit(audit, SCHEMA_REGISTRY))

@@ -8,7 +8,7 @@ one frame to each peer.
 import asyncio
 import logging
 import random
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -39,6 +39,7 @@ from engine.rpc.methods import Method
 from engine.rpc.network import Network
 
 if TYPE_CHECKING:
+    from engine.raft.interfaces import WakingGroup
     from engine.storage.log import Log
     from engine.storage.storage import Storage
 
@@ -76,6 +77,10 @@ class GroupManager:
         """Filters the messages of the controller's group while a starting broker checks its metadata."""
         self.full_nodes: frozenset[NodeId] = frozenset()
         """Other nodes that refuse clients' records because their disks are full; `PartitionManager` sets it."""
+        self.stores_records: Callable[[int], bool] = lambda _node: True
+        """Returns False for a node whose reported fitness may keep it from storing records."""
+        self.fitter_nodes: Collection[int] = ()
+        """While this node is unfit to lead: the nodes that get a head start of one election timeout."""
         self.stepping_down: dict[Group, int] = {}
         """Groups led here whose log failed, with the number of attempts to transfer leadership."""
         self.refused_runs = 0
@@ -287,7 +292,7 @@ class GroupManager:
             self._wakeups.notify(group)
         core = group.core
         self.note_changed(group)
-        deadline = core.next_deadline_tick
+        deadline = self.deadline_tick(group)
         if deadline is None or deadline > now:
             self.watch(group)
         elif core.leading is None:
@@ -295,6 +300,16 @@ class GroupManager:
         else:
             self._wakeups.heartbeat_due(group)
             group.tick()
+
+    def deadline_tick(self, group: "WakingGroup") -> int | None:
+        """Return the tick of the group's next timer. An election is due later if a fitter voter could win it."""
+        core = group.core
+        deadline = core.next_deadline_tick
+        if deadline is not None and self.fitter_nodes and core.leading is None:
+            for node in core.configuration.voters:
+                if node in self.fitter_nodes and self.nodes.alive(node):
+                    return deadline + self.config.raft.election_ticks
+        return deadline
 
     def with_timers(self) -> Iterator[Group]:
         """Yield the groups that have a timer scheduled, which includes every active leader that has followers."""
@@ -315,7 +330,7 @@ class GroupManager:
 
     def watch(self, group: Group) -> None:
         """Schedule the group's next timer; call this when it may have become earlier."""
-        deadline = group.core.next_deadline_tick
+        deadline = self.deadline_tick(group)
         if deadline is None:
             return
         deadline = max(deadline, self.clock.now + 1)

@@ -105,6 +105,9 @@ class ShardState(Protocol):
     config: DriverConfig
     nodes: NodeLiveness
     full_nodes: frozenset[NodeId]
+    stores_records: Callable[[int], bool]
+
+    def deadline_tick(self, group: WakingGroup) -> int | None: ...
 
 
 class RecoveringShard(Protocol):

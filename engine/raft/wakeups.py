@@ -137,7 +137,7 @@ class Wakeups:
             for node, progress in group.core.leading.progress.items() if group.core.leading else ():
                 if progress.is_down and manager.nodes.alive(node):
                     group.peer_up(node)
-            deadline = group.core.next_deadline_tick
+            deadline = manager.deadline_tick(group)
             if deadline is not None:
                 self._take_slot(group)
                 if deadline <= manager.clock.now and group.core.leading is None:

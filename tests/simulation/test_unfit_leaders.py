@@ -9,6 +9,7 @@ import pytest
 
 from engine.base.conditions import TABLE
 from engine.controller.decisions.commands import NewTopic
+from engine.node.cluster import Cluster
 from tests.simulation.cluster.script import schedule
 
 pytestmark = pytest.mark.integration
@@ -195,3 +196,57 @@ async def test_a_hung_broker_is_fenced_under_a_leader_that_gossips_no_offset(clu
     (outcome,) = await cluster.world.shards[2].process.run(cluster.world.loop.create_task, request)
     assert outcome.ok and controller.freshness.is_fenced
     cluster.resume(2)
+
+
+async def restart_without_serving(cluster, node):
+    await cluster.stop(node)
+    with patch.object(Cluster, "mark_serving", create=True):
+        await cluster.start(node)
+    await asyncio.sleep(3)
+
+
+def serve(cluster, node):
+    cluster.world.shards[node].process.run(broker(cluster, node).mark_serving)
+
+
+async def placed(cluster, name, replicas):
+    new = NewTopic(name=name, partitions=6, replication_factor=replicas)
+    controller = broker(cluster, 0).controller
+    request = controller.create_topics([new], timeout_ms=2000)
+    (outcome,) = await cluster.world.shards[0].process.run(cluster.world.loop.create_task, request)
+    return [each.replicas for each in controller.topics[outcome.name].partitions]
+
+
+@schedule(seeds=[0], properties=BALANCED)
+async def test_a_starting_broker_gets_no_leadership_until_it_serves(cluster):
+    await cluster.create_topic((2, 0, 1))
+    await cluster.produce()
+    await restart_without_serving(cluster, 2)
+    before = terms(cluster)
+    await asyncio.sleep(15)
+    leader = await cluster.leader()
+    assert (leader != 2, terms(cluster)) == (True, before)
+    assert "is starting" in broker(cluster, leader).reconciler.transfer(cluster.history.log_id, 2)
+    serve(cluster, 2)
+    await cluster.until(lambda: cluster.replica(2).leads)
+
+
+@schedule(seeds=range(4))
+async def test_a_starting_broker_lets_another_win_the_election(cluster):
+    await led_by(cluster, 1)
+    await restart_without_serving(cluster, 2)
+    term = cluster.replica(1).leader_epoch
+    cluster.kill(1)
+    await asyncio.sleep(4)
+    assert (await cluster.leader(), cluster.replica(0).leader_epoch) == (0, term + 1)
+    serve(cluster, 2)
+    await cluster.start(1)
+
+
+@schedule(seeds=[0])
+async def test_new_partitions_use_a_starting_broker_only_if_they_need_it(cluster):
+    await led_by(cluster, 0)
+    await restart_without_serving(cluster, 2)
+    assert {node for each in await placed(cluster, "two", 2) for node in each} == {0, 1}
+    assert {each[2] for each in await placed(cluster, "three", 3)} == {2}
+    serve(cluster, 2)

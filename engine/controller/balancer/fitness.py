@@ -20,6 +20,7 @@ class Unfit(StrEnum):
 
     SYNC_OVERDUE = "sync_overdue"
     FENCED = "fenced"
+    STARTING = "starting"
     DISK_FULL = "disk_full"
     SYNCS_SLOW = "syncs_slow"
 
@@ -52,16 +53,28 @@ class Fitness:
     recovering: Collection[int] = ()
     """Brokers that have not completed their healthy period; see `relapses`."""
 
+    def serves(self, node: int) -> bool:
+        """Return whether the broker would open a new partition, and serve its producers and consumers."""
+        return self.unfit.get(node) in (None, Unfit.SYNCS_SLOW)
+
+    def stores_records(self, node: int) -> bool:
+        """Return whether a leader can count on the broker to store new records. A fence does not stop replication."""
+        return self.serves(node) or self.unfit[node] == Unfit.FENCED
+
+    def is_starting(self, node: int) -> bool:
+        """Return whether the broker has yet to accept Kafka clients."""
+        return self.unfit.get(node) == Unfit.STARTING
+
     def can_relieve(self, leader: int, successor: int) -> bool:
         """Return whether an unfit leader gains from handing over to `successor`.
 
         Disks that stall together are not overdue at the same moment, so the successor must also be far faster.
         """
         cause, theirs = self.unfit[leader], self.unfit.get(successor)
-        if theirs not in {None, Unfit.SYNCS_SLOW} or theirs == cause or successor not in self.sync_ms:
+        if not self.serves(successor) or theirs == cause or successor not in self.sync_ms:
             return False
         return (
-            cause in (Unfit.DISK_FULL, Unfit.FENCED)
+            cause not in (Unfit.SYNC_OVERDUE, Unfit.SYNCS_SLOW)
             or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
         )
 
@@ -70,9 +83,9 @@ class Fitness:
         return self.unfit.get(node) != Unfit.SYNC_OVERDUE
 
     def fittest(self, nodes: Sequence[NodeId]) -> list[NodeId]:
-        """Return the best class of `nodes`: healthy, then recovering, then unfit, then unable to store a vote."""
+        """Return the best class of `nodes`: healthy, recovering, unfit, starting, or unable to store a vote."""
         best = min(map(self._rank, nodes), default=None)
         return [node for node in nodes if self._rank(node) == best]
 
-    def _rank(self, node: int) -> tuple[bool, bool, bool]:
-        return not self.can_vote(node), node in self.unfit, node in self.recovering
+    def _rank(self, node: int) -> tuple[bool, ...]:
+        return not self.can_vote(node), self.is_starting(node), node in self.unfit, node in self.recovering

@@ -40,6 +40,8 @@ CAMPAIGNS_MAX = 50
 """First elections repeated in one pass."""
 FIRST_ELECTION_S = 3.0
 """How long the preferred leader of a new group campaigns to be its first leader."""
+START_SKEW_S = 1.0
+"""A starting broker keeps its leaderships for this long after another began to serve: they may be starting together."""
 
 
 class ReplicaReconciler:
@@ -64,6 +66,7 @@ class ReplicaReconciler:
         self._task: asyncio.Task[None] | None = None
         self._moves = Moves(controller, partitions, groups, fitness)
         self._campaign_deadlines: dict[int, float] = {}
+        self._has_relief_since: float | None = None
         self.drain = DrainReport()
         """Progress of the leadership transfers while this broker is in maintenance."""
 
@@ -153,11 +156,12 @@ class ReplicaReconciler:
     def _drain(self) -> None:
         broker = self._controller.brokers.get(self._controller.node_id)
         in_maintenance = broker is not None and self._controller.freshness.in_maintenance(broker)
+        relief = self._groups.fitter_nodes = set() if broker is None else self._relief(broker)
         if broker is None or not (in_maintenance or broker.draining):
             if self.drain.draining:
                 self.drain = DrainReport()
                 self._gossip.send_soon()
-            if broker is not None and (relief := self._relief(broker)):
+            if relief:
                 self._transfer_away(self._partitions.led(), relief)
             return
         led = self._partitions.led()
@@ -170,11 +174,18 @@ class ReplicaReconciler:
         """Return the brokers on other hosts that should take over from this one; none if it is fit."""
         if own.node_id not in self._fitness.unfit:
             return set()
-        return {
+        relief: set[int] = {
             node
             for node, broker in self._controller.brokers.items()
             if broker.host_key != own.host_key and self._fitness.can_relieve(own.node_id, node)
         }
+        if relief and self._fitness.is_starting(own.node_id):
+            now = asyncio.get_running_loop().time()
+            if self._has_relief_since is None:
+                self._has_relief_since = now
+            if now - self._has_relief_since < START_SKEW_S:
+                return set()
+        return relief
 
     def _successors(self, group: Group, among: Collection[int] | None = None) -> list[NodeId]:
         """Return the fittest of the other voters that are in sync, or nearly so, and eligible to lead the group."""
@@ -261,6 +272,8 @@ class ReplicaReconciler:
             return None
         if target not in group.configuration.voters:
             return f"broker {target} has no voting replica of it"
+        if self._fitness.is_starting(target):
+            return f"broker {target} is starting and serves no clients yet; try again when it is ready"
         try:
             group.transfer_leadership(NodeId(target))
         except RaftRefusal as refusal:

@@ -1,8 +1,8 @@
 """Pure, deterministic choice of brokers for replicas and preferred leaders.
 
 A replica never goes to a host that has another replica of its partition. Among the other hosts, offline brokers are
-used last, so that a new partition gets a leader immediately. Then unused racks are preferred, then the broker with the
-fewest replicas, then the host with the fewest per shard.
+used last, so that a new partition gets a leader immediately. Then unused racks are preferred, then brokers that can
+serve, then the broker with the fewest replicas, then the host with the fewest per shard.
 """
 
 from collections import Counter
@@ -20,6 +20,7 @@ class _Pool:
     host: HostKey
     rack: str | None
     offline: bool
+    unfit: bool
     nodes: list[int] = field(default_factory=list)
     replicas: int = 0
     emptiest: int | None = None
@@ -30,14 +31,18 @@ class Allocator:
     """Chooses among the `eligible` brokers. In every method, empty `racks` allow any rack."""
 
     def __init__(
-        self, eligible: Iterable[Broker], held: Mapping[int, int], offline: Collection[int] = ()
+        self,
+        eligible: Iterable[Broker],
+        held: Mapping[int, int],
+        offline: Collection[int] = (),
+        unfit: Collection[int] = (),
     ) -> None:
         self.held = Counter(held)
         """Replica counts by node id. Modified only by `count`."""
         pools: dict[object, _Pool] = {}
         self._pool_of: dict[int, _Pool] = {}
         for broker in sorted(eligible, key=lambda broker: broker.node_id):
-            key = (broker.host_key, broker.rack, broker.node_id in offline)
+            key = (broker.host_key, broker.rack, broker.node_id in offline, broker.node_id in unfit)
             pool = self._pool_of[broker.node_id] = pools.get(key) or pools.setdefault(key, _Pool(*key))
             pool.nodes.append(broker.node_id)
             pool.replicas += self.held.setdefault(broker.node_id, 0)
@@ -65,7 +70,8 @@ class Allocator:
         `leads` has the cluster's preferred leaderships by node id. `factor` must not exceed the number of hosts.
         """
         pools = self._within(racks)
-        leading = [pool for pool in pools if not pool.offline] or pools
+        running = [pool for pool in pools if not pool.offline] or pools
+        leading = [pool for pool in running if not pool.unfit] or running
         pool_leads = {pool: sum(leads[node] for node in pool.nodes) for pool in leading}
         waiting: dict[_Pool, list[int]] = {}
         placed = []
@@ -110,9 +116,10 @@ class Allocator:
         return [pool for pool in self._pools if not racks or pool.rack in racks]
 
     def _best(self, pools: Iterable[_Pool], used_racks: Collection[str | None]) -> int:
-        def cost(pool: _Pool) -> tuple[bool, bool, int, float]:
+        def cost(pool: _Pool) -> tuple[bool, bool, bool, int, float]:
             shares_rack = pool.rack is not None and pool.rack in used_racks
-            return pool.offline, shares_rack, self.held[self._emptiest(pool)], pool.replicas / len(pool.nodes)
+            held = self.held[self._emptiest(pool)]
+            return pool.offline, shares_rack, pool.unfit, held, pool.replicas / len(pool.nodes)
 
         return self._emptiest(min(pools, key=cost))
 

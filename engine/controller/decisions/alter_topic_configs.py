@@ -60,7 +60,7 @@ def decide_alter_topic_configs(
     """Return one outcome per distinct topic name, in request order, and the records to write."""
     outcomes: list[TopicOutcome] = []
     records: list[Record] = []
-    placement = Placement.of(state, limits.offline)
+    placement = Placement.of(state, limits.offline, unfit=limits.unfit)
     name_counts = Counter(topic.name for topic in command.topics)
     for request in {item.name: item for item in command.topics}.values():
         try:

@@ -28,7 +28,7 @@ def decide_create_partitions(
     """Return one outcome per distinct topic name, in request order, and the records to write."""
     outcomes: list[TopicOutcome] = []
     records: list[Record] = []
-    placement = Placement.of(state, limits.offline)
+    placement = Placement.of(state, limits.offline, unfit=limits.unfit)
     name_counts = Counter(topic.name for topic in command.topics)
     for topic in {item.name: item for item in command.topics}.values():
         try:

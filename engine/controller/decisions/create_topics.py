@@ -50,7 +50,7 @@ def decide_create_topics(
     """
     outcomes: list[TopicOutcome] = []
     records: list[Record] = []
-    placement = Placement.of(state, limits.offline)
+    placement = Placement.of(state, limits.offline, unfit=limits.unfit)
     name_counts = Counter(topic.name for topic in command.topics)
     for topic in {item.name: item for item in command.topics}.values():
         try:

@@ -27,6 +27,8 @@ class Limits:
     delete_topic_enable: bool = True
     offline: frozenset[int] = frozenset()
     """Brokers that are down, as the controller leader sees it. Not a property, but decisions depend on it in the same way."""
+    unfit: frozenset[int] = frozenset()
+    """Running brokers that could not serve a new partition now."""
     last_epochs: Mapping[str, Sequence[int]] = field(default_factory=dict)
     """The last leader epochs of deleted topics' partitions, by topic name, if the controller leader knows them."""
     ignores_case: bool = False

@@ -36,11 +36,16 @@ class Placement:
 
     @classmethod
     def of(
-        cls, state: ClusterState, offline: Collection[int] = (), *, only: Collection[int] | None = None
+        cls,
+        state: ClusterState,
+        offline: Collection[int] = (),
+        *,
+        unfit: Collection[int] = (),
+        only: Collection[int] | None = None,
     ) -> "Placement":
         """Create a placement from the state before the command.
 
-        The `offline` brokers are used last. Draining brokers, and those not in `only`, are never used.
+        `unfit` and then `offline` brokers are used last. Draining brokers, and those not in `only`, are never used.
         """
         candidates: dict[int, Broker] = {
             node: broker
@@ -53,7 +58,7 @@ class Placement:
             candidates=candidates,
             hosts=count_hosts(candidates.values()),
             offline=offline,
-            allocator=Allocator(candidates.values(), state.topics.replicas_by_node, offline),
+            allocator=Allocator(candidates.values(), state.topics.replicas_by_node, offline, unfit),
             leads=cache(lambda: Counter([each.replicas[0] for topic in topics for each in topic.partitions])),
             next_log_id=state.topics.next_log_id,
         )

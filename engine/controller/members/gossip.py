@@ -201,6 +201,8 @@ class Gossip:
         the addresses of others.
         """
         self.metrics = NodeStatusMetrics()
+        self.on_fitness: Callable[[], None] = lambda: None
+        """Called when a peer's `Report.unfit` changes."""
         self.on_controller_offset: Callable[[], None] = lambda: None
         """Called when a peer reports another `controller_offset`."""
         self._network = network
@@ -431,6 +433,8 @@ class Gossip:
                 self._forward_soon()
             elif (before.unfit, before.sync_ms) != (report.unfit, report.sync_ms):
                 self._forward_soon()
+            if before is None or before.unfit != report.unfit:
+                self.on_fitness()
             if report.controller_offset != (-1 if before is None else before.controller_offset):
                 self._forward_soon()
                 self._relay_soon(message.node)

@@ -42,6 +42,7 @@ Until then an upgrade can be rolled back.
 | 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata; fencing | |
 | 27 | pending drops of Iceberg tables; the predecessors of mounted topics | table_drops |
 | 27 | the partitions that a transform's start position applies to | transform_starts |
+| 27 | further causes of being unfit to lead, which earlier releases also avoid | |
 | 27 | creators and restore points in Iceberg tables, and `without_wal` in checkpoints, which earlier releases ignore | |
 """
 

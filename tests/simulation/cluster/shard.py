@@ -197,6 +197,7 @@ class Shard:
             return
         if not CURRENT.get().alive:
             return
+        cluster.mark_serving()
         world.trace(f"{self} is ready")
         self.cluster, self.storage, self.operations = cluster, local.storage, _operations(local, cluster)
         world.checks.started(self)

@@ -174,6 +174,7 @@ class Broker:
         cluster = Cluster(local, identity, discovered, LocalPartitions, random.Random(0))
         await cluster.open()
         await cluster.start()
+        cluster.mark_serving()
         if not cluster.controller.cluster_config_version:
             await cluster.controller.set_cluster_config(self._properties)
         cluster.configure()
