@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from engine.partition.commit_queue import CommitCallback, CommitQueue
 from engine.raft.quorum import majority
+from engine.storage.reserve import PROTECTED_FROM_CLIENTS, protected_share
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordCause, RecordError
 
@@ -50,12 +51,16 @@ class MinInsyncWaiters:
 
         Raises `RecordError`: KAFKA_STORAGE_ERROR if full disks are the reason, NOT_ENOUGH_REPLICAS if too few are in sync.
         """
-        reason = self.shortage_of_space()
-        if reason is not None:
-            raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, reason)
+        self.check_space(self.required())
         reason = self.shortage()
         if reason is not None:
             raise RecordError(ErrorCode.NOT_ENOUGH_REPLICAS, reason, cause=RecordCause.TOO_FEW_REPLICAS)
+
+    def check_space(self, required: int = 0) -> None:
+        """Raise KAFKA_STORAGE_ERROR if full disks leave less than a majority, or fewer than `required` replicas."""
+        reason = self.shortage_of_space(required)
+        if reason is not None:
+            raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, reason)
 
     def shortage(self) -> str | None:
         """Describe the shortage of in-sync replicas, or return None if there are enough."""
@@ -68,17 +73,17 @@ class MinInsyncWaiters:
             return None
         return f"{in_sync} of {len(voters)} replicas are in sync; min.insync.replicas requires {required}"
 
-    def shortage_of_space(self) -> str | None:
+    def shortage_of_space(self, required: int = 0) -> str | None:
         """Describe the full disks that leave too few replicas able to store records, or return None."""
         group = self._partition.group
         if group is None or not self._partition.leads:
             return None
         full = group.followers.with_full_disks()
-        if not full:
+        if not full or protected_share(self._partition.topic_partition.topic) < PROTECTED_FROM_CLIENTS:
             return None
         voters = group.configuration.voters
         writable = sum(group.followers.takes_records(node) for node in voters)
-        needed = self.required() or majority(len(voters))
+        needed = required or majority(len(voters))
         if writable >= needed:
             return None
         disks = (
@@ -91,9 +96,9 @@ class MinInsyncWaiters:
     def fail_if_disks_full(self) -> None:
         """Fail the requests whose batches cannot reach enough replicas because disks are full."""
         group, partition = self._partition.group, self._partition
-        if group is None or self.shortage_of_space() is None:
+        if group is None or self.shortage_of_space(self.required()) is None:
             return
-        # The batches are written, and will be committed once there is space.
+        # The batches are written, and commit once the followers have room above their floor.
         copied = group.followers.offset_on_replicas(majority(len(group.configuration.voters)))
         partition.waiters.committed.fail_beyond(copied, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
         self._waiting.fail(ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)

@@ -528,6 +528,9 @@ class Partition:
             refusal = group.refusal(len(batch))
             if refusal is not None:
                 raise RecordError(_refusal_code(refusal), str(refusal))
+            # Also with acks=1: every trim and every new leader would wait behind records that cannot commit.
+            if self.waiters.min_insync is not None and not header.is_control:
+                self.waiters.min_insync.check_space()
         try:
             if group is None:
                 self.log.append(batch, header)

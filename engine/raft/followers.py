@@ -1,10 +1,11 @@
-"""Read-only queries about the replication state of a group's followers, which only the leader knows."""
+"""Read-only queries about the replication state of a group's followers. Only the leader knows their progress."""
 
 from typing import TYPE_CHECKING
 
 from engine.model.ids import NodeId
 from engine.raft.core import RaftCore
 from engine.raft.progress import NEVER, Progress
+from engine.raft.quorum import is_quorum
 
 if TYPE_CHECKING:
     from engine.raft.interfaces import ShardState
@@ -39,10 +40,17 @@ class Followers:
         return tuple(node for node in self._core.configuration.voters if node in full) if full else ()
 
     def takes_records(self, node: NodeId) -> bool:
-        """Whether the member is up, and its disk has room for clients' records."""
+        """Whether the member is up, and its disk works and has room for clients' records."""
+        manager = self._manager
         return node == self._core.node or (
-            node not in self._manager.full_nodes and self._manager.nodes.alive(node)
+            node not in manager.full_nodes and manager.stores_records(node) and manager.nodes.alive(node)
         )
+
+    def majority_needs_this_node(self, leader: NodeId) -> bool:
+        """Return whether the records that `leader` has accepted cannot commit without this follower."""
+        voters, own = self._core.configuration.voters, self._core.node
+        others = {node for node in voters if node == leader or (node != own and self.takes_records(node))}
+        return own in voters and not is_quorum(voters, others)
 
     def holding(self, offset: int) -> tuple[NodeId, ...]:
         """The live members that count towards a majority and are durable up to `offset`; always includes this node."""

@@ -336,7 +336,12 @@ class Group:
         if run is None:
             return True
         space = self._space
-        if space.congested or (space.refusing and space.refusal(self.log.partition.topic) is not None):
+        if space.congested or (
+            space.refusing
+            and space.refusal(
+                self.log.partition.topic, is_required=self.followers.majority_needs_this_node(sender)
+            )
+        ):
             self._manager.refused_runs += 1
             self.note_dropped(sender, "the disk is overloaded" if space.congested else "the disk is full")
             return False

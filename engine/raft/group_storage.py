@@ -255,7 +255,7 @@ class GroupStorage:
             return
         try:
             for header, batch in batches:
-                self.log.append(batch, header)
+                self.log.append(batch, header, is_replicated=True)
                 self._events.batch_appended(header, batch)
         except StorageError:
             self._report_lost_appends()

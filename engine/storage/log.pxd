@@ -69,7 +69,7 @@ cdef class Log:
 
     @cython.locals(base_offset="long long", next_offset="long long", size="long long", max_timestamp="long long",
                    segment=segment_room.Segment, index=index_room.SegmentIndex)
-    cpdef append(self, batch, batch_header.BatchHeader header)
+    cpdef append(self, batch, batch_header.BatchHeader header, bint is_replicated=*)
 
     @cython.locals(chunk=chunk_room.Chunk)
     cdef _enqueue(self, batch, segment_room.Segment segment, long long base_offset, long long next_offset, long long size)

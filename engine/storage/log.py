@@ -313,14 +313,20 @@ class Log:
 
     # --- writing ---
 
-    def append(self, batch: bytearray | memoryview | bytes, header: BatchHeader) -> None:
+    def append(
+        self,
+        batch: bytearray | memoryview | bytes,
+        header: BatchHeader,
+        is_replicated: bool = False,  # cpdef has no keyword-only arguments
+    ) -> None:
         """Append one stamped batch with its parsed `header`. Keep `batch` unchanged until it is durable.
 
         Offsets may skip ahead, but never go back. Raises `StorageSuspended` or `StorageFailed` without appending.
+        A batch that `is_replicated` from a leader, or that ends a transaction, may use the minimum free space.
         """
         space = self._space
         if space.refusing or self.suspended is not None or self.failed is not None:
-            refusal = self.refusal()
+            refusal = self.refusal(is_required=is_replicated or header.is_control)
             if refusal is not None:
                 raise refusal
         base_offset = header.base_offset
@@ -376,11 +382,15 @@ class Log:
         chunk.size += size
         chunk.end_offset = next_offset
 
-    def refusal(self) -> StorageError | None:
+    def refusal(self, *, is_required: bool = False) -> StorageError | None:
         """Return the error that an append would raise now, or None. Internal logs may use space that clients'
         logs may not.
         """
-        error = self.failed or self.suspended or self._space.refusal(self.partition.topic)
+        error = (
+            self.failed
+            or self.suspended
+            or self._space.refusal(self.partition.topic, is_required=is_required)
+        )
         return None if error is None else type(error)(*error.args)
 
     def roll(self) -> Segment:

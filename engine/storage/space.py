@@ -1,7 +1,8 @@
 """Admission control for appends, based on free disk space and on unflushed bytes in memory.
 
-Clients' records are rejected below `storage_min_free_bytes`. The broker's own (the controller's log, group
-offsets) are accepted until the disk and the reserve are full; see `reserve`.
+Clients' new records are rejected below `storage_min_free_bytes`. Batches that reads and deletions wait for are
+stored down to a lower floor. The broker's own records (the controller's log, group offsets) are accepted until the
+disk and the reserve are full; see `reserve`.
 """
 
 import asyncio
@@ -19,6 +20,8 @@ from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protect
 
 _FREE_AFTER_NO_SPACE_BYTES = 4 * MIB
 """After ENOSPC, clients' appends resume once this much is free (or the configured minimum, if larger)."""
+_FLOOR_BYTES = 64 * MIB
+"""Required batches leave this much free (or a quarter of the configured minimum, if smaller)."""
 _REPORT_WAIT_S = 0.5
 """How long an Admin API request waits for the current disk usage before it uses the previous value."""
 _RESERVE_LEAVES_BYTES = 64 * MIB
@@ -116,15 +119,21 @@ class Space(Backlog):
     @property
     def full(self) -> bool:
         """Whether clients' records are rejected for lack of disk space."""
-        return self._no_space or self.syncs_fail or self.free_bytes < self._context.config.min_free_bytes
+        return self._has_less_than(self._context.config.min_free_bytes)
+
+    def _has_less_than(self, free_bytes: int) -> bool:
+        return self._no_space or self.syncs_fail or self.free_bytes < free_bytes
 
     @property
     def congested(self) -> bool:
         """Whether callers should stop taking in more until `pending_bytes` falls."""
         return self.pending_bytes >= self._context.config.pending_bytes_max
 
-    def refusal(self, topic: str) -> StorageError | None:
-        """Return the error for an append to `topic`, or None if it is allowed."""
+    def refusal(self, topic: str, *, is_required: bool = False) -> StorageError | None:
+        """Return the error for an append to `topic`, or None if it is allowed.
+
+        A batch `is_required` if records that a leader has already accepted cannot be read or deleted without it.
+        """
         if self._context.closed:
             return StorageFailed("the storage is closed")
         if self.failure is not None:
@@ -133,7 +142,10 @@ class Space(Backlog):
             return StorageFull(
                 f"{self.pending_bytes} bytes are waiting to be written, which reaches the limit"
             )
-        if self.full and protected_share(topic) >= self._refused_share:
+        minimum = self._context.config.min_free_bytes
+        if is_required:
+            minimum = min(minimum // 4, _FLOOR_BYTES)
+        if self._has_less_than(minimum) and protected_share(topic) >= self._refused_share:
             return StorageFull(self._low_space())
         return None
 

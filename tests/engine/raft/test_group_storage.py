@@ -23,7 +23,7 @@ class FullLog:
     on_durable = on_failure = None
     suspended = failed = None
 
-    def append(self, batch, header):
+    def append(self, batch, header, is_replicated):
         raise StorageFull("no space")
 
 
