@@ -31,7 +31,12 @@ DAY_S = 86400
 REFUSED = "CONNECTION_REFUSED"
 RESPONSE_TIMEOUTS = ("NO_ANSWER", "TIMED_OUT")
 TIMEOUTS = ("DIAL_TIMED_OUT", *RESPONSE_TIMEOUTS)
-_TRANSIENT_REASONS = {"no_elected_controller", "leaderless_partitions", "under_replicated_partitions"}
+_TRANSIENT_REASONS = {
+    "no_elected_controller",
+    "nodes_starting",
+    "leaderless_partitions",
+    "under_replicated_partitions",
+}
 
 
 class SeedProbe(NamedTuple):

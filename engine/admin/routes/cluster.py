@@ -93,6 +93,7 @@ async def health_overview(state: ClusterView, config: ClusterConfig, listings: L
     checks = (
         ("no_elected_controller", controller < 0),
         ("nodes_down", bool(down)),
+        ("nodes_starting", any(broker.starting for broker in alive)),
         ("unreachable_nodes", bool(unreachable)),
         ("nodes_in_recovery_mode", bool(recovering)),
         ("leaderless_partitions", bool(leaderless)),

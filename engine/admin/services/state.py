@@ -9,6 +9,7 @@ from engine.config.cluster_config import ClusterConfig
 from engine.config.list_edits import ListEdit
 from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
+from engine.controller.balancer.fitness import Unfit
 from engine.controller.balancer.plans import single_replica_topics
 from engine.controller.members.gossip import DrainReport, Gossip, Report
 from engine.controller.runtime import Controller
@@ -74,6 +75,7 @@ class BrokerView(NamedTuple):
     disk: DiskView | None = None
     """The disk usage that the broker last reported."""
     high_disk_usage: bool = False
+    starting: bool = False
     entries: tuple[Entry, ...] = ()
     """The broker's problems: damaged or incomplete replicas, and disk, certificate or handshake failures."""
     records_gone: tuple[str, ...] = ()
@@ -202,6 +204,7 @@ class ClusterView:
             version=report.version or None,
             disk=disk if report.disk_path else None,
             high_disk_usage=report.under_pressure,
+            starting=report.unfit == Unfit.STARTING,
             entries=tuple(self._entries(node_id, report)),
             stalled=tuple(report.stalled),
             stalled_count=report.stalled_count,

@@ -7,6 +7,7 @@ from rpk.client.hosts import Hosts
 
 _CONDITIONS = {
     "no_elected_controller": "no controller is elected",
+    "nodes_starting": "a broker is starting and serves no clients yet",
     "unreachable_nodes": "a running broker is unreachable at its advertised RPC address",
     "damaged_partitions": "replicas have corrupt data",
     "refilling_replicas": "replicas are catching up after losing their logs",

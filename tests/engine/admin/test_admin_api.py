@@ -336,6 +336,12 @@ def test_leaderless_partition_makes_the_cluster_unhealthy(api):
     assert api.call("GET", "/v1/cluster/uuid") == (200, {"cluster_uuid": str(CLUSTER)})
 
 
+def test_starting_broker_makes_the_cluster_unhealthy(api):
+    api.partitions.pop(1)
+    api.brokers[0] = api.brokers[0]._replace(starting=True)
+    assert api.call("GET", "/v1/cluster/health_overview")[1]["unhealthy_reasons"] == ["nodes_starting"]
+
+
 def test_partitions(api):
     status, partition = api.call("GET", "/v1/partitions/kafka/orders/0")
     assert status == 200
