@@ -10,6 +10,7 @@ from engine.storage.bounds import LogBounds
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import OffsetOutOfRange
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.sync_guard import SyncGuard
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
@@ -28,7 +29,8 @@ class ReadReplicaLog(Log):
         self.stale_code: ErrorCode | None = None
         """Set if the last sync failed: INVALID_TOPIC_EXCEPTION if the source topic is gone, else KAFKA_STORAGE_ERROR."""
         self.on_durable = self.on_failure = self.take_snapshot = self.transactions = None
-        self.snapshot = self.failed = self.before_resume = None
+        self.snapshot = self.error = None
+        self.state = State.OPEN
         self.damage = ()
         self.syncs = SyncGuard()
         self.unread = set()
@@ -74,7 +76,7 @@ class ReadReplicaLog(Log):
         if offset > self.start_offset:
             raise PartitionError(ErrorCode.POLICY_VIOLATION, self._read_only())
 
-    def append(self, _batch: object, _header: object) -> NoReturn:
+    def append(self, *_arguments: object, **_options: object) -> NoReturn:
         """Reject the batch with an error that producers do not retry."""
         raise RecordError(ErrorCode.INVALID_TOPIC_EXCEPTION, self._read_only())
 
