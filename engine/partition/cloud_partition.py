@@ -100,5 +100,5 @@ class CloudPartition(partition_module.Partition):
         """Roll the active segment, so that its records are rewritten into a remote segment and its placeholders removed."""
         log = self.log
         self._segment_bytes = 0
-        if log.active.size and log.failed is None and log.suspended is None:
+        if log.active.size and log.error is None:
             log.roll()

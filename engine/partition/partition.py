@@ -567,7 +567,7 @@ class Partition:
                     read.check_headers()
                 if log.unread:
                     log.verify(read, offset)
-                if log.syncs.error is not None:  # pages that the failed sync dropped may have been evicted
+                if log.needs_rewrite:  # pages that the failed sync dropped may have been evicted
                     read.copy_cached()
                     read.checked()
                 return read if upto <= log.durable_offset else log.with_unsynced(read, max_bytes, upto)
@@ -590,7 +590,7 @@ class Partition:
     def unrecoverable(self) -> bool:
         """Whether this replica has corrupt records of which no other replica has an intact copy."""
         # After a failed sync, the write-ahead log still has them.
-        return self.log.syncs.error is None and (self.group is None or self.group.unrecoverable)
+        return not self.log.needs_rewrite and (self.group is None or self.group.unrecoverable)
 
     async def list_offset(
         self,
@@ -767,7 +767,7 @@ class Partition:
 
     def _require_producer_epochs(self) -> None:
         """Raise a retriable error until `_reload_after_failure` has run, because a wrong epoch causes a final one."""
-        if self.log.before_resume is not None:
+        if self.log.error is not None:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, str(self.log.refusal()))
 
     def _reload_after_failure(self) -> None:

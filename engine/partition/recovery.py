@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock, stamp_ms
 from engine.partition.producer_state import ProducerStates, SnapshotError
-from engine.storage.errors import CorruptFile, StorageSuspended, UnreadableFile
+from engine.storage.errors import CorruptFile
 from engine.storage.replay import replay
 
 if TYPE_CHECKING:
@@ -98,11 +98,8 @@ class _ProducerScan:
         self.offset = header.next_offset
 
     def skip_damage(self, error: CorruptFile) -> None:
-        if isinstance(error, UnreadableFile):
-            raise error  # it may pass, and otherwise the next attempt knows the extent of the damage
         log = self._log
-        if log.syncs.error is not None:
-            raise StorageSuspended(f"{log.partition} is being rewritten") from log.syncs.error
+        log.raise_if_transient(error)
         _logger.error("%s: producers in a damaged part of the log are unknown: %s", log.partition, error)
         if self.offset < log.local_start_offset:
             self.states.forget_transactions()

@@ -40,6 +40,7 @@ from engine.raft.ports import CONTROLLER_GROUP
 from engine.raft.ready import Ready, Role
 from engine.raft.recent import RecentBatches
 from engine.storage.errors import CorruptFile, OffsetOutOfRange, StorageError
+from engine.storage.log_lifecycle import State
 from engine.storage.readers import NotCached
 from engine.wire.batch_header import BatchHeader
 
@@ -335,6 +336,11 @@ class Group:
         core, run = self.core, request.run
         if run is None:
             return True
+        if (
+            self.log.state is State.SUSPENDED
+        ):  # the batches would wait in memory for as long as the disk fails
+            self.note_dropped(sender, "the log cannot be written")
+            return False
         space = self._space
         if space.congested or (
             space.refusing

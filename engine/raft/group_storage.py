@@ -184,7 +184,7 @@ class GroupStorage:
 
     def report_earlier_failure(self) -> None:
         """Handle a failure that preceded the group. No mark may follow lost appends that a restart could still find."""
-        if (error := self.log.failed or self.log.suspended) is not None:
+        if (error := self.log.error) is not None:
             self._log_failed(self.log, error)
 
     async def close(self) -> None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from engine.raft.durable_records import StoredGroup
 from engine.raft.entries import Mark, Position
 from engine.raft.membership import Configuration
-from engine.storage.errors import CorruptFile, OffsetOutOfRange, StorageSuspended
+from engine.storage.errors import CorruptFile, OffsetOutOfRange
 from engine.storage.read_plan import LogRead
 
 if TYPE_CHECKING:
@@ -35,8 +35,7 @@ def first_batch_range(log: "Log") -> range:
     try:
         read = log.read(start, 1, log.durable_offset)
     except (OffsetOutOfRange, CorruptFile) as error:
-        if log.syncs.error is not None:
-            raise StorageSuspended(f"{log.partition} is being rewritten") from log.syncs.error
+        log.raise_if_transient(error)
         logger.error("%s: no batch found at the log start offset %d: %s", log.partition, start, error)
         return range(start, start)
     if not read.bytes or read.first_base_offset > start:

@@ -164,9 +164,7 @@ class Checkpointer:
 
     async def _run(self) -> None:
         lsn = self._context.flushed_lsn
-        unsynced = {
-            log for log in self._logs.values() if log.failed is not None or log.syncs.error is not None
-        }
+        unsynced = {log for log in self._logs.values() if log.failed is not None or log.needs_rewrite}
         targets = [
             target for log in self._logs.values() if log not in unsynced and (target := self._target(log))
         ]
@@ -308,7 +306,7 @@ def _unsaved_bytes(target: _Target) -> int:
     log = target.log
     is_unchanged = (log.generation, log.active.base_offset) == (target.generation, target.base)
     # Without new records, the owner's state may still be that from before a truncation.
-    if not is_unchanged or target.offset <= log.recovery_offset or log.suspended or log.deleted or log.damage:
+    if not is_unchanged or target.offset <= log.recovery_offset or log.suspended or log.damage:
         return 0
     return target.position - log.active.indexed_bytes
 

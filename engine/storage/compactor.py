@@ -39,6 +39,7 @@ from engine.storage.compaction_worker import handle_request
 from engine.storage.context import StorageContext
 from engine.storage.errors import StorageError
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.removal import Removal, RemovalLimits
 from engine.storage.retention import newest_record_ms
 from engine.storage.scrubber import Scrubber
@@ -250,7 +251,7 @@ class Compactor:
     def _may_compact(self, log: Log) -> bool:
         if self._stopped or not log.config.compacted or log.log_id in self.damaged:
             return False
-        return log.failed is None and log.suspended is None and not log.deleted and not log.damage
+        return log.state is State.OPEN and not log.damage
 
     def _due(self, log: Log) -> float | None:
         if len(log.segments) < 2 or not self._may_compact(log):

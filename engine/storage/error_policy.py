@@ -35,11 +35,7 @@ class Action(Enum):
     """The response to a failed call."""
 
     RETRY = auto()
-    """Repeat the work at the next poll."""
-    SUSPEND = auto()
-    """Reject the log's appends until its files match its state in memory again."""
-    REWRITE = auto()
-    """Suspend the log, and write everything after its recovery point again."""
+    """Repeat the work. A log whose files may not match its state in memory is suspended meanwhile."""
     STOP = auto()
     """Take the log offline until the next start."""
 
@@ -53,15 +49,7 @@ _CAUSES: dict[int | None, Cause] = {
     **dict.fromkeys((errno.ENOENT, errno.ENOTDIR, errno.ESTALE), Cause.MISSING),
 }
 _CANNOT_GROW = (Cause.NO_SPACE, Cause.FILE_TOO_LARGE)
-_SHORTAGES = (*_CANNOT_GROW, Cause.NO_DESCRIPTORS, Cause.NO_MEMORY)
-
-_ACTIONS = {
-    # operation: (after a shortage, after any other errno)
-    Operation.WRITE: (Action.SUSPEND, Action.STOP),
-    Operation.SYNC: (Action.REWRITE, Action.REWRITE),
-    Operation.RESUME: (Action.RETRY, Action.STOP),
-    Operation.MAINTENANCE: (Action.RETRY, Action.RETRY),
-}
+_NEED_THEIR_FILES = (Operation.WRITE, Operation.RESUME)
 
 
 def cause_of(error: BaseException | None) -> Cause:
@@ -76,11 +64,12 @@ def cannot_grow(error: BaseException) -> bool:
 
 
 def action_for(operation: Operation, error: OSError | StorageError) -> Action:
-    """Return the response to `error`. A `StorageError` has been classified before, and its type decides."""
-    after_shortage, otherwise = _ACTIONS[operation]
-    if isinstance(error, StorageSuspended) or cause_of(error) in _SHORTAGES:
-        return after_shortage
-    return otherwise if isinstance(error, OSError) else Action.STOP
+    """Return the response to `error`. Only a missing file or a failed verification stops a log."""
+    if isinstance(error, OSError):
+        is_final = cause_of(error) is Cause.MISSING and operation in _NEED_THEIR_FILES
+    else:
+        is_final = not isinstance(error, StorageSuspended)
+    return Action.STOP if is_final else Action.RETRY
 
 
 def log_error(subject: object, operation: Operation, error: OSError | StorageError) -> StorageError:

@@ -33,7 +33,7 @@ class StorageFull(StorageSuspended):
 
 
 class StorageFailed(StorageError):
-    """A failure that takes a log offline until a restart has recovered it."""
+    """A failure that no retry ends: a file is missing or failed its verification, or the log is closed or removed."""
 
 
 class SyncFailed(OSError):

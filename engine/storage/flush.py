@@ -17,7 +17,7 @@ from engine.storage.chunk import Chunk, FlushedLog
 from engine.storage.config import StorageConfig
 from engine.storage.disk import Disk, Syncs, error_of
 from engine.storage.error_policy import Cause, cannot_grow, cause_of, write_error
-from engine.storage.errors import StorageError, StorageFailed, StorageFull
+from engine.storage.errors import StorageError, StorageFull
 from engine.storage.key_value import Put
 from engine.storage.open_files import OpenFile, OpenFiles
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
@@ -240,7 +240,7 @@ class Flush:
                 return None
         for chunk in own:
             self._fail(chunk.log, error)
-        return StorageFailed(f"key-value records were not written: {error}").caused_by(error)
+        return write_error("key-value records were not written", error)
 
     def _begin_syncs(self) -> Syncs:
         disk = self._disk

@@ -23,6 +23,7 @@ from engine.storage.compactor import Compactor, compaction_due_ms
 from engine.storage.context import StorageContext
 from engine.storage.held_back import HeldBackLogs
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.removal import Hold, Removal, RemovalLimits
 from engine.storage.retention import RetentionSegment, expired_count, expires_ms, newest_record_ms
 from engine.storage.scrubber import Scrubber
@@ -267,8 +268,8 @@ def _has_leftover(log: Log) -> bool:
 
 def _may_trim(log: Log) -> bool:
     """Return whether retention applies. A log that waits for a rewrite may need the space of its expired segments."""
-    return _writable(log) or (log.syncs.error is not None and log.failed is None and not log.deleted)
+    return _writable(log) or (log.state is State.SUSPENDED and log.needs_rewrite)
 
 
 def _writable(log: Log) -> bool:
-    return log.failed is None and log.suspended is None and not log.deleted
+    return log.state is State.OPEN

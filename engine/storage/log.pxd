@@ -27,7 +27,6 @@ cdef class Log:
     cdef public object context
     cdef public tuple damage
     cdef public object delete_limit
-    cdef public bint deleted
     cdef public object directory
     cdef public bint directory_synced
     cdef public long long durable_offset
@@ -36,7 +35,7 @@ cdef class Log:
     cdef public long long empty_batches_end
     cdef public long long end_offset
     cdef public object epochs
-    cdef public object failed
+    cdef public object error
     cdef public object floor_lsn
     cdef public long long generation
     cdef public long long horizon_ms
@@ -57,7 +56,7 @@ cdef class Log:
     cdef public object snapshot
     cdef public long long snapshot_bytes
     cdef public long long start_offset
-    cdef public object suspended
+    cdef public object state
     cdef public object syncs
     cdef public object before_resume
     cdef public object take_snapshot

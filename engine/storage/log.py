@@ -4,7 +4,7 @@
 `on_durable` is called. Everything here runs on the shard's event loop; the flusher only sees chunks.
 
 A log is created by `Storage.create_log` or recovered by `Storage.open`, and removed by `Storage.delete_log`.
-After a failed disk call it is `suspended` or `failed`; see `log_faults`.
+`log_lifecycle` has its states, and `log_faults` resumes it after a failed disk call.
 """
 
 # ruff: noqa: FBT001, FBT002  # C has no keyword-only arguments
@@ -27,9 +27,17 @@ from engine.storage.chunk import Chunk
 from engine.storage.damage import Damage
 from engine.storage.disk import Disk
 from engine.storage.epochs import EpochCache
-from engine.storage.errors import CorruptFile, DamagedRecords, OffsetOutOfRange, StorageError
+from engine.storage.errors import (
+    CorruptFile,
+    DamagedRecords,
+    OffsetOutOfRange,
+    StorageError,
+    StorageSuspended,
+    UnreadableFile,
+)
 from engine.storage.flusher import Flusher
 from engine.storage.index_cache import IndexCache
+from engine.storage.log_lifecycle import TRANSITIONS, Event, State
 from engine.storage.log_tail import LogTail, Tails
 from engine.storage.open_files import OpenFile, OpenFiles
 from engine.storage.scan import CachedView, Readable, checked_batches
@@ -42,6 +50,8 @@ from engine.storage.sync_guard import SyncGuard
 from engine.wire.batch_header import BatchHeader
 from engine.wire.records import newest_timestamp
 
+_OPEN, _STOPPED, _DELETED = State.OPEN, State.STOPPED, State.DELETED  # enum lookups are slow
+_FAILED = (State.STOPPED, State.REMOVING_STOPPED)
 _CURSORS_MAX = 64
 _SHORTFALL_BYTES_MAX = 16 * 1024
 """A read may stop at an index entry that is this far below its size limit."""
@@ -143,7 +153,6 @@ class Log:
         "copies",
         "damage",
         "delete_limit",
-        "deleted",
         "directory",
         "directory_synced",
         "durable_offset",
@@ -152,7 +161,7 @@ class Log:
         "empty_batches_end",
         "end_offset",
         "epochs",
-        "failed",
+        "error",
         "floor_lsn",
         "generation",
         "horizon_ms",
@@ -173,7 +182,7 @@ class Log:
         "snapshot",
         "snapshot_bytes",
         "start_offset",
-        "suspended",
+        "state",
         "syncs",
         "tail",
         "take_snapshot",
@@ -238,11 +247,9 @@ class Log:
         """Incremented whenever a truncation, a rollback or a rewrite changes bytes at the end."""
         self.segments_version = 0
         self.epochs = epochs
-        self.failed: StorageError | None = None
-        """The disk error that failed this log, if any. Appends raise it."""
-        self.suspended: StorageError | None = None
-        """The error that appends raise temporarily, after a failed call or during a truncation."""
-        self.deleted = False
+        self.state = _OPEN
+        self.error: StorageError | None = None
+        """The error that appends raise, or None while the log is open. Only `transition` changes it and `state`."""
         self.cleaned_offset = start_offset
         """The offset up to which the log is compacted. No records of aborted transactions remain below it."""
         self.horizon_ms = 0
@@ -311,6 +318,41 @@ class Log:
             return
         raise InvariantError(f"{self!r}, durable to {self.durable_offset}, violates: {broken}")
 
+    # --- state ---
+
+    def transition(self, event: Event, error: StorageError | None = None) -> None:
+        """Apply `event`, unless the state ignores it. Appends raise `error` in the new state."""
+        invariant((error is None) == (event is Event.RESUME), "only an open log has no error")
+        state = TRANSITIONS[self.state].get(event)
+        if state is not None:
+            self.state, self.error = state, error
+
+    @property
+    def failed(self) -> StorageError | None:
+        """The error of a stopped log, or None."""
+        return self.error if self.state in _FAILED else None
+
+    @property
+    def suspended(self) -> StorageError | None:
+        """The error of a log whose files are being repaired, truncated or removed, or None."""
+        return None if self.state is _STOPPED else self.error
+
+    @property
+    def deleted(self) -> bool:
+        return self.state is _DELETED
+
+    @property
+    def needs_rewrite(self) -> bool:
+        """Whether a failed sync may have dropped pages. The syncing thread records that before `state` changes."""
+        return self.syncs.error is not None
+
+    def raise_if_transient(self, error: StorageError) -> None:
+        """Raise `UnreadableFile` or `StorageSuspended` if the read that failed with `error` may succeed later."""
+        if isinstance(error, UnreadableFile):
+            raise error  # if it lasts, a later attempt knows the extent of the damage
+        if self.needs_rewrite:
+            raise StorageSuspended(f"{self.partition} is being rewritten") from self.syncs.error
+
     # --- writing ---
 
     def append(
@@ -325,7 +367,7 @@ class Log:
         A batch that `is_replicated` from a leader, or that ends a transaction, may use the minimum free space.
         """
         space = self._space
-        if space.refusing or self.suspended is not None or self.failed is not None:
+        if space.refusing or self.error is not None:
             refusal = self.refusal(is_required=is_replicated or header.is_control)
             if refusal is not None:
                 raise refusal
@@ -386,11 +428,7 @@ class Log:
         """Return the error that an append would raise now, or None. Internal logs may use space that clients'
         logs may not.
         """
-        error = (
-            self.failed
-            or self.suspended
-            or self._space.refusal(self.partition.topic, is_required=is_required)
-        )
+        error = self.error or self._space.refusal(self.partition.topic, is_required=is_required)
         return None if error is None else type(error)(*error.args)
 
     def roll(self) -> Segment:
@@ -915,7 +953,7 @@ def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) 
     advanced: dict[Log, None] = {}
     for chunk in chunks:
         log: Log = chunk.log  # type: ignore[assignment]  # only a `Log` queues chunks
-        if not log.deleted and log.failed is None:
+        if log.error is None or not (log.deleted or log.failed):
             log.flushed(chunk)
             advanced[log] = None
             if log.cached_paths:

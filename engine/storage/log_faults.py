@@ -7,14 +7,16 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 
-from engine.base.os_conditions import report_cause
+from engine.base.os_conditions import errno_name, report_cause
 from engine.storage import layout, log_end
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
 from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
-from engine.storage.error_policy import Cause, Operation, cause_of, log_error
-from engine.storage.errors import StorageError, StorageFailed, StorageFull, StorageSuspended
+from engine.storage.error_policy import Cause, Operation, cannot_grow, cause_of, log_error
+from engine.storage.errors import StorageError, StorageFull, StorageSuspended
+from engine.storage.failure_streak import FailureStreak
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import Event
 from engine.storage.segment_sync import Unsynced, mark_synced, sync_each, sync_files, unsynced_segments
 from engine.storage.snapshots import drop_above
 from engine.storage.space import Space
@@ -39,6 +41,19 @@ class LogFaults:
         """The logs that wait to be resumed, each with its latest error."""
         self._truncated: dict[Log, int] = {}
         """The suspended logs that were truncated, each with the offset above which its snapshots are obsolete."""
+        self._suspensions = FailureStreak()
+        self._disk_errors = FailureStreak()
+        self._attempted_at = 0.0
+
+    @property
+    def is_disk_failing(self) -> bool:
+        """Whether writes keep failing, other than for lack of space."""
+        return self._disk_errors.is_persistent(self._context.loop.time())
+
+    def note_error(self, error: OSError | StorageError | None) -> None:
+        """Count a failed write, or one that still has an effect, towards `is_disk_failing`."""
+        if error is not None and errno_name(error) and not cannot_grow(error):
+            self._disk_errors.add(self._context.loop.time())
 
     def appends_lost(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end, suspend or stop it according to `error`, and notify its owner."""
@@ -51,8 +66,8 @@ class LogFaults:
         if isinstance(error, StorageSuspended):
             self._suspend(log, error)
         else:
-            self._release(log)
-            log.failed = error
+            log.transition(Event.STOP, error)
+            self.forget(log)
             self.stopped[log] = None
             _report(log, error)
         if log.on_failure is not None:
@@ -70,7 +85,7 @@ class LogFaults:
 
         Raises `StorageFailed`, or `StorageSuspended` if the truncation will be completed later.
         """
-        self._set_refusal(log, StorageSuspended(f"{log.partition} is being truncated"))
+        self.suspended[log] = StorageSuspended(f"{log.partition} is being truncated")
         self._truncated[log] = snapshots_upto
         self._invalidate_frames(log)
         await self._resume([log])
@@ -86,7 +101,7 @@ class LogFaults:
         log.forget_unsynced()
 
     def forget(self, log: Log) -> None:
-        """Drop a removed log."""
+        """Stop tracking the log."""
         for logs in (self.stopped, self.suspended, self._truncated):
             logs.pop(log, None)
 
@@ -101,16 +116,9 @@ class LogFaults:
 
     def _set_refusal(self, log: Log, error: StorageError) -> None:
         self.suspended[log] = error
-        if not isinstance(
-            log.suspended, StorageFailed
-        ):  # the refusal of a log that is being removed is final
-            log.suspended = error
-
-    def _release(self, log: Log) -> None:
-        self._truncated.pop(log, None)
-        if log.suspended is self.suspended.pop(log, None):  # otherwise it is being removed
-            log.suspended = None
-        log.context.changed(log)
+        log.transition(Event.SUSPEND, error)
+        self._suspensions.add(self._context.loop.time())
+        self.note_error(error)
 
     def _invalidate_frames(self, log: Log) -> None:
         """Have recovery ignore the frames of a synced log, including those of failed writes."""
@@ -119,6 +127,11 @@ class LogFaults:
     # --- resuming ---
 
     async def _resume_all(self) -> None:
+        context = self._context
+        if context.loop.time() < self._attempted_at + self._suspensions.backoff_s and not context.closed:
+            context.background.retry_later(self._resume_all)
+            return
+        self._attempted_at = context.loop.time()
         async with self._context.files_lock:  # first, or another attempt could resume a listed log
             logs = list(self.suspended)
             await self._context.flusher.run(lambda: None)  # their appends in flight complete or fail
@@ -166,7 +179,7 @@ class LogFaults:
 
     async def _rewrite(self, logs: list[Log]) -> _Errors:
         context = self._context
-        logs = [log for log in logs if log.syncs.error is not None]
+        logs = [log for log in logs if log.needs_rewrite]
         if not logs:
             return {}
         rewrites = {log.log_id: self._plan_rewrite(log) for log in logs}
@@ -268,8 +281,10 @@ class LogFaults:
 
     async def _accept_appends(self, logs: list[Log]) -> _Errors:
         for log in logs:
-            if log.syncs.error is None:  # a background sync may have failed meanwhile
-                self._release(log)
+            if not log.needs_rewrite:  # a background sync may have failed meanwhile
+                self.forget(log)
+                log.transition(Event.RESUME)
+                log.context.changed(log)
         return {}
 
 

@@ -149,7 +149,7 @@ class Scrubber:
         if log.deleted or log.generation != generation or segment not in log.segments:
             return
         # A file that was renamed meanwhile may have seemed missing, and dropped pages are about to be rewritten.
-        if segment.path != path or log.syncs.error is not None:
+        if segment.path != path or log.needs_rewrite:
             return
         log.unread.discard(segment)
         known = [part for part in segment.damage if part is not cleared]

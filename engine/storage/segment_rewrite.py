@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.open_files import OpenFile
 from engine.storage.segment import Segment
 from engine.storage.swaps import Swap, replacement_of
@@ -41,7 +42,7 @@ class SegmentRewrite:
         file.
         """
         if segment is log.active:
-            if log.failed is not None or log.suspended is not None or log.end_offset == segment.base_offset:
+            if log.state is not State.OPEN or log.end_offset == segment.base_offset:
                 return None
             log.roll()
         if log.recovery_base <= segment.base_offset:

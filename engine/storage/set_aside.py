@@ -17,6 +17,7 @@ from engine.storage.checked_file import read_whole, replace_file, seal, unseal
 from engine.storage.context import StorageContext
 from engine.storage.disk import Disk
 from engine.storage.errors import StorageError, StorageFailed
+from engine.storage.log_lifecycle import Event
 from engine.storage.sync_guard import SyncGuard
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ class SetAside:
     async def take(self, log: "Log", why: str) -> SetAsideLog:
         """Move the log to `set_aside/`, durable on return; the storage no longer has it. Raises `OSError`."""
         context = self._context
-        log.suspended = StorageFailed(f"{log.partition} is set aside")
+        log.transition(Event.REMOVE, StorageFailed(f"{log.partition} is set aside"))
         await context.flusher.run(lambda: None)
         about = {
             "why": why,

@@ -43,6 +43,7 @@ from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext, advance_logs, notify_owners
 from engine.storage.log_faults import LogFaults
+from engine.storage.log_lifecycle import Event
 from engine.storage.log_tail import Tails
 from engine.storage.lost_logs import LostLogs
 from engine.storage.open_files import OpenFiles
@@ -500,8 +501,7 @@ class Storage:
         for log in logs:
             if log.deleted:
                 continue
-            log.deleted = True
-            log.suspended = StorageFailed(f"{log.partition} is deleted")
+            log.transition(Event.DELETE, StorageFailed(f"{log.partition} is deleted"))
             self.drop_queued(log)
             self.key_value.delete(log.log_id)
             moves.append((log, self._trash_path(log)))
@@ -526,7 +526,7 @@ class Storage:
 
     async def move_log(self, log: Log, target: str) -> None:
         """Move the log's directory to `target`, whose parent exists; the storage no longer has the log."""
-        log.deleted = True
+        log.transition(Event.DELETE, StorageFailed(f"{log.partition} is set aside"))
         self.key_value.delete(log.log_id)
         await self.flusher.run(lambda: None)
         await self._move_logs([(log, target)])
@@ -601,7 +601,7 @@ class Storage:
         with the given reason, or deleted if that is None. Raises `OSError`, `StorageError`.
         """
         for log in logs:
-            log.suspended = StorageFailed(f"{log.partition} is being replaced")
+            log.transition(Event.REMOVE, log.failed or StorageFailed(f"{log.partition} is being replaced"))
             if log.durable_offset > 0:
                 self.lost.ends[log.log_id] = max(log.durable_offset, self.lost.ends.get(log.log_id, 0))
         await self.flusher.run(lambda: list(map(self.flusher.unblock, logs)))
@@ -633,7 +633,7 @@ class Storage:
                     )
                 else:
                     await self.set_aside.move_remaining_files(log, reason)
-                log.deleted = True
+                log.transition(Event.DELETE, StorageFailed(f"{log.partition} is replaced"))
                 self._forget(log)
                 self.context.files.forget_under(log.directory)
 
@@ -658,6 +658,11 @@ class Storage:
         """Whether clients' records are rejected for lack of disk space."""
         return self.space.full
 
+    @property
+    def is_failing(self) -> bool:
+        """Whether writes keep failing, other than for lack of space."""
+        return self._faults.is_disk_failing
+
     def failures(self) -> list[DiskFailure]:
         """Directories and partitions that cannot be written because of a failed call."""
         failures = [
@@ -667,6 +672,7 @@ class Storage:
                 "ENOENT" if log in self.watch.missing else errno_name(log.failed),
             )
             for log in self._faults.stopped
+            if not log.deleted
         ]
         # A full disk has a report of its own, and a truncation has no errno.
         failures += [
@@ -685,7 +691,7 @@ class Storage:
     def _log_missing(self, log: Log, why: str) -> None:
         error = StorageFailed(f"{log.partition}: {why}")
         self.fail(log, error)
-        log.failed = error  # a write may have failed first, with a less helpful message
+        log.transition(Event.STOP, error)  # a write may have failed first, with a less helpful message
         if not self.context.closed:
             self.checkpointer.request()  # records where the log ended
 
@@ -728,10 +734,12 @@ class Storage:
         self._poll_timer = self._loop.call_later(self.config.free_bytes_poll_ms / 1000, self._poll)
 
     def _report_failures(self) -> None:
-        """Keep the causes of failed logs and checkpoints active. A log stays failed after its cause has passed."""
+        """Keep the causes of failed logs and checkpoints active. A log stays stopped after its cause has passed."""
         report_cause(self.checkpointer.error, "writing a checkpoint")
+        self._faults.note_error(self.checkpointer.error)
         for log, error in islice(self._faults.suspended.items(), FAILURES_REPORTED_MAX):
             report_cause(error, f"writing {log.partition}")
+            self._faults.note_error(error)
         for log in islice(self._faults.stopped, FAILURES_REPORTED_MAX):
             report_cause(log.failed, f"{log.partition} is offline until the broker restarts, because a write")
 
@@ -766,6 +774,7 @@ class Storage:
         self.space.flushed(flushed.size)
         try:
             if flushed.puts:
+                self._faults.note_error(flushed.put_error)
                 self.key_value.flushed(flushed.puts, flushed.put_error)
         finally:  # or a bug in a put's callback would leave holes in the segments
             with self.tails.lock:

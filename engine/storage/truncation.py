@@ -17,6 +17,7 @@ from engine.storage.error_policy import Operation, log_error
 from engine.storage.errors import OffsetOutOfRange, StorageError, StorageSuspended
 from engine.storage.log import Log
 from engine.storage.log_faults import LogFaults
+from engine.storage.log_lifecycle import Event, State
 from engine.storage.swaps import Swapper
 
 
@@ -62,7 +63,7 @@ class Truncator:
                 raise OffsetOutOfRange(offset, log.start_offset, log.durable_offset)
 
     async def _save_start(self, log: Log, offset: int) -> None:
-        if offset == log.end_offset and log.active.size and not (log.failed or log.suspended):
+        if offset == log.end_offset and log.active.size and log.state is State.OPEN:
             log.roll()
         await self._checkpointer.run()
         await self.drop_trimmed(log)
@@ -127,9 +128,10 @@ class Truncator:
     @asynccontextmanager
     async def _synced(self, log: Log) -> AsyncIterator[None]:
         """Suspend and sync the log, and hold `files_lock`. Raises `StorageError` with the log unchanged."""
-        if (refusal := log.failed or log.suspended) is not None:
+        if (refusal := log.error) is not None:
             raise type(refusal)(*refusal.args)
-        log.suspended = own = StorageSuspended(f"{log.partition} is being truncated")
+        own = StorageSuspended(f"{log.partition} is being truncated")
+        log.transition(Event.TRUNCATE, own)
         try:
             await self._context.flusher.run(lambda: None)
             await asyncio.sleep(0)
@@ -141,15 +143,11 @@ class Truncator:
                     raise log_error(
                         f"{log.partition} cannot be truncated now", Operation.MAINTENANCE, error
                     ) from error
-                if (
-                    log.failed is not None
-                    or log.suspended is not own
-                    or log.recovery_offset != log.end_offset
-                ):
-                    refusal = log.failed or log.suspended or own
+                if log.error is not own or log.recovery_offset != log.end_offset:
+                    refusal = log.error or own
                     raise type(refusal)(*refusal.args)
                 yield
         finally:
-            if log.suspended is own:
-                log.suspended = None
+            if log.error is own and log not in self._faults.suspended:
+                log.transition(Event.RESUME)
             log.context.changed(log)

@@ -38,7 +38,6 @@ from engine.rpc.errors import CallTimeout, PeerUnreachable
 from engine.storage.errors import OffsetOutOfRange
 from engine.storage.log_tail import LogTail
 from engine.storage.readers import Readers
-from engine.storage.sync_guard import SyncGuard
 from engine.wire.error_codes import ErrorCode
 from tests.simulation.exactly_once_producers import TRANSACTIONAL_IDS, Producer
 from tests.support.clients.read_committed import readable
@@ -64,8 +63,8 @@ class Log:
     unread = False
     segments_version = 0
     context = SimpleNamespace(files=SimpleNamespace(readers=Readers()))
-    syncs = SyncGuard()
-    before_resume = None
+    needs_rewrite = False
+    error = None
 
     def __init__(self, topic_partition, log_id):
         self.partition, self.log_id = topic_partition, log_id

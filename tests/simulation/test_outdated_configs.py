@@ -9,6 +9,7 @@ from engine.base.conditions import TABLE
 from engine.controller import freshness
 from engine.controller.decisions.commands import ConfigChange, ConfigOperation, TopicConfigChanges
 from engine.storage.errors import StorageFull
+from engine.storage.log_lifecycle import Event
 from tests.simulation.cluster.history import TOPIC
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
@@ -178,11 +179,11 @@ def test_retention_frees_full_disks_that_refuse_even_the_controller_log(hosts, f
         set_minimum_free(cluster, full, 1 << 50)
         refused = StorageFull("the disk is full")
         for node in full:
-            broker(cluster, node).log.partition.log.suspended = refused
+            broker(cluster, node).log.partition.log.transition(Event.SUSPEND, refused)
             broker(cluster, node).controller.writer.broken = str(refused)
         await until_freed(cluster, range(hosts))
         for node in full:
-            broker(cluster, node).log.partition.log.suspended = None
+            broker(cluster, node).log.partition.log.transition(Event.RESUME)
             broker(cluster, node).controller.writer.broken = None
         set_minimum_free(cluster, full, 0)
 

@@ -45,6 +45,7 @@ FAULTS = [
     *(Fault(code, is_partial=True) for code in (errno.ENOSPC, errno.EIO)),
     Fault(errno.ENOSPC, is_lasting=True, is_partial=True),
     *(Fault(errno.ENOSPC, is_lasting, evicts=True) for is_lasting in (False, True)),
+    Fault(errno.EIO, is_lasting=True, evicts=True),
 ]
 
 

@@ -8,6 +8,7 @@ from functools import partial
 import pytest
 
 from engine.storage.errors import StorageFailed, StorageSuspended
+from engine.storage.log_lifecycle import Event
 from engine.storage.segment_rewrite import SegmentRewrite
 from tests.engine.storage.faulty_disk import Fault
 from tests.engine.storage.sweep.operations import write_segments
@@ -214,7 +215,7 @@ async def test_a_shutdown_during_a_suspension_saves_the_queued_snapshots(shard, 
 
 @scenario
 async def test_a_log_that_is_being_removed_does_not_resume(shard, log):
-    log.suspended = StorageFailed("it is being replaced")
+    log.transition(Event.REMOVE, StorageFailed("it is being replaced"))
     shard.storage.fail(log, StorageSuspended("no descriptors"))
     await asyncio.sleep(2)
     assert isinstance(log.refusal(), StorageFailed)

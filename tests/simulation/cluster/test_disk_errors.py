@@ -9,6 +9,7 @@ import pytest
 from engine.partition.errors import PartitionError
 from engine.storage.damage import Unreadable
 from engine.storage.errors import StorageFailed, StorageFull
+from engine.storage.log_lifecycle import Event
 from engine.wire.error_codes import ErrorCode
 from tests.engine.storage.faulty_disk import Fault
 from tests.simulation.cluster.model import Batch
@@ -147,12 +148,12 @@ async def test_a_single_broker_changes_metadata_again_when_the_shortage_ends(clu
 @schedule(seeds=[0])
 async def test_a_starting_broker_waits_while_the_controller_leader_refuses_writes(cluster):
     log = cluster.world.shards[0].cluster.log.partition.log
-    log.suspended = StorageFull("no space")  # as after a failed background sync, which deposes no leader
+    log.transition(Event.SUSPEND, StorageFull("no space"))  # like a failed sync, it deposes no leader
     cluster.kill(2)
     cluster.world.shards[2].start()
     await asyncio.sleep(2)
     assert cluster.world.shards[2].cluster is None
-    log.suspended = None
+    log.transition(Event.RESUME)
 
 
 @schedule(seeds=[0])

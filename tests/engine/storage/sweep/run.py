@@ -1,7 +1,6 @@
 """The sweep: fail an operation's first disk call, then its second, and so on, until it makes no further call."""
 
 import asyncio
-import errno
 import itertools
 from concurrent.futures import Executor, Future
 from dataclasses import replace
@@ -11,8 +10,6 @@ from tests.engine.storage.sweep.operations import OPERATIONS
 from tests.engine.storage.sweep.owners import LARGE_BYTES
 from tests.engine.storage.sweep.shard import Shard
 from tests.simulation.cluster.loop import ProcessLoop
-
-SHORTAGES = (errno.ENOSPC, errno.EMFILE)
 
 
 class _InlineExecutor(Executor):
@@ -115,9 +112,10 @@ class Point:
             self._not_healed = error
 
     def _check_stopped(self, owner):
+        """Allow the only exception to healing: write-cached records whose pages were dropped and evicted."""
         self.has_stopped_a_log = True
         had_no_other_copy = self.fault.evicts and owner.model.synced_below is not None
-        assert self.fault.code not in SHORTAGES or had_no_other_copy, "a shortage stopped the log"
+        assert had_no_other_copy, "the log needs a restart"
         assert str(owner.log.partition) in [each.partition for each in self.shard.storage.failures()]
 
     def _check_healed(self, owner):

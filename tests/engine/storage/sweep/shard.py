@@ -11,6 +11,7 @@ from engine.partition.errors import PartitionError
 from engine.partition.recovery import load_producers
 from engine.storage.config import StorageConfig
 from engine.storage.errors import StorageError
+from engine.storage.reserve import ReservedDisk
 from engine.storage.storage import Storage
 from tests.engine.storage.conftest import SimulatedDisk
 from tests.engine.storage.faulty_disk import FaultyDisk
@@ -28,6 +29,7 @@ CONFIG = StorageConfig(
     checkpoint_interval_ms=3_600_000,
     compaction_in_process=False,
 )
+RESERVE_BYTES = 64
 TOPICS = {
     "plain": TopicConfig(segment_bytes=1_200),
     "cached": TopicConfig(segment_bytes=1_200, write_caching=True, flush_ms=20),
@@ -89,7 +91,7 @@ class Shard:
             config=CONFIG,
             clock=VirtualClock(loop),
             loop=loop,
-            disk=self.disk,
+            disk=ReservedDisk(self.disk, "/data/reserve", RESERVE_BYTES),
             topic_config=lambda partition: TOPICS[partition.topic],
             flusher=LoopFlusher,
         )
