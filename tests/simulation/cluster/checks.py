@@ -138,7 +138,14 @@ class Checks:
             history.trims.remove(trim)
 
     def recovered(self, shard: Shard, storage: Storage) -> None:
-        """An only replica that lost write-cached records after a failed sync skips their offsets (ADR 65)."""
+        """Apply the limits that docs/disaster-recovery.md states for a restart after disk errors."""
+        for history in self._world.histories.values():
+            log = storage.logs.get(history.log_id)
+            if log is not None and shard.node in history.failed_snapshots:
+                history.failed_snapshots.remove(shard.node)
+                if log.snapshot is None or log.snapshot.offset < log.bases[0]:
+                    history.sequences_lost_below = max(history.sequences_lost_below, log.bases[0])
+        # An only replica that lost write-cached records after a failed sync skips their offsets.
         for log_id, end in storage.lost.ends.items():
             history, log = self._history(log_id), storage.logs.get(log_id)
             is_alone = history is not None and history.replica_sets == {(shard.node,)}
@@ -151,8 +158,13 @@ class Checks:
     def started(self, shard: Shard) -> None:
         for history in self._world.histories.values():
             partition = history.replica(shard)
+            # Elections also ignore a log that lost write-cached records to a failed sync.
+            is_ignored = shard.node in history.lost_logs or (
+                shard.node in history.lost_caches & self._world.faults.had_errors
+                and history.log_id in shard.storage.lost
+            )
             for entry in history.dropped_on.pop(shard.node, ()):
-                if partition is not None and shard.node not in history.lost_logs and _holds(partition, entry):
+                if partition is not None and not is_ignored and _holds(partition, entry):
                     raise Violation(
                         f"acknowledged: a leader of {history} lacks {entry}, which {shard} still has"
                     )

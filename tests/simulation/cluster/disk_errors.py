@@ -1,7 +1,6 @@
 """Failed system calls on a broker's disk, and the restarts that they justify (ADR 65)."""
 
 import asyncio
-import errno
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -13,8 +12,6 @@ from tests.engine.storage.faulty_disk import FaultyDisk
 if TYPE_CHECKING:
     from tests.simulation.cluster.shard import Shard
 
-SHORTAGES = errno.ENOSPC, errno.EMFILE
-"""The errors from which a running broker must recover by itself."""
 HEALTH_POLL_S = 1.0
 
 
@@ -26,7 +23,7 @@ class DiskErrors(FaultyDisk):
         self._shard = shard
         self.has_failed = False
         self.may_need_restart = False
-        """Whether an error was no shortage, or evicted write-cached records, which cannot be rewritten."""
+        """Whether an error evicted write-cached records, which cannot be rewritten."""
         self.may_be_unreadable = False
         """Whether a read failed or dropped pages were evicted, which looks like damage until it is repaired."""
 
@@ -51,11 +48,12 @@ class DiskErrors(FaultyDisk):
                 _, path = self.failed_calls[-1]
                 world.trace(f"  {self._shard}: {call} of {path} fails with {fault}")
                 is_cached = "/kafka/" in path and any(each.was_caching for each in world.histories.values())
-                if not self.may_need_restart and (
-                    fault.code not in SHORTAGES or (fault.evicts and is_cached)
-                ):
+                if not self.may_need_restart and fault.evicts and is_cached:
                     self.may_need_restart = True
                     world.spawn(self._restart_if_reported())
+                for history in world.histories.values():
+                    if f"/{history.index}_{history.log_id}/" in path and path.endswith(".snapshot.new"):
+                        history.failed_snapshots.add(self._shard.node)
                 self.has_failed = True
                 self.may_be_unreadable |= call == "read" or fault.evicts
                 world.faults.call_failed(self._shard, call, fault)

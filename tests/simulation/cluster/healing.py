@@ -227,7 +227,7 @@ class FinalChecks:
         sent = {entry.batch for log in history.model.logs.values() for entry in log}
         by_producer: dict[int, list[Entry]] = {}
         for entry in history.model.logs[partition.leader_epoch]:
-            if entry.batch.sequence >= 0:
+            if entry.batch.sequence >= 0 and entry.offset >= history.sequences_lost_below:
                 by_producer.setdefault(entry.batch.producer_id, []).append(entry)
         for producer_id, entries in by_producer.items():
             sequences = [batch.sequence for batch in sent if batch.producer_id == producer_id]

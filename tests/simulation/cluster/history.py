@@ -42,6 +42,10 @@ class History:
         """Nodes that lost write-cached records and have not caught up yet."""
         self.lost_while_running: dict[int, object] = {}
         """Nodes whose open log lost its files, with that log."""
+        self.failed_snapshots: set[int] = set()
+        """Nodes that could not write a producer snapshot since their last start."""
+        self.sequences_lost_below = 0
+        """Such a node crashed after it had deleted the batches below this offset, so it forgot their sequences."""
         self.lost_page_cache = False
         self.is_lossy = False
         """Whether any record may be lost: the only replica lost files, or an operator gave up a majority."""
