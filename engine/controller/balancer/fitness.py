@@ -19,10 +19,18 @@ class Unfit(StrEnum):
     """The reason why a broker should not lead. The values are gossiped."""
 
     SYNC_OVERDUE = "sync_overdue"
+    DISK_FAILING = "disk_failing"
     FENCED = "fenced"
     STARTING = "starting"
     DISK_FULL = "disk_full"
     SYNCS_SLOW = "syncs_slow"
+
+
+CANNOT_WRITE = (Unfit.SYNC_OVERDUE, Unfit.DISK_FAILING)
+
+
+_SERVICE: Mapping[str | None, int] = {None: 4, Unfit.SYNCS_SLOW: 3, Unfit.DISK_FULL: 2, Unfit.FENCED: 1}
+"""How much a leader still serves; 0 for other causes. Unlike a fenced one, a full one deletes records and applies revocations."""
 
 
 def rounded_ms(sync_ms: int) -> int:
@@ -32,10 +40,14 @@ def rounded_ms(sync_ms: int) -> int:
     )
 
 
-def judge(times: SyncTimes, peers_ms: Collection[int], *, is_full: bool) -> Unfit | None:
+def judge(
+    times: SyncTimes, peers_ms: Collection[int], *, is_full: bool, is_failing: bool = False
+) -> Unfit | None:
     """Return why a broker is unfit, or None. `peers_ms` has the latencies that brokers on other hosts report."""
     if times.waiting_ms >= OVERDUE_MS:
         return Unfit.SYNC_OVERDUE
+    if is_failing:
+        return Unfit.DISK_FAILING
     if is_full:
         return Unfit.DISK_FULL
     if peers_ms and times.fastest_ms >= max(SLOW_MS, SLOWER_FACTOR * median_high(peers_ms)):
@@ -58,8 +70,8 @@ class Fitness:
         return self.unfit.get(node) in (None, Unfit.SYNCS_SLOW)
 
     def stores_records(self, node: int) -> bool:
-        """Return whether a leader can count on the broker to store new records. A fence does not stop replication."""
-        return self.serves(node) or self.unfit[node] == Unfit.FENCED
+        """Return whether a leader can count on the broker to store new records, even if it serves no clients."""
+        return self.serves(node) or self.unfit[node] in (Unfit.FENCED, Unfit.STARTING)
 
     def is_starting(self, node: int) -> bool:
         """Return whether the broker has yet to accept Kafka clients."""
@@ -70,22 +82,23 @@ class Fitness:
 
         Disks that stall together are not overdue at the same moment, so the successor must also be far faster.
         """
-        cause, theirs = self.unfit[leader], self.unfit.get(successor)
-        if not self.serves(successor) or theirs == cause or successor not in self.sync_ms:
+        if self._service(successor) <= self._service(leader) or successor not in self.sync_ms:
             return False
-        return (
-            cause not in (Unfit.SYNC_OVERDUE, Unfit.SYNCS_SLOW)
-            or SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
+        return self.unfit[leader] not in (Unfit.SYNC_OVERDUE, Unfit.SYNCS_SLOW) or (
+            self.serves(successor) and SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
         )
 
     def can_vote(self, node: int) -> bool:
         """Return whether the broker's disk would store a vote."""
-        return self.unfit.get(node) != Unfit.SYNC_OVERDUE
+        return self.unfit.get(node) not in CANNOT_WRITE
 
     def fittest(self, nodes: Sequence[NodeId]) -> list[NodeId]:
-        """Return the best class of `nodes`: healthy, recovering, unfit, starting, or unable to store a vote."""
+        """Return the best class of `nodes`: healthy, recovering, slow, full, fenced, starting, or unable to store a vote."""
         best = min(map(self._rank, nodes), default=None)
         return [node for node in nodes if self._rank(node) == best]
 
-    def _rank(self, node: int) -> tuple[bool, ...]:
-        return not self.can_vote(node), self.is_starting(node), node in self.unfit, node in self.recovering
+    def _rank(self, node: int) -> tuple[int, ...]:
+        return not self.can_vote(node), -self._service(node), node in self.recovering
+
+    def _service(self, node: int) -> int:
+        return _SERVICE.get(self.unfit.get(node), 0)

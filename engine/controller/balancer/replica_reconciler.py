@@ -197,6 +197,12 @@ class ReplicaReconciler:
         assignment = self._groups.assignment(group.log)
         if assignment is not None and set(assignment.replicas) < set(voters):
             voters = assignment.replicas  # the others are being removed, and would hand the leadership back
+        if among is not None:
+            # A full or fenced follower may never catch up, and each attempt to transfer pauses the writes.
+            complete = group.followers.holding(group.log.end_offset)
+            among = [
+                node for node in voters if node in among and (self._fitness.serves(node) or node in complete)
+            ]
         eligible = [
             node
             for node in group.followers.holding(group.high_watermark - SUCCESSOR_LAG_MAX)

@@ -41,6 +41,14 @@ def test_only_a_better_broker_relieves_an_unfit_one(cause, relief):
     assert [node for node in range(6) if fitness.can_relieve(0, node)] == relief
 
 
+def test_leadership_moves_only_towards_more_service():
+    causes = [Unfit.STARTING, Unfit.FENCED, Unfit.DISK_FULL]
+    fitness = Fitness(unfit=dict(enumerate(causes)), sync_ms=dict.fromkeys(range(4), 0))
+    for leader in range(3):
+        assert [node for node in range(4) if fitness.can_relieve(leader, node)] == [*range(leader + 1, 4)]
+        assert fitness.fittest(range(leader + 1)) == [leader]
+
+
 def test_healthy_period_doubles_up_to_a_limit_and_decays():
     relapses = Relapses()
 
