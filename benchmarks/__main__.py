@@ -22,6 +22,7 @@ from benchmarks.cells import (
     on_write,
     partitions,
     replay,
+    restart,
     startup,
     tails,
     transforms,
@@ -50,7 +51,7 @@ CELLS: dict[str, Callable[[int], Iterator[Cell]]] = {
 GROUPS = {
     "comparison": list(WORKLOADS),
     "published": list(PUBLISHED),
-    "bad_day": ["replay", *failover.FAULT_SECONDS],
+    "bad_day": ["replay", *failover.FAULT_SECONDS, "restart"],
     "growth": list(growth.COSTS),
 }
 NAMES = [*WORKLOADS, *CELLS, *GROUPS["bad_day"], "tails", "many_shards", *growth.COSTS]
@@ -93,6 +94,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--output", type=Path, default="build/bench/latest.json", help="saved after each cell (%(default)s)")
     add("--tail-seconds", type=_seconds, default=600.0, help="of each side in tails (%(default)s)")
     add("--fault-seconds", type=_seconds, help="of each fault in bad_day (30 for slow_disk, otherwise 75)")
+    add("--restart-partitions", type=_count, default=3000, metavar="N", help="in restart (%(default)s)")
     add("--shards", type=_count, default=16, help="per host in many_shards, 10 partitions each (%(default)s)")
     add = parser.add_argument_group("comparison").add_argument
     add("--brokers", type=_counts, default="1,3", help="cluster sizes, also the replica counts (%(default)s)")
@@ -138,6 +140,8 @@ def _run(arguments: argparse.Namespace, plan: Plan) -> Iterator[Cell]:
             yield from _guarded(name, partial(replay.from_disk, arguments.rounds, arguments.warm_up))
         elif name in failover.FAULT_SECONDS:
             yield from _guarded(name, partial(failover.lasting_fault, name, arguments.fault_seconds))
+        elif name == "restart":
+            yield from _guarded(name, partial(restart.under_load, arguments.restart_partitions))
         elif name == "many_shards":
             yield from _guarded(name, partial(many_shards.three_hosts, arguments.shards))
         elif name in growth.COSTS:

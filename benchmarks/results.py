@@ -20,6 +20,7 @@ BAD_DAY = {
     "power_cut": "one broker of three loses power",
     "slow_disk": "its disk takes 1 s per write",
     "hung_disk": "its disk hangs",
+    "restart": "one broker of three restarts",
 }
 TABLE_ORDER = list(dict.fromkeys([*PUBLISHED, *WORKLOADS]))
 

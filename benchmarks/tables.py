@@ -122,13 +122,12 @@ def bad_day(results: Sequence[Result]) -> str:
             rows.append(
                 [title, "live p50 / p99", *(_replay(each) if each else "no result" for each in sides)]
             )
+        elif result.facts["bad_day"] == "restart":
+            title += f" with {result.facts['partitions']:,} partitions"
+            rows.append([title, "longest wait", _waits(sides[0]), "not measured"])
         else:
             title += f" for {result.facts['seconds']:g} s"
-            waits = (
-                f"{_wait(each, 'raw')} / {_wait(each, 'confluent')}" if each else "no result"
-                for each in sides
-            )
-            rows.append([title, "longest wait", *waits])
+            rows.append([title, "longest wait", *map(_waits, sides)])
             has_lower_bound |= any(
                 _is_lower_bound(each, client) for each in sides if each for client in ("raw", "confluent")
             )
@@ -141,6 +140,10 @@ def bad_day(results: Sequence[Result]) -> str:
 
 def _replay(figures: Mapping[str, float]) -> str:
     return f"{number(figures[P50])} / {number(figures[P99])} ms, replaying {number(figures[RATE])} MiB/s"
+
+
+def _waits(figures: Mapping[str, float] | None) -> str:
+    return f"{_wait(figures, 'raw')} / {_wait(figures, 'confluent')}" if figures else "no result"
 
 
 def _wait(figures: Mapping[str, float], client: str) -> str:
