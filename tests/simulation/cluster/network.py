@@ -156,6 +156,9 @@ class Endpoint:
     async def has_route(self, node: int) -> bool:
         return await self.relay.has_route(node)
 
+    def tls_fault_of(self, _node: int) -> None:
+        """Report no fault: the links have no TLS."""
+
     def is_rejected(self, _node: int) -> bool:
         return False
 
