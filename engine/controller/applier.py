@@ -82,8 +82,8 @@ class Applier:
         """Offset of the next record to apply."""
         self.replayed = log.start
         """Offset of the next record to replay into the state. It is ahead of `applied` while partitions are opened."""
-        self.access_changes = 0
-        """Counts the replayed records that may change who is allowed to do what."""
+        self.access_offset = 0
+        """The offset after the last replayed record that may change who is allowed to do what."""
         self.records_in_log = 0
         """Records applied since the last snapshot, and those of the snapshot."""
         self.failures: dict[UUID | None, str] = {}
@@ -98,8 +98,13 @@ class Applier:
 
     @property
     def replicas_changed(self) -> int:
-        """Counts the local replicas that were opened or deleted."""
+        """Counts the local replicas that were opened, closed or deleted."""
         return 0 if self._effects is None else self._effects.replicas_changed
+
+    @property
+    def is_deleting(self) -> bool:
+        """Whether a batch of replicas is being deleted, and is not overdue."""
+        return self._effects is not None and asyncio.get_running_loop().time() < self._effects.deletion_due
 
     # ---- starting and stopping
 
@@ -243,7 +248,7 @@ class Applier:
                 self._effects.announce(record)
             self._state.replay(record)
             self.records_in_log += 1
-            self.access_changes += isinstance(record, ACCESS_RECORDS)
+            self.access_offset = offset + 1 if isinstance(record, ACCESS_RECORDS) else self.access_offset
             if isinstance(record, SnapshotPart):
                 snapshot_start = self._track_snapshot_part(record, offset) or snapshot_start
         if snapshot_start is not None or not self._skipped_to_snapshot:

@@ -1,5 +1,6 @@
 """Applies committed records to this broker's partitions: opens, deletes and configures replicas."""
 
+import asyncio
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -39,6 +40,8 @@ OPEN_BATCH_SIZE = 5
 """Replicas opened per event loop iteration. Each creates a directory, which can take milliseconds on a busy disk."""
 DELETE_BATCH_SIZE = 500
 """Replicas whose logs are deleted together, sharing their fsyncs."""
+DELETE_REPLICA_S = 0.02
+"""A batch reports no progress until it ends, so it counts as progress for this long per replica."""
 
 
 def local_replicas(
@@ -107,6 +110,8 @@ class Effects:
         self.unready: set[int] = set()
         """Log ids of partitions with a replica on this broker that are not open (yet)."""
         self.replicas_changed = 0
+        self.deletion_due = 0.0
+        """The event loop time by which the current batch of deletions should end; 0 if there is none."""
         self.pending_opens: dict[int, LocalReplica] = {}
         """The replicas that a disk error kept from opening, by log id."""
 
@@ -239,6 +244,7 @@ class Effects:
         except (OperatingError, OSError) as error:
             logger.error("cannot set log %d aside: %s", log_id, error)
             return f"log {log_id} could not be set aside: {error}"
+        self.replicas_changed += 1
         return None
 
     async def _disable(self, topic: TopicMetadata | None, record: PartitionsDisabled) -> str | None:
@@ -255,6 +261,7 @@ class Effects:
         ):
             self.unready.discard(replica.log_id)
             await self._backend.suspend_partition(replica)
+            self.replicas_changed += 1
         return None
 
     async def _delete_one(self, topic: TopicMetadata, partition: PartitionMetadata) -> str | None:
@@ -281,12 +288,15 @@ class Effects:
 
     async def _delete(self, replicas: Sequence[LocalReplica]) -> str | None:
         self.unready.difference_update(replica.log_id for replica in replicas)
+        self.deletion_due = asyncio.get_running_loop().time() + len(replicas) * DELETE_REPLICA_S
         try:
             await self._backend.delete_partitions(replicas)
         except (OperatingError, OSError) as error:
             names = [f"{replica.topic}/{replica.index}" for replica in replicas]
             logger.error("cannot delete all logs of %s: %s", ", ".join(names), error)
             return f"not all logs could be deleted: {error}"
+        finally:
+            self.deletion_due = 0.0
         self.replicas_changed += len(replicas)
         return None
 
@@ -338,3 +348,5 @@ class Effects:
                     )
             except (OperatingError, OSError) as error:
                 logger.error("cannot remove unused log %d of %s: %s", log_id, name, error)
+            else:
+                self.replicas_changed += 1

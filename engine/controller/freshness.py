@@ -47,7 +47,7 @@ FENCED = Kind(
 )
 
 _unconfirmed: ContextVar[list[int] | None] = ContextVar("unconfirmed", default=None)
-"""Holds `Applier.access_changes` as of the current request's authorization, if its metadata was not confirmed."""
+"""Holds `Applier.access_offset` as of the current request's authorization, if its metadata was not confirmed."""
 
 
 class Freshness:
@@ -93,6 +93,14 @@ class Freshness:
     def is_fenced(self) -> bool:
         return self._lag.standing is Standing.FENCED
 
+    @property
+    def has_outdated_access(self) -> bool:
+        """Whether this broker lags, and may lack a change of users, ACLs, roles or cluster properties."""
+        if not self.is_lagging:
+            return False
+        leader = self.leader_report()
+        return leader is None or not 0 <= leader.access_offset <= self._applier.replayed
+
     def describe_lag(self) -> str:
         """Return how far this broker is behind, and the probable cause."""
         leader = self.leader_report()
@@ -114,8 +122,10 @@ class Freshness:
         progress = applier.replicas_changed
         try:
             while True:
-                is_busy, progress = progress != applier.replicas_changed, applier.replicas_changed
-                lag.tick(applier.replayed, self.leader_report(), is_busy=is_busy, is_hung=self.is_disk_hung())
+                is_hung = self.is_disk_hung()
+                is_busy = progress != applier.replicas_changed or (applier.is_deleting and not is_hung)
+                progress = applier.replicas_changed
+                lag.tick(applier.replayed, self.leader_report(), is_busy=is_busy, is_hung=is_hung)
                 if self.is_fenced:
                     FENCED.report(subject, self.describe_lag())
                     self.on_fenced()
@@ -147,7 +157,7 @@ class Freshness:
 
         Yields whether that succeeded. If not, `require_authorized` guards the code's commands. Check `is_fenced` inside.
         """
-        held = [] if await self._replay_committed() else [self._applier.access_changes]
+        held = [] if await self._replay_committed() else [self._applier.access_offset]
         token = _unconfirmed.set(held)
         try:
             yield not held
@@ -185,7 +195,7 @@ class Freshness:
             last = (await self._route.submit(READ_INDEX, timeout_ms)).offset
             if not await self._replay_to(last + 1, timeout_ms):
                 raise MetadataOutdated("this broker's metadata is outdated: use another broker")
-            if authorized_at != self._applier.access_changes:
+            if authorized_at != self._applier.access_offset:
                 raise MetadataOutdated(
                     "permissions changed while this broker was behind: send the request again"
                 )

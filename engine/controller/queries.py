@@ -97,6 +97,11 @@ class ControllerQueries:
         """The offset after the last controller record that `state` includes."""
         return self._applier.replayed
 
+    @property
+    def access_offset(self) -> int:
+        """The offset after the last of those records that may change permissions."""
+        return self._applier.access_offset
+
     def reaches_majority(self, nodes: Collection[int]) -> bool:
         """Return whether this broker is in contact with more than half of these brokers."""
         return 2 * sum(map(self.alive, nodes)) > len(nodes)

@@ -53,6 +53,8 @@ class LeaderReport(NamedTuple):
     offset: int
     sync_ms: int = 0
     maintenance: Collection[int] = ()
+    access_offset: int = -1
+    """The leader's `Applier.access_offset`, or -1 from an earlier release."""
 
 
 class Lag:

@@ -480,6 +480,7 @@ class Cluster:
             clean_start_ms=monitor.clean_start_ms,
             maintenance=[each.node_id for each in brokers if each.maintenance],
             controller_offset=self.controller.replayed if self.controller.leading else -1,
+            access_offset=self.controller.access_offset if self.controller.leading else -1,
             fenced=self.controller.freshness.is_fenced,
         )
 
@@ -489,7 +490,7 @@ class Cluster:
         full = self._peers_with_full_disks()
         if full - self.groups.full_nodes:
             logger.warning(
-                "brokers with full disks: %s; partitions that need them for a majority refuse records with acks=all",
+                "brokers with full disks: %s; partitions that need them for a majority refuse new records",
                 ", ".join(map(str, sorted(full))),
             )
         elif full != self.groups.full_nodes:

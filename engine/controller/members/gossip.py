@@ -143,6 +143,8 @@ class Report:
     """The brokers in maintenance mode, for those that are fenced. Only the controller leader sets it."""
     controller_offset: int = -1
     """The offset after the last replayed controller record. Only the controller leader sets it."""
+    access_offset: int = -1
+    """The offset after the last of those records that may change permissions. Sent from cluster version 27 on."""
     fenced: bool = False
 
 

@@ -64,7 +64,11 @@ class FenceChecks:
                 self._awaited[shard] = offset
             is_slow = leader.cluster.fitness.sync_ms.get(leader.node, 0) >= SLOW_LEADER_MS
             if controller.replayed < offset and not is_slow and self._receives_gossip(shard, leader):
-                progress = self._awaited[shard], controller._applier.replicas_changed
+                progress = (
+                    self._awaited[shard],
+                    controller._applier.replicas_changed,
+                    controller._applier.is_deleting,
+                )
                 return "behind but not fenced", FENCED_WITHIN_S, leader, progress
         return None
 
