@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from engine.base.conditions import Kind
 from engine.base.tasks import BackgroundTask
-from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
+from engine.controller.balancer.fitness import CANNOT_WRITE, Fitness, Unfit, judge, rounded_ms
 from engine.controller.balancer.relapses import Relapses
 from engine.controller.errors import ControllerError
 from engine.controller.freshness import READ_INDEX_TIMEOUT_MS
@@ -55,7 +55,7 @@ SYNCS_SLOW = Kind(
     is_about_broker=True,
 )
 _CONDITIONS = {Unfit.SYNC_OVERDUE: SYNC_OVERDUE, Unfit.SYNCS_SLOW: SYNCS_SLOW}
-"""The storage reports a full disk itself."""
+"""The storage reports a full or failing disk itself."""
 _NO_FAILURE = (None, "", Unfit.STARTING)
 
 
@@ -184,14 +184,15 @@ class FitnessMonitor(BackgroundTask):
         ]
 
     def _judge(self, times: SyncTimes, peers_ms: Collection[int]) -> None:
-        cause, sync_ms = judge(times, peers_ms, is_full=self._storage.full), rounded_ms(times.expected_ms)
+        cause = judge(times, peers_ms, is_full=self._storage.full, is_failing=self._storage.is_failing)
+        sync_ms = rounded_ms(times.expected_ms)
         for other, kind in _CONDITIONS.items():
             if other is not cause:
                 kind.clear(str(self._controller.node_id))
-        # Peers must still learn of a hung disk, which cannot store a vote.
-        is_fenced = self._controller.freshness.is_fenced and cause is not Unfit.SYNC_OVERDUE
+        # Peers must still learn of a hung or failing disk, which cannot store a vote.
+        is_fenced = self._controller.freshness.is_fenced and cause not in CANNOT_WRITE
         reported = Unfit.FENCED if is_fenced else cause
-        if self._is_starting and cause is not Unfit.SYNC_OVERDUE:
+        if self._is_starting and cause not in CANNOT_WRITE:
             reported = Unfit.STARTING
         if (reported, sync_ms) != (self.cause, self.sync_ms):
             self.cause, self.sync_ms = reported, sync_ms

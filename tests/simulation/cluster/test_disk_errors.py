@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from engine.controller.balancer.fitness import Unfit
 from engine.partition.errors import PartitionError
 from engine.storage.damage import Unreadable
 from engine.storage.errors import StorageFailed, StorageFull
@@ -54,15 +55,73 @@ def test_replicas_that_could_not_be_created_open_when_the_shortage_ends(replicas
 
 
 @schedule(seeds=[0])
-async def test_a_broker_whose_controller_log_fails_during_its_start_exits(cluster):
+async def test_a_broker_whose_controller_log_fails_during_its_start_waits_for_its_disk(cluster):
     shard = cluster.world.shards[2]
     shard.kill()
     shard.start()
     await cluster.world.until(lambda: 2 in cluster.world.hub.endpoints, "no recovery", poll_s=0.001)
-    fail_calls(
-        cluster, 2, "write", errno.EIO, lambda fd: shard.disk.handles[fd].path.endswith((".log", ".wal"))
-    )
-    await cluster.until(lambda: cluster.world.counts["exits after disk errors"])
+    failing = [".log", ".wal"]
+    fail_calls(cluster, 2, "write", errno.EIO, lambda fd: shard.disk.handles[fd].path[-4:] in failing)
+    await asyncio.sleep(5)
+    assert shard.errors.has_failed
+    failing.clear()
+    await cluster.until(lambda: shard.cluster)
+    assert not cluster.world.counts["exits after disk errors"]
+
+
+@pytest.mark.parametrize("code", [errno.EIO, errno.EROFS])
+@pytest.mark.parametrize("hosts", [1, 3])
+def test_records_and_metadata_are_written_again_after_every_disk_has_failed(hosts, code):
+    async def body(cluster):
+        await cluster.create_topic(tuple(range(hosts)))
+        await cluster.produce(3)
+        for node in range(hosts):
+            cluster.inject(node, Fault(code, is_lasting=True))
+        producing = cluster.world.spawn(cluster.produce(3))
+        change = cluster.world.spawn(cluster.admin.move(cluster.history, (0,)))
+        await asyncio.sleep(10)
+        cluster.heal_disks()
+        await asyncio.gather(producing, change)
+
+    assert not run_script(body, shards=(1,) * hosts).counts["restarts after disk errors"]
+
+
+@pytest.mark.parametrize("call", ["write", "sync"])
+@pytest.mark.parametrize("path", ["/kafka/", "/controller/", "/wal/", "/"])
+def test_a_broker_whose_disk_keeps_failing_stays_unfit_and_does_not_lead(path, call):
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2))
+        await cluster.produce(3)
+        shard, peer, is_failing = *cluster.world.shards[:2], True
+        fail_calls(cluster, 0, call, errno.EIO, lambda fd: is_failing and path in shard.disk.handles[fd].path)
+        for second in range(40):
+            await cluster.produce()
+            await asyncio.sleep(1)
+            if second > 20:
+                assert peer.cluster.fitness.unfit[0] == Unfit.DISK_FAILING
+                assert await cluster.leader() != 0
+                assert not shard.cluster.controller.leading
+        is_failing = False
+        await cluster.until(lambda: not peer.cluster.fitness.unfit)
+
+    run_script(body, storage=replace(SMALL_FILES, checkpoint_interval_ms=2_000))
+
+
+@schedule(seeds=[0])
+async def test_a_log_that_starts_within_a_batch_gains_a_replica_despite_a_read_error(cluster):
+    await cluster.create_topic((0,))
+    await cluster.send(Batch(((b"a", b"1"), (b"b", b"2"), (b"c", b"3"))))
+    await cluster.trim(1)
+    shard = cluster.world.shards[0]
+
+    def is_first_read(fd):
+        path = shard.disk.handles[fd].path
+        return "/kafka/" in path and path.endswith(".log") and not shard.errors.has_failed
+
+    fail_calls(cluster, 0, "read", errno.EIO, is_first_read)
+    await cluster.move(0, 1)
+    await cluster.settle()
+    assert shard.errors.has_failed
 
 
 @schedule(seeds=[0])
