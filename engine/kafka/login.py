@@ -33,7 +33,7 @@ from engine.security.token_checks import TokenChecks
 from engine.wire.api_keys import ApiKey
 
 if TYPE_CHECKING:
-    from engine.controller.tables.users import Users
+    from engine.controller.tables.users import Account, Users
     from engine.kafka.connection import KafkaConnection
 
 FRAME_BYTES_MAX = 512 * 1024
@@ -126,6 +126,9 @@ class Logins:
     def exists(self, user: str) -> bool:
         return user in self.users().by_name
 
+    def account(self, user: str) -> "Account | None":
+        return self.users().accounts.get(user)
+
     def failure_delay_s(self, now: float) -> float:
         """Schedule the next authentication failure and return its delay. `now` is event loop time."""
         due = max(self._last_failure_at, now) + 1 / FAILURES_PER_SECOND
@@ -214,7 +217,11 @@ class Logins:
         """Return why a connection's login, or its lack of one, is no longer accepted; None if it is."""
         if login is None:
             return "the listener requires authentication now" if listener in self.rules.listeners else None
-        if login.user and login.mechanism not in EXTERNAL_USER_MECHANISMS and not self.exists(login.user):
+        if (
+            login.user
+            and login.mechanism not in EXTERNAL_USER_MECHANISMS
+            and not login.has_account(login.user)
+        ):
             return f"user {login.user} was deleted"
         return None
 
@@ -222,7 +229,17 @@ class Logins:
 class Login:
     """The SASL authentication state of one connection."""
 
-    __slots__ = ("_connection", "_exchange", "_logins", "_timer", "mechanism", "raw", "refused", "user")
+    __slots__ = (
+        "_account",
+        "_connection",
+        "_exchange",
+        "_logins",
+        "_timer",
+        "mechanism",
+        "raw",
+        "refused",
+        "user",
+    )
 
     def __init__(self, connection: "KafkaConnection", logins: Logins) -> None:
         self._connection = connection
@@ -231,6 +248,8 @@ class Login:
         self._timer: asyncio.TimerHandle | None = connection.services.loop.call_later(
             SECONDS_MAX, connection.close_for, f"not authenticated within {SECONDS_MAX:g} s"
         )
+        self._account: Account | None = None
+        """The account whose credential the first exchange used."""
         self.user = ""
         """The authenticated user; empty before the login."""
         self.mechanism = ""
@@ -239,6 +258,10 @@ class Login:
         """The next frame is a SASL message without a Kafka request header (SaslHandshake 0)."""
         self.refused = False
         """Whether the client was rejected. Further requests are ignored until the connection closes."""
+
+    def has_account(self, user: str) -> bool:
+        """Return whether `user` still names the account that this connection authenticates with."""
+        return self._account is not None and self._logins.account(user) is self._account
 
     def may_send_large(self) -> bool:
         """Whether the client may send more than `UNAUTHENTICATED_BYTES_MAX` at once before it logs in."""
@@ -255,6 +278,8 @@ class Login:
             self._logins.report(access.MECHANISM_DISABLED, self._connection, problem)
             return offered
         self._exchange = self._logins.begin(mechanism, self._connection.peer_host)
+        if not self.user:
+            self._account = None
         self.raw = raw
         return None
 
@@ -284,18 +309,20 @@ class Login:
             raise CredentialsRejected(
                 f"{name} failed to authenticate with {exchange.mechanism}: {error}"
             ) from None
+        # SCRAM reads the credential in its first step, and the user may be replaced before the second.
+        self._account = self._account or self._logins.account(exchange.user)
         if not exchange.done:
             return response, 0
         self._exchange = None
         self.raw = False
-        if exchange.mechanism not in EXTERNAL_USER_MECHANISMS and not self._logins.exists(exchange.user):
-            self._audit(exchange, "the user was deleted")
-            raise LoginFailed(f"user {exchange.user} was deleted")
         if self.user and (self.user, self.mechanism) != (exchange.user, exchange.mechanism):
             self._audit(exchange, f"reauthentication of user {self.user} as a different user")
             raise LoginFailed(
                 f"reauthentication of user {self.user} as {exchange.user}, or with another mechanism, is not allowed"
             )
+        if exchange.mechanism not in EXTERNAL_USER_MECHANISMS and not self.has_account(exchange.user):
+            self._audit(exchange, "the user was deleted")
+            raise LoginFailed(f"user {exchange.user} was deleted")
         self.user, self.mechanism = exchange.user, exchange.mechanism
         self._audit(exchange, "")
         return response, self._logged_in(exchange.expires_at_s)

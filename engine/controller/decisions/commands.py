@@ -369,7 +369,7 @@ class AlterUsers:
 
     changes: tuple[UserChange, ...]
     secret: bytes = field(default=b"", repr=False)
-    """Random bytes, used if the cluster has no `Users.secret` yet."""
+    """Random bytes: the seed of new account IDs, and `Users.secret` if the cluster has none yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,5 +1,6 @@
 """Decisions for AlterUsers: create, update and delete SCRAM credentials without causing a lockout."""
 
+import hashlib
 from collections import Counter
 
 from engine.controller.decisions.commands import AlterUsers, UserChange, UserOutcome
@@ -8,6 +9,7 @@ from engine.controller.decisions.lockout import deletion_lockout
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.users import CredentialRemoved, CredentialSet, LoginSecretSet
+from engine.controller.tables.versions import ACCOUNT_IDS
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, SALT_BYTES_MAX, ScramCredential
 from engine.security.user_names import user_name_error
 from engine.wire.error_codes import ErrorCode
@@ -35,7 +37,7 @@ def decide_users(state: ClusterState, command: AlterUsers) -> Decision:
             outcomes[change.user] = UserOutcome(user=change.user, error=failure[0], message=failure[1])
             continue
         outcomes[change.user] = UserOutcome(user=change.user)
-        records += _records(state, change)
+        records += _records(state, change, command.secret)
         _track_change(change, user_mechanisms)
     if records and not state.users.secret:
         records.insert(0, LoginSecretSet(secret=command.secret))
@@ -89,12 +91,16 @@ def _credential_error(credential: ScramCredential) -> str | None:
     return None
 
 
-def _records(state: ClusterState, change: UserChange) -> list[Record]:
+def _records(state: ClusterState, change: UserChange, seed: bytes) -> list[Record]:
     user_mechanisms = state.users.by_name.get(change.user, {})
     if change.credential is None:
         removed = [change.mechanism] if change.mechanism else list(user_mechanisms)
         return [CredentialRemoved(user=change.user, mechanism=mechanism) for mechanism in removed]
-    records: list[Record] = [CredentialSet(user=change.user, credential=change.credential)]
+    needs_id = not user_mechanisms and state.features.has(ACCOUNT_IDS)
+    account_id = hashlib.sha256(seed).hexdigest()[:16] if needs_id else ""
+    records: list[Record] = [
+        CredentialSet(user=change.user, credential=change.credential, account_id=account_id)
+    ]
     if change.only:
         others = [mechanism for mechanism in user_mechanisms if mechanism != change.credential.mechanism]
         records += [CredentialRemoved(user=change.user, mechanism=mechanism) for mechanism in others]

@@ -105,7 +105,7 @@ class ClusterState:
         self.producers = producers_table.ProducerIds()
         self.brokers = brokers_table.Brokers()
         self.features = features_table.Features()
-        self.users = users_table.Users()
+        previous_users, self.users = self.users, users_table.Users()
         self.acls = acls_table.Acls()
         self.roles = roles_table.Roles()
         self.quotas = quotas_table.Quotas()
@@ -117,6 +117,7 @@ class ClusterState:
         self.restore = restore_table.Restore()
         for record in snapshot.records_of(parts, CODEC):
             self.replay(record)
+        self.users.keep_accounts(previous_users)
 
     def snapshot(self) -> Iterator[Record]:
         """Yield records that rebuild this state from scratch, without its history."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from msgspec import Struct, convert, to_builtins
 
 from engine.controller.tables.records import Json, Record, RecordKind, string
-from engine.controller.tables.versions import FEATURES, USERS
+from engine.controller.tables.versions import ACCOUNT_IDS, FEATURES, USERS
 from engine.security.scram import HASHES, ScramCredential
 
 
@@ -20,16 +20,21 @@ class CredentialSet:
 
     user: str
     credential: ScramCredential
+    account_id: str = ""
+    """The `Account.id` of a new user; ignored if the user exists."""
 
     def to_json(self) -> dict[str, Json]:
-        return {"user": self.user, **to_builtins(self.credential)}
+        account = {"account_id": self.account_id} if self.account_id else {}
+        return {"user": self.user, **to_builtins(self.credential), **account}
 
     @classmethod
     def from_json(cls, body: dict[str, object]) -> "CredentialSet":
         credential = convert(body, ScramCredential)
         if credential.mechanism not in HASHES:
             raise ValueError(f"unknown mechanism {credential.mechanism!r}")
-        return cls(user=string(body["user"]), credential=credential)
+        return cls(
+            user=string(body["user"]), credential=credential, account_id=string(body.get("account_id", ""))
+        )
 
 
 class CredentialRemoved(Struct, frozen=True, kw_only=True):
@@ -45,8 +50,8 @@ class LoginSecretSet(Struct, frozen=True, kw_only=True):
     secret: bytes
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[USERS]
+def _needs(record: Record) -> int:
+    return FEATURES[ACCOUNT_IDS if isinstance(record, CredentialSet) and record.account_id else USERS]
 
 
 KINDS = (
@@ -56,6 +61,14 @@ KINDS = (
 )
 
 
+@dataclass(frozen=True, slots=True)
+class Account:
+    """One user, from its creation to its deletion. A session holds this object, and compares it by identity."""
+
+    id: str
+    """Identifies the account across a snapshot. Empty if it was restored, or created before cluster version 27."""
+
+
 @dataclass(slots=True)
 class Users:
     """SCRAM users and their credentials. Modified only by `replay`."""
@@ -63,6 +76,7 @@ class Users:
     by_name: dict[str, dict[str, ScramCredential]] = field(default_factory=dict)
     """User → mechanism → credential."""
     secret: bytes = b""
+    accounts: dict[str, Account] = field(default_factory=dict)
 
     def credential(self, user: str, mechanism: str) -> ScramCredential | None:
         """Return the user's credential for the mechanism, or None."""
@@ -73,16 +87,24 @@ class Users:
         match record:
             case CredentialSet():
                 self.by_name.setdefault(record.user, {})[record.credential.mechanism] = record.credential
+                self.accounts.setdefault(record.user, Account(record.account_id))
             case CredentialRemoved():
                 credentials = self.by_name.get(record.user, {})
                 credentials.pop(record.mechanism, None)
                 if not credentials:
                     self.by_name.pop(record.user, None)
+                    self.accounts.pop(record.user, None)
             case LoginSecretSet():
                 self.secret = record.secret
             case _:
                 return False
         return True
+
+    def keep_accounts(self, previous: "Users") -> None:
+        """Take over the unchanged accounts of the table that a snapshot replaced, so that their sessions continue."""
+        for user, account in previous.accounts.items():
+            if self.accounts.get(user) == account:
+                self.accounts[user] = account
 
     def snapshot(self) -> Iterator[Record]:
         """Yield records that rebuild this table from scratch."""
@@ -90,4 +112,4 @@ class Users:
             yield LoginSecretSet(secret=self.secret)
         for user, credentials in self.by_name.items():
             for credential in credentials.values():
-                yield CredentialSet(user=user, credential=credential)
+                yield CredentialSet(user=user, credential=credential, account_id=self.accounts[user].id)

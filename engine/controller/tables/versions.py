@@ -42,6 +42,8 @@ Until then an upgrade can be rolled back.
 | 26 | topic IDs in mount markers, which earlier releases ignore; brokers that delete only with current metadata; fencing | |
 | 27 | pending drops of Iceberg tables; the predecessors of mounted topics | table_drops |
 | 27 | the partitions that a transform's start position applies to | transform_starts |
+| 27 | account IDs, which tell a recreated user from its predecessor | account_ids |
+| 27 | forwarded Schema Registry and HTTP Proxy requests, which earlier releases reject; `access_offset` in gossip | |
 | 27 | further causes of being unfit to lead, which earlier releases also avoid | |
 | 27 | creators and restore points in Iceberg tables, and `without_wal` in checkpoints, which earlier releases ignore | |
 """
@@ -107,6 +109,7 @@ ON_WRITE_BEFORE_TOPIC = "on_write_before_topic"
 LEADER_FITNESS = "leader_fitness"
 TABLE_DROPS = "table_drops"
 TRANSFORM_STARTS = "transform_starts"
+ACCOUNT_IDS = "account_ids"
 FEATURES = {
     HOST_SHARDS: 15,
     DISABLED_PARTITIONS: 15,
@@ -145,6 +148,7 @@ FEATURES = {
     LEADER_FITNESS: 25,
     TABLE_DROPS: 27,
     TRANSFORM_STARTS: 27,
+    ACCOUNT_IDS: 27,
 }
 """Feature → the version that introduced it."""
 

@@ -24,6 +24,7 @@ from engine.controller.tables.snapshot import parts_of, records_of
 from engine.controller.tables.state import CODEC
 from engine.controller.tables.topics import PartitionMetadata
 from engine.controller.tables.transforms import Transform
+from engine.controller.tables.users import CredentialSet
 from engine.wire.error_codes import ErrorCode
 
 STORED = json.loads(Path(__file__).with_name("stored_bytes.json").read_text("utf-8"))
@@ -36,6 +37,7 @@ FIXED_VALUES = {
 """Values, by field name, that cannot be derived from the field's type."""
 STORED_SEPARATELY = {(PartitionMetadata, "disabled"), (PartitionMetadata, "archive")}
 ADDED_LATER = {
+    (CredentialSet, "account_id"),
     (PartitionMetadata, "founders"),
     (PartitionMetadata, "revision"),
     (Transform, "first_added_partition"),

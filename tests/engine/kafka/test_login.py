@@ -7,27 +7,27 @@ from types import SimpleNamespace
 
 import pytest
 
-from engine.controller.tables.users import CredentialRemoved, CredentialSet, Users
+from engine.controller.tables.users import CredentialRemoved, Users
 from engine.kafka import login
-from engine.kafka.dispatch import DispatchTable, load_handlers
-from engine.kafka.handlers import sasl_authenticate, sasl_handshake
+from engine.kafka.dispatch import load_handlers
 from engine.kafka.login import FRAME_BYTES_MAX, UNAUTHENTICATED_BYTES_MAX, LoginRules, Logins
 from engine.security import passwords
-from engine.security.scram import derive_credential, made_up, salted_password
+from engine.security.scram import made_up
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
+from tests.engine.kafka.sasl import (
+    RULES,
+    authenticate,
+    is_served,
+    log_in,
+    require_sasl,
+    user,
+)
 from tests.support.active_conditions import active_conditions
 from tests.support.clients.scram_client import Scram, plain
 from tests.support.waiting import until
 
-RULES = LoginRules(listeners=frozenset({"internal"}), mechanisms=("SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"))
-DISCONNECT_ERRORS = (asyncio.IncompleteReadError, ConnectionError)
 ANY_VERSIONS = {"client_software_name": "x", "client_software_version": "1"}
-
-
-def user(name, mechanism="SCRAM-SHA-256", password="secret"):
-    salted = salted_password(mechanism, password, b"salt", 4096)
-    return CredentialSet(user=name, credential=derive_credential(mechanism, salted, b"salt", 4096))
 
 
 @pytest.fixture
@@ -40,45 +40,13 @@ def sasl_engine(with_engine):
         users.replay(user("bob", "SCRAM-SHA-512"))
 
         async def main(engine, connect):
-            services = engine.services
-            services.logins = Logins(users=lambda: users, rules=rules)
-            services.dispatch = DispatchTable(
-                [*services.dispatch.apis, sasl_handshake.API, sasl_authenticate.API]
-            )
+            require_sasl(engine, lambda: users, rules)
             engine.users = users
             await scenario(engine, connect)
 
         with_engine(main)
 
     return run
-
-
-async def authenticate(client, message):
-    return await client.request(ApiKey.SASL_AUTHENTICATE, 2, {"auth_bytes": message})
-
-
-async def log_in(client, name="alice", password="secret", mechanism="SCRAM-SHA-256"):
-    """Run a SASL exchange and return its last response."""
-    response = await client.request(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": mechanism})
-    assert response.error_code == 0
-    if mechanism == "PLAIN":
-        return await authenticate(client, plain(name, password))
-    exchange = Scram(mechanism, name, password, "nonce")
-    response = await authenticate(client, exchange.first())
-    if response.error_code:
-        return response
-    response = await authenticate(client, exchange.final(bytes(response.auth_bytes)))
-    if not response.error_code:
-        exchange.verify(bytes(response.auth_bytes))
-    return response
-
-
-async def is_served(client):
-    try:
-        await client.request(ApiKey.METADATA, 12, {"topics": []})
-    except DISCONNECT_ERRORS:
-        return False
-    return True
 
 
 @pytest.mark.parametrize(
