@@ -68,7 +68,13 @@ class AdmissionHook:
 
     async def _import(self, call: "Call", topic: str, records: Batch) -> CheckedBatch:
         rejected = CheckedBatch(records)
-        if not call.connection.permissions.require(Operation.ALTER, Resource.TOPIC, topic):
+        permissions = call.connection.permissions
+        if permissions.is_outdated and not permissions.may(Operation.ALTER, Resource.TOPIC, topic):
+            rejected.refusal = RecordError(
+                ErrorCode.NOT_LEADER_OR_FOLLOWER, "this broker's permissions are outdated"
+            )
+            return rejected
+        if not permissions.require(Operation.ALTER, Resource.TOPIC, topic):
             rejected.refusal = RecordError(
                 ErrorCode.TOPIC_AUTHORIZATION_FAILED, "an import needs the alter permission on the topic"
             )

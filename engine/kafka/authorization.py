@@ -485,8 +485,8 @@ async def _txn_offset_commit(handle: Handler, request: Decoded, context: Request
 
 async def _write_txn_markers(handle: Handler, request: Decoded, context: RequestContext) -> Body:
     """Require ALTER or CLUSTER_ACTION on the cluster."""
-    may = context.permissions.may
-    if may(Operation.ALTER, CLUSTER) or may(Operation.CLUSTER_ACTION, CLUSTER):
+    permissions = context.permissions
+    if permissions.may(Operation.CLUSTER_ACTION, CLUSTER) or permissions.require(Operation.ALTER, CLUSTER):
         return await handle(request, context)
     build_error = _partition_errors("partition_indexes", None)
     return {

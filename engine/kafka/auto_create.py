@@ -31,10 +31,10 @@ async def create_missing(
 ) -> Mapping[str, ErrorCode]:
     """Create the topics that the client may create, except internal ones; returns the errors by name."""
     controller, user = services.controller, permissions.principal.removeprefix("User:")
-    had_password = user in controller.users.by_name
+    account = controller.users.accounts.get(user)
     async with controller.freshness.authorizing():
-        was_deleted = had_password and user not in controller.users.by_name
-        if was_deleted or controller.freshness.is_fenced:
+        was_deleted = account is not None and controller.users.accounts.get(user) is not account
+        if was_deleted or controller.freshness.is_fenced or permissions.is_outdated:
             return dict.fromkeys(names, ErrorCode.LEADER_NOT_AVAILABLE)
         return await _create_permitted(services, permissions, names, session)
 

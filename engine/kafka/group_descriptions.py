@@ -71,7 +71,8 @@ async def describe_groups(
     def group(description: _D) -> dict[str, object]:
         error, message = description.error, description.message
         if not all(
-            context.permissions.may(Operation.DESCRIBE, Resource.TOPIC, name) for name in topics(description)
+            context.permissions.require(Operation.DESCRIBE, Resource.TOPIC, name)
+            for name in topics(description)
         ):
             error = ErrorCode.TOPIC_AUTHORIZATION_FAILED
             message = "The group uses topics that the client is not authorized to describe."

@@ -92,6 +92,13 @@ class MetadataBuilder:
                 work = 0
                 yield True
 
+    def _denial(self, topic: str) -> ErrorCode:
+        """Return the error for a requested topic that the client may not describe."""
+        if self._permissions.is_outdated:
+            return ErrorCode.LEADER_NOT_AVAILABLE
+        self._permissions.require(Operation.DESCRIBE, Resource.TOPIC, topic)  # reports the denial
+        return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+
     def _add_topics(self) -> Iterator[int]:
         """Add the entry of each topic, yielding the amount of work done since the last yield."""
         controller: Controller = self._services.controller
@@ -101,8 +108,7 @@ class MetadataBuilder:
             name = item if isinstance(item, str) else None if topic is None else topic.name
             if name is not None and not permissions.may(Operation.DESCRIBE, Resource.TOPIC, name):
                 if isinstance(item, (str, UUID)):
-                    permissions.require(Operation.DESCRIBE, Resource.TOPIC, name)  # reports the denial
-                    self._add_error(item, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+                    self._add_error(item, self._denial(name))
                     self._end_topic(None)
             elif topic is not None:
                 encoded = topics.get(topic)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from engine.base.conditions import RECENT_S
 from engine.base.repeats import Repeats
 from engine.kafka.conditions import access
+from engine.kafka.dispatch import CloseConnection
 from engine.security.acls import CLUSTER_NAME, AclIndex, Operation, Resource, normalize_host
 from engine.security.session import Session
 from engine.wire.error_codes import ErrorCode
@@ -67,6 +68,8 @@ class Authorizer:
     """Returns a principal's roles, in the form used in ACLs."""
     denials: Repeats = field(default_factory=lambda: Repeats(3, RECENT_S))
     """Recent denials. A single one is not reported as a condition."""
+    is_outdated: Callable[[], bool] = lambda: False
+    """Returns whether this broker may lack a change of permissions."""
 
     def apply(self, rules: AuthorizationRules) -> None:
         """Apply new settings, invalidating cached decisions if they differ."""
@@ -107,6 +110,11 @@ class Permissions:
         rules = self._authorizer.rules
         return rules.enforced and self.principal.removeprefix("User:") not in rules.superusers
 
+    @property
+    def is_outdated(self) -> bool:
+        """Whether a denial may be wrong. It must then be retriable: clients treat authorization errors as fatal."""
+        return self._authorizer.is_outdated()
+
     def may(self, operation: Operation, resource_type: Resource, name: str = CLUSTER_NAME) -> bool:
         """Return whether the client may perform the operation on the resource."""
         authorizer = self._authorizer
@@ -131,9 +139,14 @@ class Permissions:
         return allowed
 
     def require(self, operation: Operation, resource_type: Resource, name: str = CLUSTER_NAME) -> bool:
-        """Like `may`, for a check whose failure rejects the request: recurring denials raise a condition."""
+        """Like `may`, for a check whose failure rejects the request: recurring denials raise a condition.
+
+        Raises `CloseConnection` instead of denying if `is_outdated`, because many APIs have no retriable error.
+        """
         if self.may(operation, resource_type, name):
             return True
+        if self.is_outdated:
+            raise CloseConnection("this broker's permissions are outdated: use another broker")
         authorizer, principal = self._authorizer, self.principal
         is_probe = operation is Operation.DESCRIBE_CONFIGS or (
             operation is Operation.DESCRIBE and resource_type is Resource.CLUSTER

@@ -46,7 +46,7 @@ def leader_of(context: "RequestContext") -> "tuple[ShareLeader, KafkaConnection]
 
 def may_read(context: "RequestContext") -> Callable[[str], bool]:
     """Return a function that checks the client's READ permission on a topic."""
-    return lambda name: context.permissions.may(Operation.READ, Resource.TOPIC, name)
+    return lambda name: context.permissions.require(Operation.READ, Resource.TOPIC, name)
 
 
 def parse_acknowledgements(

@@ -150,6 +150,7 @@ def _services(
         logins=logins,
         authorizer=Authorizer(
             acls=lambda: controller.acls,
+            is_outdated=lambda: controller.freshness.has_outdated_access,
             roles_of=lambda principal: controller.roles.of(principal),
             rules=authorization_rules(local.cluster_config),
         ),

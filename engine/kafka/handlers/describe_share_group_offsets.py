@@ -70,7 +70,7 @@ def _topic(
     log_ranges: Mapping[int, tuple[int, int]],
     context: RequestContext,
 ) -> dict[str, object]:
-    if not context.permissions.may(Operation.DESCRIBE, Resource.TOPIC, name):
+    if not context.permissions.require(Operation.DESCRIBE, Resource.TOPIC, name):
         refused = {"start_offset": NO_OFFSET, "error_code": ErrorCode.TOPIC_AUTHORIZATION_FAILED}
         return {
             "topic_name": name,

@@ -436,13 +436,15 @@ class _Fetch(delayed_fetch.DelayedFetch):
         name = topic if isinstance(topic, str) else manager.topic_name(topic)
         if name is None:
             self._topic_error = ErrorCode.UNKNOWN_TOPIC_ID
-        elif not self.call.connection.permissions.may(_READ, _TOPIC, name):
-            self._topic_error = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-            self.call.connection.permissions.require(_READ, _TOPIC, name)  # reports the denial
-        else:
+        elif self.call.connection.permissions.may(_READ, _TOPIC, name):
             self._topic_error = 0
             self._topic_name = name
             self._served = manager.served(name)
+        elif self.call.connection.permissions.is_outdated:
+            self._topic_error = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        else:
+            self._topic_error = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+            self.call.connection.permissions.require(_READ, _TOPIC, name)  # reports the denial
 
     def _partition_response(self, entry: wire_fetch.FetchPartition) -> wire_fetch.FetchedPartition:
         """Return the response for one partition of the current topic."""

@@ -203,7 +203,9 @@ def _serve_here(call: "Call") -> None:
     permissions = call.connection.permissions
     key = None
     is_shareable = (
-        services.controller.standing is not Standing.ISOLATED and not call.connection.stale_metadata_lookups
+        services.controller.standing is not Standing.ISOLATED
+        and not call.connection.stale_metadata_lookups
+        and not permissions.is_outdated
     )
     if is_shareable and len(call.frame) - call.body_at <= REQUEST_BYTES_MAX:
         # A client that is subject to ACLs gets its own cache entry.

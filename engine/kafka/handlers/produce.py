@@ -160,13 +160,19 @@ class _Produce:
             topic, error, served = topics[position]
             responses: list[_Response] = []
             self.results.append((name, topic_id, responses))
-            if topic in refused or (topic and not permissions.may(_WRITE, _TOPIC, topic)):
-                error = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-                if transactional_id_authorized:
+            if (
+                not transactional_id_authorized
+                or topic in refused
+                or (topic and not permissions.may(_WRITE, _TOPIC, topic))
+            ):
+                if permissions.is_outdated:
+                    error = ErrorCode.NOT_LEADER_OR_FOLLOWER
+                elif transactional_id_authorized:
+                    error = ErrorCode.TOPIC_AUTHORIZATION_FAILED
                     record_conditions.produce_denied(self.call, topic, None)
-            if not transactional_id_authorized:
-                error = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-                record_conditions.produce_denied(self.call, topic, transactional_id)
+                else:
+                    error = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+                    record_conditions.produce_denied(self.call, topic, transactional_id)
             for index, records in batches:
                 response = _Response(index)
                 response.waiting_request = None

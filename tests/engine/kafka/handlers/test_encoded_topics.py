@@ -35,6 +35,7 @@ class OnlyTopics:
         return name in self._names
 
     require = may
+    is_outdated = False
 
     def operations(self, _supported, _resource, _name):
         return OPERATIONS
