@@ -69,7 +69,7 @@ def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> A
         app,
         services[Freshness],
         need_of,
-        lambda _, message: error_response(503, message),
+        lambda _, status, message: error_response(status, message),
         services.get(Forwarder),
     )
     return _DeadlineMiddleware(app)

@@ -1,6 +1,5 @@
 """Creates the services of the Admin API and the sources of the metrics from a shard's parts."""
 
-import asyncio
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -30,15 +29,14 @@ from engine.controller.tables.versions import VersionRange
 from engine.http.server import HttpServer
 from engine.metrics.sources import MetricsSources
 from engine.node.cluster import Cluster
+from engine.node.http_forwarding import ADMIN, HttpForwarder
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
 from engine.node.settings import requires_login
 from engine.node.stop_stack import StopStack
-from engine.rpc.methods import Method
 from engine.storage.disk import Disk
 from engine.tiered.service import ObjectStorage
 from engine.tls.joins import BrokerJoins
-from engine.tls.listeners import BrokerTls
 from engine.transforms.manager import TransformManager
 
 if TYPE_CHECKING:
@@ -155,18 +153,17 @@ def serve_admin(
         TransformService(transforms, controller, network, partitions, local.clock),
         UserService(controller, kafka.logins.passwords, kafka.logins.tokens),
     )
-    server.serve_lazily(partial(_build_app, services, audit, cluster, asyncio.get_running_loop()))
+    forwarder = HttpForwarder(ADMIN, controller.freshness, network, local.tls.rpc.listener, {})
+    server.serve_lazily(forwarder.serving(partial(_build_app, services, audit, cluster, forwarder)))
     return metrics
 
 
 def _build_app(
-    services: Iterable[object], audit: HttpAudit, cluster: Cluster, loop: asyncio.AbstractEventLoop
+    services: Iterable[object], audit: HttpAudit, cluster: Cluster, forwarder: HttpForwarder
 ) -> "ASGIApp":
     from engine.admin.app import build_app  # loads starlette, which must not delay startup
-    from engine.admin.forwarding import Forwarder, serve_forwarded
+    from engine.admin.forwarding import Forwarder
 
     by_type: dict[type, Any] = {type(service): service for service in services}
-    by_type[Forwarder] = Forwarder(cluster.controller, cluster.network, by_type[BrokerTls].rpc.listener)
-    app = build_app(by_type, audit)
-    loop.call_soon_threadsafe(Method.ADMIN_REQUEST.serve, cluster.network, partial(serve_forwarded, app))
-    return app
+    by_type[Forwarder] = Forwarder(cluster.controller, forwarder.forward)
+    return build_app(by_type, audit)

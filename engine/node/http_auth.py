@@ -36,6 +36,10 @@ class HttpAuth:
         """Return whether the listener on `port` requires authentication."""
         return requires_login(self._methods.get(port), self._config)
 
+    def policies(self, setting: object) -> dict[int, str]:
+        """Return each port's policy for `HttpForwarder`: its authentication method, and the API's own `setting`."""
+        return {port: f"{method} {setting!r}" for port, method in self._methods.items()}
+
     def tokens(self) -> bool:
         """Return whether OIDC bearer tokens are accepted."""
         methods = self._config.get("http_authentication")

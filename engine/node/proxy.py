@@ -1,21 +1,19 @@
 """Creates, starts and stops a shard's HTTP Proxy."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from math import inf
 
 from engine.audit.http import HTTP_PROXY, HttpAudit
 from engine.audit.log import AuditLog
 from engine.client.client import Client
-from engine.controller.tables.records import Record
-from engine.controller.tables.snapshot import SnapshotPart
-from engine.controller.tables.users import CredentialRemoved
 from engine.http.server import HttpServer
 from engine.kafka.forwarding import Forwarder
 from engine.metrics.http import HttpMetrics
 from engine.metrics.sources import HttpSample
 from engine.node.cluster import Cluster
 from engine.node.http_auth import HttpAuth
+from engine.node.http_forwarding import PROXY, HttpForwarder
 from engine.node.http_listeners import PROXY_CONNECTIONS_MAX
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
@@ -51,32 +49,26 @@ def serve_proxy(
     consumers = Consumers(proxy_cluster, settings)
     streams = Streams(proxy_cluster, budget, lambda: (kafka.logins.rules.session_ms or inf) / 1000)
     logins = HttpAuth(local, cluster.controller, kafka, settings.api, server.addresses)
-    sessions = Sessions(kafka.logins.exists, logins.login_required, local.clock)
-
-    def records_applied(records: Sequence[Record]) -> None:
-        if any(isinstance(record, CredentialRemoved | SnapshotPart) for record in records):
-            sessions.users_changed()
-
-    cluster.controller.on_records.append(records_applied)
+    sessions = Sessions(kafka.logins.account, logins.login_required, local.clock)
     end_plain = local.tls.end_plain["kafka"]
     local.tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
     http_audit, freshness = HttpAudit(audit, HTTP_PROXY), cluster.controller.freshness
-    server.serve_lazily(
-        proxy_app(
-            Service(
-                proxy_cluster,
-                settings,
-                logins,
-                sessions,
-                consumers,
-                streams,
-                budget,
-                metrics,
-                http_audit,
-                freshness,
-            )
-        )
+    policies = logins.policies(settings.client.scram_username if settings.client.scram_password else None)
+    http_forwarder = HttpForwarder(PROXY, freshness, cluster.network, local.tls.rpc.listener, policies)
+    service = Service(
+        proxy_cluster,
+        settings,
+        logins,
+        sessions,
+        consumers,
+        streams,
+        budget,
+        metrics,
+        http_audit,
+        freshness,
+        http_forwarder.forward,
     )
+    server.serve_lazily(http_forwarder.serving(proxy_app(service)))
     stops.push("HTTP Proxy", partial(server.stop, STOP_SECONDS_MAX))
     stops.push("HTTP consumers", consumers.close)
     stops.push("HTTP streams", streams.close)

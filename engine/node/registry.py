@@ -14,7 +14,9 @@ from engine.kafka.context import Services
 from engine.kafka.schema_ids import SchemaIdValidator
 from engine.metrics.http import HttpMetrics
 from engine.metrics.sources import HttpSample, SchemasSample
+from engine.model.topic_name import SCHEMAS
 from engine.node.http_auth import RegistryAuth
+from engine.node.http_forwarding import REGISTRY, HttpForwarder
 from engine.node.http_listeners import REGISTRY_CONNECTIONS_MAX
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
@@ -23,6 +25,7 @@ from engine.registry.known import RegisteredSchemas
 from engine.registry.large_bodies import LARGE_BODIES
 from engine.registry.store import Store
 from engine.registry.topic import ControllerSchemas
+from engine.rpc.network import Network
 from engine.transforms.code import Code
 from engine.transforms.manager import TransformManager
 
@@ -92,7 +95,7 @@ class ShardRegistry:
         await self._records_checker.close()
 
     def serve(
-        self, server: HttpServer, kafka: KafkaServer, audit: RequestAudit
+        self, server: HttpServer, kafka: KafkaServer, audit: RequestAudit, network: Network
     ) -> Callable[[], SchemasSample]:
         """Start serving the HTTP API, and return its metrics source."""
         from engine.registry.app import Service, registry_app
@@ -103,6 +106,8 @@ class ShardRegistry:
         end_plain = tls.end_plain["kafka"]
         tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
         metrics, controller = HttpMetrics(), self._controller
+        policies = auth.policies(config.schema_registry is None or config.schema_registry.mode_mutability)
+        forwarder = HttpForwarder(REGISTRY, controller.freshness, network, tls.rpc.listener, policies)
         service = Service(
             self._registry,
             auth,
@@ -111,8 +116,10 @@ class ShardRegistry:
             lambda: controller.cluster_id,
             controller,
             controller.freshness,
+            forwarder.forward,
+            lambda: SCHEMAS in controller.topics,
         )
-        server.serve_lazily(registry_app(service))
+        server.serve_lazily(forwarder.serving(registry_app(service)))
         return partial(self._sample, metrics)
 
     def _sample(self, metrics: HttpMetrics) -> SchemasSample:

@@ -251,7 +251,9 @@ class Shard:
         cluster.mark_serving()
         tls.start()
         if registry is not None:
-            metrics.registry = schemas.serve(registry, kafka, HttpAudit(audit, SCHEMA_REGISTRY))
+            metrics.registry = schemas.serve(
+                registry, kafka, HttpAudit(audit, SCHEMA_REGISTRY), cluster.network
+            )
             stops.push("Schema Registry", partial(registry.stop, HTTP_STOP_SECONDS_MAX))
         # Only now, because the audit log must see forwarded requests.
         forwarder = Forwarder(kafka.services, cluster.network)

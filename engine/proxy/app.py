@@ -3,6 +3,7 @@
 import asyncio
 import json
 import logging
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
     from engine.config.proxy_config import ProxyConfig
     from engine.http.audited import RequestAudit
-    from engine.http.fence import Freshness
+    from engine.http.fence import Forward, Freshness
     from engine.http.login import LoginRules
     from engine.metrics.http import HttpMetrics
     from engine.proxy.answers import Response, Sender, Stream
@@ -42,6 +43,8 @@ logger = logging.getLogger(__name__)
 REQUEST_SECONDS_MAX = 60.0
 BODY_BYTES_MAX = 8 << 20
 OWN_HOST = "127.0.0.1"
+_STATEFUL = re.compile(r"consumers/.*|topics/.+/stream", re.DOTALL)
+_LISTING = re.compile(r"brokers|topics(/[^/]+(/partitions(/[^/]+)?)?)?")
 Headers: TypeAlias = tuple[tuple[bytes, bytes], ...]
 PREFLIGHT: Headers = (
     (b"access-control-allow-methods", b"GET, POST, DELETE"),
@@ -65,6 +68,7 @@ class Service(NamedTuple):
     audit: "RequestAudit"
     """Audits authentications; operations are audited as Kafka requests."""
     freshness: "Freshness"
+    forward: "Forward"
 
 
 def proxy_app(service: Service) -> "Callable[[], ASGIApp]":
@@ -79,16 +83,23 @@ def _build(service: Service) -> "ASGIApp":
     from engine.proxy.records import CONTROL
     from engine.proxy.routes import Endpoints
 
-    def need_of(method: str, _path: str) -> Need:
+    def need_of(method: str, path: str) -> Need:
         # A DELETE releases the partitions of a consumer on this broker, so that its successor can read them.
-        return Need.NOTHING if method in ("DELETE", "OPTIONS") else Need.UNFENCED
+        if method in ("DELETE", "OPTIONS"):
+            return Need.NOTHING
+        if _STATEFUL.fullmatch(path.strip("/")):
+            return Need.LOCAL_ACCESS
+        return Need.UNFENCED if method != "POST" and _LISTING.fullmatch(path.strip("/")) else Need.ACCESS
 
-    def refused(scope: "Scope", message: str) -> JSONResponse:
-        response = JSONResponse({"error_code": UNAVAILABLE, "message": message}, 503, media_type=CONTROL)
+    def error(scope: "Scope", status: int, message: str) -> JSONResponse:
+        code = UNAVAILABLE if status == 503 else status
+        response = JSONResponse({"error_code": code, "message": message}, status, media_type=CONTROL)
         response.raw_headers += _cross_origin(scope)
         return response
 
-    return Fence(_Application(service, Endpoints(service).routes()), service.freshness, need_of, refused)
+    return Fence(
+        _Application(service, Endpoints(service).routes()), service.freshness, need_of, error, service.forward
+    )
 
 
 class _Application:

@@ -135,6 +135,10 @@ class ProxyCluster:
         if not allowed:
             raise ports.not_allowed(client, operation, topic)
         services = self._services
+        if topic not in services.controller.topics and services.controller.freshness.is_fenced:
+            raise ProxyError(
+                UNAVAILABLE, f"this broker is fenced, and may lack the topic {topic}: use another broker"
+            )
         if (
             operation is Operation.WRITE
             and topic not in services.controller.topics
@@ -192,9 +196,10 @@ class ProxyCluster:
                 raise AppendRefused(refusal.code, refusal.message)
         return await self._append(topic, partition, records, timeout_ms=timeout_ms)
 
-    def require_unfenced(self) -> None:
-        """Raise `ProxyError` if this broker is fenced."""
-        if self._services.controller.freshness.is_fenced:
+    def require_current_access(self) -> None:
+        """Raise `ProxyError` if this broker is fenced with outdated permissions."""
+        freshness = self._services.controller.freshness
+        if freshness.is_fenced and freshness.has_outdated_access:
             raise ProxyError(
                 UNAVAILABLE, "this broker is fenced, because its metadata is outdated: use another broker"
             )

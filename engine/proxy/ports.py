@@ -120,8 +120,8 @@ class Cluster(Protocol):
         """
         ...
 
-    def require_unfenced(self) -> None:
-        """Raise `ProxyError` if this broker is fenced, to end the streams and polls that began earlier."""
+    def require_current_access(self) -> None:
+        """Raise `ProxyError` if this broker is fenced with outdated permissions, to end streams and polls."""
         ...
 
     def batch_bytes_max(self, topic: str) -> int:

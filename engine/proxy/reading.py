@@ -92,7 +92,7 @@ class Reader:
             await self._wait(after, left_s)
 
     def _check(self, client: Client) -> None:
-        self._cluster.require_unfenced()
+        self._cluster.require_current_access()
         client.login.check()
         for topic in {tp[0] for tp in self.positions}:
             if not self._cluster.may(client, Operation.READ, Resource.TOPIC, topic):

@@ -27,17 +27,15 @@ class Login(NamedTuple):
 
 
 class Sessions:
-    """Issues and revokes the `Login` objects of one proxy. Loop thread only."""
+    """Issues the `Login` objects of one proxy. Loop thread only."""
 
     def __init__(
-        self, exists: Callable[[str], bool], login_required: Callable[[int], bool], clock: Clock
+        self, account: Callable[[str], object], login_required: Callable[[int], bool], clock: Clock
     ) -> None:
-        """`exists` tests whether a user exists, and `login_required` whether a port requires authentication."""
-        self._exists = exists
+        """`account` returns a user's account or None, and `login_required` whether a port requires authentication."""
+        self._account = account
         self._login_required = login_required
         self._clock = clock
-        self._accounts: dict[str, object] = {}
-        """An identity object per user, so that a recreated user does not inherit streams or consumers."""
 
     def login(self, user: str | None, port: int, token_expires_s: float | None) -> Login:
         """Return the `Login` of a newly authenticated request. `token_expires_s` is None without a bearer token."""
@@ -48,9 +46,5 @@ class Sessions:
         if token_expires_s is not None:  # a token's user need not exist in the cluster
             expires_ms = token_expires_s * 1000
             return Login(expiry=lambda: "the token has expired" if self._clock.wall_ms() > expires_ms else "")
-        account = self._accounts.setdefault(user, object()) if self._exists(user) else object()
-        return Login(lambda: "" if self._accounts.get(user) is account else f"user {user} was deleted")
-
-    def users_changed(self) -> None:
-        """Revoke the logins of deleted users."""
-        self._accounts = {user: account for user, account in self._accounts.items() if self._exists(user)}
+        account = self._account(user)
+        return Login(lambda: "" if account and self._account(user) is account else f"user {user} was deleted")

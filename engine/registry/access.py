@@ -13,6 +13,7 @@ from typing import Protocol
 from starlette.types import Scope
 
 from engine.http.credentials import credentials
+from engine.http.fence import Freshness
 from engine.http.login import LoginRefused, LoginRules, authenticate_request, client_host
 from engine.registry import conditions
 from engine.registry.errors import RegistryError
@@ -22,6 +23,8 @@ from engine.security.acls import CLUSTER_NAME, REGISTRY_NAME, Operation, Registr
 
 CALLER = "registry.caller"
 """Scope key of the request's `Caller`."""
+CONFIRM_CALLER = "registry.confirm_caller"
+"""Scope key of `confirm_caller`, which then takes only the scope."""
 ALL_SUBJECTS = "_schemas"
 REFERRERS_MAX = 1_000
 """Maximum number of referring versions that an authorization check visits."""
@@ -203,6 +206,14 @@ async def caller(auth: RegistryAuthRules, scope: Scope) -> Caller:
         if refusal.status == 401 and credentials(scope, tokens=True) is not None:
             conditions.LOGIN_FAILED.report(client_host(scope), refusal.message)
         raise RegistryError(refusal.status, refusal.message) from None
+
+
+async def confirm_caller(auth: RegistryAuthRules, freshness: Freshness, scope: Scope) -> None:
+    """Catch up with the controller log, and authenticate the request again. Raises `RegistryError`."""
+    async with freshness.authorizing():
+        if freshness.has_outdated_access:
+            raise RegistryError(503, "this broker's permissions are outdated: send the request again")
+        scope[CALLER] = await caller(auth, scope)
 
 
 def caller_of(scope: Scope) -> Caller:

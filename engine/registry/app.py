@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from engine.http.audited import RequestAudit
-    from engine.http.fence import Freshness
+    from engine.http.fence import Forward, Freshness
     from engine.metrics.http import HttpMetrics
     from engine.registry.access import RegistryAuthRules
     from engine.registry.acl_routes import AclStore
@@ -30,6 +30,8 @@ REQUEST_SECONDS_MAX = 60.0
 DEFAULT_MEDIA_TYPE = "application/vnd.schemaregistry.v1+json"
 _REGISTRATION = re.compile(r"/subjects/[^/]+/versions")
 _LOOKUP_BY_POST = re.compile(r"/subjects/[^/]+|/compatibility/.*")
+_UNDECODED = "registry.undecoded"
+"""Scope key of the scope as it was received."""
 ACCEPTED = (
     DEFAULT_MEDIA_TYPE,
     "application/vnd.schemaregistry+json",
@@ -48,6 +50,9 @@ class Service(NamedTuple):
     cluster_id: Callable[[], str]
     acls: "AclStore"
     freshness: "Freshness"
+    forward: "Forward"
+    has_topic: Callable[[], bool]
+    """Returns whether this broker knows the topic `_schemas`."""
 
 
 def registry_app(service: Service) -> "Callable[[], ASGIApp]":
@@ -63,14 +68,25 @@ def _build(service: Service) -> "ASGIApp":
     from engine.registry.routes import PUBLIC, Endpoints
 
     def need_of(method: str, path: str) -> Need:
-        is_read = method in READ_METHODS or (method == "POST" and _LOOKUP_BY_POST.fullmatch(path))
-        return Need.UNFENCED if is_read else Need.CURRENT
+        # Most registrations find their schema. The others catch up before they write (`CONFIRM_CALLER`).
+        is_lookup = method == "POST" and (_LOOKUP_BY_POST.fullmatch(path) or _REGISTRATION.fullmatch(path))
+        if method not in READ_METHODS and not is_lookup:
+            return Need.CURRENT
+        return Need.ACCESS if service.has_topic() else Need.UNFENCED
 
     routes = Endpoints(service.registry, service.cluster_id, service.acls, _as_starlette_endpoint).routes()
     app = Starlette(routes=list(routes), exception_handlers={404: _not_found, 405: _not_allowed})
     app.router.redirect_slashes = False
-    audited = AuditMiddleware(_Authentication(app, service.auth), service.audit, PUBLIC, partial(_error, 503))
-    fence = Fence(audited, service.freshness, need_of, lambda _, message: _error(503, message))
+    audited = AuditMiddleware(
+        _Authentication(app, service.auth, service.freshness), service.audit, PUBLIC, partial(_error, 503)
+    )
+    fence = Fence(
+        audited,
+        service.freshness,
+        need_of,
+        lambda _, status, message: _error(status, message),
+        lambda scope, receive: service.forward(scope[_UNDECODED], receive),
+    )
     return _RequestMiddleware(fence, service.metrics)
 
 
@@ -174,13 +190,14 @@ async def _not_allowed(_request: "Request", _error_: Exception) -> "Response":
 class _Authentication:
     """Authentication middleware."""
 
-    def __init__(self, app: "ASGIApp", auth: "RegistryAuthRules") -> None:
+    def __init__(self, app: "ASGIApp", auth: "RegistryAuthRules", freshness: "Freshness") -> None:
         self._app = app
         self._auth = auth
+        self._freshness = freshness
 
     async def __call__(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
         from engine.http.audited import USER
-        from engine.registry.access import CALLER, caller
+        from engine.registry.access import CALLER, CONFIRM_CALLER, caller, confirm_caller
         from engine.registry.checker import CURRENT_CLIENT
         from engine.registry.routes import PUBLIC
 
@@ -191,6 +208,7 @@ class _Authentication:
                 await _error(error.code, error.message)(scope, receive, send)
                 return
             scope[CALLER], scope[USER] = authenticated, authenticated.user
+            scope[CONFIRM_CALLER] = partial(confirm_caller, self._auth, self._freshness)
             CURRENT_CLIENT.set(authenticated.name)
         await self._app(scope, receive, send)
 
@@ -224,7 +242,7 @@ class _RequestMiddleware:
         from engine.http.large_bodies import lifting_deadline
 
         try:
-            scope = _decode_path_segments(scope)
+            scope = _decode_path_segments({**scope, _UNDECODED: scope})
             async with asyncio.timeout(REQUEST_SECONDS_MAX) as deadline:
                 await self._app(scope, receive, lifting_deadline(send, deadline))
         except RegistryError as error:

@@ -4,7 +4,7 @@ Each change is computed from a `Table` and written by the `Store`, which recompu
 write.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
@@ -94,7 +94,9 @@ class Registry:
 
     # ---- schemas
 
-    async def register(self, subject: str, request: SchemaRequest) -> Registration:
+    async def register(
+        self, subject: str, request: SchemaRequest, before_write: Callable[[], Awaitable[None]] | None = None
+    ) -> Registration:
         """Register the schema as a new version of the subject, unless it already is one. Raises `RegistryError`."""
         if self._always_normalize():
             request = request._replace(normalize=True)
@@ -161,7 +163,7 @@ class Registry:
                 Registration(number, schema), (*corrected, Version(subject, version, number, schema))
             )
 
-        return await self._store.change(decide)
+        return await self._store.change(decide, before_write)
 
     async def lookup(self, subject: str, request: SchemaRequest, *, deleted: bool = False) -> Version:
         """Return the subject's version that has this schema. Raises `RegistryError`."""

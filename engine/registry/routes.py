@@ -10,7 +10,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from engine.registry import bodies, errors
-from engine.registry.access import Caller, caller_of
+from engine.registry.access import CONFIRM_CALLER, Caller, caller_of
 from engine.registry.acl_routes import AclEndpoints, AclStore
 from engine.registry.errors import RegistryError, subject_unknown
 from engine.registry.guids import guid_of
@@ -249,17 +249,27 @@ class Endpoints:
     async def register(self, request: Request) -> object:
         """Register a schema under a subject."""
         subject = await self._target(request, Operation.WRITE)
-        registered = await self._registry.register(subject, await self._schema_request(request, subject))
+        sent = await self._schema_request(request, subject)
+
+        async def authorize_write() -> None:
+            await request.scope[CONFIRM_CALLER](request.scope)
+            _caller(request).check(Operation.WRITE, subject)
+            await self._check_references(request, subject, sent)
+
+        registered = await self._registry.register(subject, sent, authorize_write)
         return {"id": registered.id, "guid": guid_of(registered.schema)}
 
     async def _schema_request(self, request: Request, subject: str) -> SchemaRequest:
         """Parse the schema in the body, and require read access to its references, which it would otherwise expose."""
         sent = await bodies.parse_schema_body(request)
+        await self._check_references(request, subject, sent)
+        return sent
+
+    async def _check_references(self, request: Request, subject: str, sent: SchemaRequest) -> None:
         if sent.schema.references:
             caller, table = _caller(request), await self._registry.table()
             for used in sent.schema.references:
                 caller.check_access(table, qualified(context_of(subject), used.subject))
-        return sent
 
     async def lookup(self, request: Request) -> object:
         """Find the subject's version that has the given schema."""

@@ -146,15 +146,22 @@ class Store:
         while len(self._change_ids) > CHANGE_IDS_MAX:
             del self._change_ids[next(iter(self._change_ids))]
 
-    async def change(self, decide: Callable[[Table], Awaitable[Decision[Result]]]) -> Result:
+    async def change(
+        self,
+        decide: Callable[[Table], Awaitable[Decision[Result]]],
+        before_write: Callable[[], Awaitable[None]] | None = None,
+    ) -> Result:
         """Write the entries that `decide` returns, and return its result. Raises `RegistryError`.
 
         `decide` runs again after each conflicting write. It also runs once before the lock is acquired, so
         that its expensive steps are cached by then, and so that a request that changes nothing does not wait.
+        Any other request then awaits `before_write`, which may reject it.
         """
         decision = await decide(await self.table())
         if not decision.entries:
             return decision.result
+        if before_write is not None:
+            await before_write()
         deadline = asyncio.get_running_loop().time() + CHANGE_TIMEOUT_S
         try:
             async with asyncio.timeout_at(deadline):

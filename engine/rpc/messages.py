@@ -340,8 +340,8 @@ class ClientRequest(Struct, array_like=True):
     """The version of the cluster properties under which the sender accepted the login."""
 
 
-class AdminRequest(Struct, array_like=True):
-    """A forwarded Admin API request: the fields of its ASGI scope, and its body."""
+class HttpRequest(Struct, array_like=True):
+    """A forwarded HTTP request: the fields of its ASGI scope, and its body."""
 
     method: str
     scheme: str
@@ -351,10 +351,12 @@ class AdminRequest(Struct, array_like=True):
     headers: list[tuple[bytes, bytes]]
     client: tuple[str, int] | None
     body: bytes
+    policy: str = ""
+    """The settings of the client's listener, which one of the receiver's must share. Empty for the Admin API."""
 
 
-class AdminResponse(Struct, array_like=True):
-    """The response to an `AdminRequest`."""
+class HttpResponse(Struct, array_like=True):
+    """The response to an `HttpRequest`."""
 
     status: int
     headers: list[tuple[bytes, bytes]]

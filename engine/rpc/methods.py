@@ -11,8 +11,6 @@ from engine.rpc.codec import NOTHING, TEXT, Codec, integers, json, or_none, pack
 from engine.rpc.frame import Payload
 from engine.rpc.messages import (
     ActiveCondition,
-    AdminRequest,
-    AdminResponse,
     AppendAtRequest,
     AppendRequest,
     AppendResult,
@@ -31,6 +29,8 @@ from engine.rpc.messages import (
     Gossip,
     GossipResponse,
     HasEntryRequest,
+    HttpRequest,
+    HttpResponse,
     KeepLeader,
     LostLog,
     Marker,
@@ -205,8 +205,12 @@ class Method:
     """
     CONTROLLER_LEADER = Call(140, NOTHING, json(int), direct=True)
     """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
-    ADMIN_REQUEST = Call(141, json(AdminRequest), json(AdminResponse))
-    """Serve a fenced broker's request; see `engine.admin.forwarding`. Sent only to a leader that gossips its offset."""
+    ADMIN_REQUEST = Call(141, json(HttpRequest), or_none(json(HttpResponse)))
+    """Serve a fenced broker's request; see `engine.node.http_forwarding`. Sent only to a leader that gossips its offset."""
+    REGISTRY_REQUEST = Call(142, json(HttpRequest), or_none(json(HttpResponse)))
+    """The same for the Schema Registry; None if no listener has the policy. Releases before version 27 reject it."""
+    PROXY_REQUEST = Call(143, json(HttpRequest), or_none(json(HttpResponse)))
+    """Like `REGISTRY_REQUEST`, for the HTTP Proxy."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
     """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`. Earlier releases reject it.
     Version 25 accepts topic lookups; a leader that gossips its offset accepts all cluster requests.

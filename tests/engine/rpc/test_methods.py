@@ -14,8 +14,6 @@ from engine.rpc.errors import MalformedMessage, PeerTooOld, RemoteError
 from engine.rpc.hello import VERSION_MAX, VERSION_MIN
 from engine.rpc.messages import (
     ActiveCondition,
-    AdminRequest,
-    AdminResponse,
     AppendAtRequest,
     AppendRequest,
     AppendResult,
@@ -34,6 +32,8 @@ from engine.rpc.messages import (
     Gossip,
     GossipResponse,
     HasEntryRequest,
+    HttpRequest,
+    HttpResponse,
     KeepLeader,
     LostLog,
     Marker,
@@ -209,11 +209,14 @@ MESSAGES = {
         st.lists(TEXTS),
         st.lists(st.builds(TableOffsets, TEXTS, st.lists(st.tuples(I32, I64)))),
     ),
-    Method.ADMIN_REQUEST: (
-        st.builds(
-            AdminRequest, TEXTS, TEXTS, TEXTS, BYTES, BYTES, HEADERS, NONE | st.tuples(TEXTS, PORTS), BYTES
+    **dict.fromkeys(
+        (Method.ADMIN_REQUEST, Method.REGISTRY_REQUEST, Method.PROXY_REQUEST),
+        (
+            st.builds(
+                HttpRequest, TEXTS, TEXTS, TEXTS, BYTES, BYTES, HEADERS, NONE | st.tuples(TEXTS, PORTS), BYTES
+            ),
+            st.builds(HttpResponse, I16, HEADERS, BYTES),
         ),
-        st.builds(AdminResponse, I16, HEADERS, BYTES),
     ),
     Method.CLIENT_REQUEST: (
         st.builds(ClientRequest, NONE, TEXTS, TEXTS, I16, I16, BYTES, TEXTS),

@@ -1,0 +1,67 @@
+"""A session ends with its account, however the broker learns of the deletion."""
+
+import pytest
+
+from engine.base.clock import ManualClock
+from engine.controller.decisions.commands import AlterUsers, UserChange
+from engine.controller.decisions.users import decide_users
+from engine.controller.tables import snapshot
+from engine.controller.tables.features import ClusterVersionSet
+from engine.controller.tables.state import CODEC, ClusterState
+from engine.proxy.sessions import Sessions
+from engine.wire.api_keys import ApiKey
+from engine.wire.error_codes import ErrorCode
+from tests.engine.kafka.sasl import authenticate, is_served, log_in, require_sasl, user
+from tests.support.clients.scram_client import Scram
+
+
+def cluster_state(version):
+    state = ClusterState()
+    state.replay(ClusterVersionSet(version=version, original=version))
+    set_password(state, "secret")
+    return state
+
+
+def set_password(state, password):
+    """Create or update alice, or delete her if `password` is None. Return the records."""
+    change = UserChange(user="alice", credential=password and user("alice", password=password).credential)
+    records = decide_users(state, AlterUsers(changes=(change,), secret=str(password).encode())).records
+    for record in records:
+        state.replay(record)
+    return list(records)
+
+
+@pytest.mark.parametrize(("version", "source"), [(26, "log"), (27, "log"), (27, "snapshot")])
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_sessions_survive_a_new_password_but_not_a_new_account(with_engine, version, source, is_deleted):
+    async def scenario(engine, connect):
+        leader, follower = cluster_state(version), cluster_state(version)
+        logins = require_sasl(engine, lambda: follower.users)
+        client = await connect()
+        await log_in(client)
+        stream = Sessions(logins.account, bool, ManualClock()).login("alice", 1, None)
+        records = set_password(leader, None) if is_deleted else []
+        records += set_password(leader, "second")
+        for record in records if source == "log" else snapshot.parts_of(leader.snapshot(), CODEC):
+            assert CODEC.needs(record) <= version
+            follower.replay(CODEC.decode(*CODEC.encode(record)))
+        logins.users_changed(list(engine.server.connections))
+        assert await is_served(client) != is_deleted
+        assert bool(stream.revocation()) == is_deleted
+
+    with_engine(scenario)
+
+
+def test_exchange_that_began_with_the_deleted_account_fails(with_engine):
+    async def scenario(engine, connect):
+        state = cluster_state(27)
+        require_sasl(engine, lambda: state.users)
+        client, exchange = await connect(), Scram("SCRAM-SHA-256", "alice", "secret", "nonce")
+        await client.request(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": "SCRAM-SHA-256"})
+        challenge = await authenticate(client, exchange.first())
+        set_password(state, None)
+        set_password(state, "second")
+        response = await authenticate(client, exchange.final(bytes(challenge.auth_bytes)))
+        assert response.error_code == ErrorCode.SASL_AUTHENTICATION_FAILED
+
+    with_engine(scenario)
