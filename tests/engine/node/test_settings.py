@@ -1,4 +1,7 @@
+import resource
 from dataclasses import fields
+
+import pytest
 
 from engine.config.cluster_config import ClusterConfig
 from engine.controller.tables.records import as_json
@@ -82,3 +85,11 @@ def test_as_json_keeps_plain_property_values():
 
 def test_open_segments_take_a_bounded_share_of_the_open_file_limit():
     assert [open_segments_max(limit) for limit in (1024, 8192, 1_048_576)] == [512, 2048, 4096]
+
+
+@pytest.mark.parametrize(("file_bytes_max", "has_tails"), [(resource.RLIM_INFINITY, True), (1 << 30, False)])
+def test_logs_have_no_tails_under_a_file_size_limit(monkeypatch, file_bytes_max, has_tails):
+    plan = plan_memory(512 * MEBIBYTE)
+    limits = {resource.RLIMIT_FSIZE: (file_bytes_max,) * 2, resource.RLIMIT_NOFILE: (1024, 1024)}
+    monkeypatch.setattr(resource, "getrlimit", limits.get)
+    assert (storage_config(ClusterConfig(), plan).tail_bytes_max > 0) == has_tails

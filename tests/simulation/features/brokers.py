@@ -144,7 +144,17 @@ class Broker(Process):
         self._idle.append(connection)
         return cold.decode_response(api, version, data, 5 if is_flexible(api, version) else 4)
 
-    async def http(self, method, url, body=None, *, server="Admin API", suffix=b"", accept=b"*/*"):
+    async def http(
+        self,
+        method,
+        url,
+        body=None,
+        *,
+        server="Admin API",
+        suffix=b"",
+        accept=b"*/*",
+        content_type=b"application/json",
+    ):
         """Send an HTTP request with a JSON body, and return the decoded response."""
         await self._reach()
         path, _, query = url.partition("?")
@@ -160,7 +170,7 @@ class Broker(Process):
             "path": path,
             "raw_path": path.encode(),
             "query_string": query.encode(),
-            "headers": [(b"content-type", b"application/json"), (b"accept", accept)],
+            "headers": [(b"content-type", content_type), (b"accept", accept)],
             "client": ("127.0.0.1", 1),
             "server": ("127.0.0.1", 2),
         }
