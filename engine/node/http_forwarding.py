@@ -155,9 +155,15 @@ class HttpForwarder:
         async def send(message: "Message") -> None:
             sent.append(message)
 
-        scope = {name: getattr(request, name) for name in _SCOPE_FIELDS}
-        scope |= {
+        scope = {
             "type": "http",
+            "method": request.method,
+            "scheme": request.scheme,
+            "path": request.path,
+            "raw_path": request.raw_path,
+            "query_string": request.query_string,
+            "headers": request.headers,
+            "client": request.client,
             "server": ("", port),
             _FORWARDED: True,
             LOST: lambda: False,
