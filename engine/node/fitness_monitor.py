@@ -96,7 +96,9 @@ class FitnessMonitor(BackgroundTask):
     def _leader_report(self) -> LeaderReport | None:
         """Return the most advanced report of a peer that leads the controller. Raft may not know the leader here."""
         leaders = (
-            LeaderReport(node, report.controller_offset, report.sync_ms, report.maintenance)
+            LeaderReport(
+                node, report.controller_offset, report.sync_ms, report.maintenance, report.access_offset
+            )
             for node, report in self._current_reports().items()
             if report.controller_offset >= 0
         )
