@@ -223,7 +223,8 @@ class Checkpointer:
                 log.pinned_lsn = self.wal_floor
             elif self._pins[log][0] == log.durable_offset:
                 continue  # later files have nothing of it, and would fill the disk
-            self._pins[log] = log.durable_offset, range(log.pinned_lsn, self._context.flushed_lsn)
+            end = self._context.flushed_lsn if unsynced_segments(log) else log.pinned_lsn
+            self._pins[log] = log.durable_offset, range(log.pinned_lsn, end)
         return {lsns for _, lsns in self._pins.values()}
 
     def _target(self, log: Log) -> _Target | None:

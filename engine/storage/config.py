@@ -20,6 +20,8 @@ class StorageConfig:
     """The size of the first write-ahead file, which is small so that the first acknowledgement is fast."""
     wal_file_bytes: int = 32 * MIB
     wal_files_max: int = 4
+    wal_pinned_files_max: int = 8
+    """While this many files are kept for logs that cannot be synced, records bypass the write-ahead log."""
     wal_space_timeout_ms: int = 30_000
     """How long a flush waits for a write-ahead file to come free before its appends are refused."""
     direct_write_bytes: int = 128 * KIB

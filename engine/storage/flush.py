@@ -27,6 +27,8 @@ from engine.storage.wal_frame import Entry
 
 _PARALLEL_FROM = 16
 _DIRECTORY_THREADS = 8
+_UNSYNCED_MAX = 64
+"""The most direct chunks that wait for their syncs. Each holds a descriptor."""
 
 
 class FlushResult:
@@ -120,7 +122,7 @@ class Flush:
 
     def _write(self, chunk: Chunk) -> None:
         log, segment = chunk.log, chunk.segment
-        if log in self._unsynced:
+        if log in self._unsynced or len(self._unsynced) >= _UNSYNCED_MAX:
             # Later batches of a log must not survive a power cut without the earlier ones.
             self._synced(self._begin_syncs())
         earlier = self._created.get(log)
@@ -163,6 +165,7 @@ class Flush:
             (chunk.size >= config.direct_write_bytes and self._direct_count < config.direct_logs_max)
             or chunk.size >= config.direct_always_bytes
             or bool(chunk.log.cached_paths)
+            or self._wal.is_bypassed
         )
 
     def _write_segment(self, chunk: Chunk) -> OpenFile:

@@ -244,7 +244,7 @@ class Flusher:
         log, segment = chunk.log, chunk.segment
         if not segment.is_active or not segment.on_disk or (self._blocked and log in self._blocked):
             return False
-        return not log.cached_paths and not log.config.write_caching
+        return not log.cached_paths and not log.config.write_caching and not self._wal.is_bypassed
 
     def _plan_write(self, result: FlushResult) -> WalWrite | None:
         """Return the one write that the flush consists of, or None if it needs other calls too."""

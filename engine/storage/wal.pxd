@@ -34,6 +34,7 @@ cdef class Wal:
     cdef list _used
     cdef dict _closed
     cdef public object failed_below
+    cdef public bint is_bypassed
     cdef public object lsn
     cdef public long long rotations
 

@@ -72,6 +72,7 @@ class Wal:
         "_spares",
         "_used",
         "failed_below",
+        "is_bypassed",
         "lsn",
         "rotations",
     )
@@ -90,6 +91,8 @@ class Wal:
         """The LSNs in each file that is out of use but not yet removed, by path."""
         self.failed_below = 0
         """Frames of failed writes, which may have reached the disk, are below this LSN. Later frames are not."""
+        self.is_bypassed = False
+        """Whether records are synced in their segments instead, so that further failed logs pin no more files."""
         self._next_sequence = next_sequence
         self._next_file = next_sequence
         self._previous = (0, 0)
@@ -300,10 +303,12 @@ class Wal:
             self._lock.notify_all()
         for handle in handles:
             self._disk.close(handle)
-        for path, lsns in self._closed.copy().items():
-            if not _overlaps(lsns, pinned):
-                self._disk.unlink(path)
-                del self._closed[path]
+        closed = self._closed.copy()
+        unpinned = [path for path, lsns in closed.items() if not _overlaps(lsns, pinned)]
+        self.is_bypassed = len(closed) - len(unpinned) >= config.wal_pinned_files_max
+        for path in unpinned:
+            self._disk.unlink(path)
+            del self._closed[path]
 
     def close(self) -> None:
         """Close the files; they stay on disk."""

@@ -7,9 +7,14 @@ from itertools import pairwise
 
 import pytest
 
+from engine.model.ids import TopicPartition
+from engine.partition.producer_state import ProducerStates
 from engine.storage.errors import CorruptFile, SyncFailed
+from engine.storage.failure_streak import BACKOFF_MAX_S, QUIET_S
 from engine.storage.sync_guard import SyncGuard
 from tests.engine.storage.faulty_disk import Fault
+from tests.engine.storage.sweep.model import LogModel, stored_entries
+from tests.engine.storage.sweep.owners import Leader
 from tests.engine.storage.sweep.shard import CONFIG, Shard
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
 from tests.support.virtual_time import run_virtually
@@ -59,13 +64,14 @@ def scenario(body):
     return test
 
 
-def fail_segment_syncs(shard, code):
+def fail_segment_syncs(shard, code, matches=lambda _path: True):
     """Drop and evict the pages at each sync of a segment, while all other files work. Undo it with `del disk.sync`."""
     disk = shard.disk.disk
     sync = disk.sync
 
     def failing(handle):
-        if not disk.handles[handle].path.endswith(".log"):
+        path = disk.handles[handle].path
+        if not (path.endswith(".log") and matches(path)):
             return sync(handle)
         disk.drop_dirty_pages(handle)
         disk.evict(handle, 0, 0)
@@ -94,10 +100,56 @@ async def test_a_full_thin_pool_counts_as_a_full_disk_until_the_records_are_rewr
 
 
 @scenario
-async def test_a_stopped_log_keeps_only_the_write_ahead_files_with_its_records(shard, log):
-    fail_segment_syncs(shard, errno.EIO)
+async def test_a_suspended_log_keeps_only_the_write_ahead_files_with_its_records(shard, log):
+    disk = fail_segment_syncs(shard, errno.EIO)
     assert len(await fill_wal_files(shard, 20)) <= CONFIG.wal_files_max + 2
-    assert log.failed is not None
+    assert log.suspended
+    del disk.sync
+    await asyncio.sleep(BACKOFF_MAX_S + 2)
+    assert log.refusal() is None
+
+
+@scenario
+async def test_logs_that_fail_one_after_another_pin_a_bounded_number_of_files(shard, log):
+    storage, failing, owners = shard.storage, [], []
+    disk = fail_segment_syncs(shard, errno.EIO, lambda path: path.rpartition("/")[0] in failing)
+    for number in range(30):
+        other = storage.create_log(100 + number, TopicPartition("other", number), log.config)
+        owners.append(Leader(other, LogModel(), ProducerStates()))
+        failing.append(other.directory)
+        owners[-1].write()
+        await asyncio.sleep(0.1)
+        files = await fill_wal_files(shard, 2)
+    assert len(files) <= CONFIG.wal_pinned_files_max + 2 * CONFIG.wal_files_max
+    end = log.end_offset
+    await shard.write_some()
+    assert log.durable_offset > end
+    del disk.sync
+    await asyncio.sleep(BACKOFF_MAX_S + 2)
+    assert not storage.wal.is_bypassed
+    for owner in owners:
+        assert owner.log.refusal() is None
+        owner.model.check_records(owner.log, stored_entries(owner.log))
+        await owner.close()
+        await storage.delete_log(owner.log)
+
+
+@scenario
+async def test_a_disk_that_keeps_failing_is_retried_with_backoff_and_counts_as_failing(shard, log):
+    storage, attempts = shard.storage, []
+    disk = fail_segment_syncs(shard, errno.EIO, lambda path: attempts.append(path) is None)
+    await storage.checkpointer.run()
+    assert not storage.is_failing
+    for _ in range(40):
+        await asyncio.sleep(3)
+        assert storage.is_failing
+    assert len(attempts) < 40
+    del disk.sync
+    await asyncio.sleep(BACKOFF_MAX_S + 2)
+    assert log.refusal() is None
+    assert storage.is_failing
+    await asyncio.sleep(QUIET_S)
+    assert not storage.is_failing
 
 
 @scenario
