@@ -3,6 +3,7 @@
 A rollback, a failed sync and a truncation all resume through the same steps, each of which can be repeated (ADR 65).
 """
 
+import errno
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
@@ -11,6 +12,7 @@ from engine.base.os_conditions import errno_name, report_cause
 from engine.storage import layout, log_end
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
+from engine.storage.damage import Unreadable
 from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
 from engine.storage.error_policy import Cause, Operation, cannot_grow, cause_of, log_error
 from engine.storage.errors import StorageError, StorageFull, StorageSuspended
@@ -108,7 +110,7 @@ class LogFaults:
     def _suspend(self, log: Log, error: StorageError) -> None:
         # With other suspended logs, an attempt is in progress or a retry is due.
         if not self.suspended and not self._context.closed:
-            self._context.background.spawn(self._resume_all)
+            self._context.background.spawn(partial(self._context.background.attempt, self._resume_all))
         self._set_refusal(log, error)
         if isinstance(error, StorageFull):
             self._space.no_space_for(log.partition.topic)
@@ -132,6 +134,8 @@ class LogFaults:
             context.background.retry_later(self._resume_all)
             return
         self._attempted_at = context.loop.time()
+        for log in [log for log in self.suspended if log.damage]:
+            await log.context.scrubber.retry_unreadable(log)  # it takes `files_lock`
         async with self._context.files_lock:  # first, or another attempt could resume a listed log
             logs = list(self.suspended)
             await self._context.flusher.run(lambda: None)  # their appends in flight complete or fail
@@ -268,6 +272,7 @@ class LogFaults:
             try:
                 await self._context.files.readers.when_cached(log, partial(log_end.finish_rollback, log))
                 if log.before_resume is not None:
+                    await _require_replayable(log)
                     log.before_resume()
                     log.before_resume = None
             except (OSError, StorageError) as error:
@@ -286,6 +291,16 @@ class LogFaults:
                 log.transition(Event.RESUME)
                 log.context.changed(log)
         return {}
+
+
+async def _require_replayable(log: Log) -> None:
+    """Raise `OSError` if the owner's replay would skip records that the disk may return later."""
+    if not log.damage:
+        return
+    snapshot = await log.context.snapshots.newest(log.directory, log.end_offset)
+    for part in log.damage:
+        if isinstance(part, Unreadable) and (snapshot is None or part.end > snapshot.offset):
+            raise OSError(errno.EIO, f"offsets {part.start} to {part.end} cannot be read", log.directory)
 
 
 def _report(log: Log, error: StorageError) -> None:
