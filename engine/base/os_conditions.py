@@ -77,7 +77,7 @@ READ_ONLY = _kind(
     "read_only_file_system",
     "disk",
     "a broker's file system is read-only",
-    "see dmesg for the reason, then remount it read-write and restart the broker",
+    f"see dmesg for the reason, then remount it read-write; {_RESTART}",
 )
 OUT_OF_MEMORY = _kind(
     "out_of_memory",
@@ -89,7 +89,7 @@ IO_ERROR = _kind(
     "disk_io_error",
     "disk",
     "a broker's disk returns I/O errors",
-    "check the disk (dmesg), repair or replace it, then restart the broker",
+    f"check the disk (dmesg), and repair or replace it; {_RESTART}",
     "damaged_partitions",
 )
 FILE_SIZE_LIMIT = _kind(

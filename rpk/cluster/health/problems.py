@@ -17,20 +17,20 @@ _DISK_FIXES: dict[str | None, str] = {
     "EMFILE": "raise the broker's open-file limit (LimitNOFILE with systemctl edit redpanda, or "
     "ulimit -n) and restart it; the disk is not at fault",
     "ENOSPC": "free space or inodes on the broker's disk (df -h, df -i, a thin volume's pool); restart the broker if this remains",
-    "EDQUOT": "raise the disk quota of the broker's user, and restart the broker",
+    "EDQUOT": "raise the disk quota of the broker's user; restart the broker if this remains",
     "EFBIG": "raise the broker's file size limit (LimitFSIZE, or ulimit -f) and restart it",
-    "EACCES": "give the broker's user write access to these files (chown, chmod), and restart the broker",
-    "EPERM": "check the owner and attributes of these files (ls -l, lsattr), and restart the broker",
-    "ENOMEM": "free memory on the broker's host or raise its limit, and restart the broker",
-    "EROFS": "check dmesg for why the file system is read-only, remount it read-write, and restart the broker",
-    "EIO": "check the broker's disk (dmesg), repair or replace it, and restart the broker",
-    None: "check the broker's log and dmesg for the cause of the failed writes, and restart the broker",
+    "EACCES": "give the broker's user write access to these files (chown, chmod); restart the broker if this remains",
+    "EPERM": "check the owner and attributes of these files (ls -l, lsattr); restart the broker if this remains",
+    "ENOMEM": "free memory on the broker's host or raise its limit; restart the broker if this remains",
+    "EROFS": "check dmesg for why the file system is read-only, and remount it read-write; restart the broker if this remains",
+    "EIO": "check the broker's disk (dmesg), and repair or replace it; restart the broker if this remains",
+    None: "check the broker's log and dmesg for the cause of the failed writes; restart the broker if this remains",
 }
 UNUSABLE = {
     "disabled": ("disabled", "enable them with rpk cluster partitions enable TOPIC --all"),
     "storage_failed": (
         "their files are missing or cannot be written",
-        "rpk cluster health lists the disk failures: remove their cause, and restart the broker",
+        "rpk cluster health lists the disk failures: remove their cause, and restart the broker if they remain",
     ),
     "lost_majority": (
         "no majority of replicas is available",
