@@ -79,7 +79,7 @@ def test_disk_write_failure_is_reported_in_cluster_health(broker):
         assert any("full/0" in each and "Read-only" in each for each in overview["disk_failures"]), overview
     finally:
         broker.shim.fail_writes(0)
-    # The failure may have stopped any log with unsynced segments, so a commit could wait forever.
+    assert produce(broker, "full", b"2")[0] is None
     reader = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "r", "enable.auto.commit": False})
     reader.assign([TopicPartition("full", 0, 0)])
     assert reader.consume(1, 30)[0].value() == b"0"

@@ -188,13 +188,14 @@ def test_leader_with_a_failed_disk_is_replaced():
 
         leader.disk.write = leader.disk.write_durable = broken
         leader.append(b"lost")
-        await until(lambda: leader.owners[1].error is not None)
-        assert leader.owners[1].leads is None
+        await until(lambda: leader.owners[1].leads is None)
         others = [node for node in world.nodes.values() if node is not leader]
         second = await world.leader(among=others)
         end = second.append(b"kept")
         await until(lambda: second.owners[1].high_watermark == end)
         assert [value for _, value in second.values()][-1] == b"kept"
+        del leader.disk.write, leader.disk.write_durable
+        await all_replicas_have(world, end)
 
     in_disk_world(scenario)
 

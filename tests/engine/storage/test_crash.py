@@ -94,7 +94,7 @@ class World:
             await asyncio.sleep(0.001)
 
     async def settle(self, log):
-        await until(lambda: log.durable_offset == log.end_offset or log.failed is not None, "durable")
+        await until(lambda: log.durable_offset == log.end_offset or log.error is not None, "durable")
 
     def check(self, storage, *, torn):
         for log_id, acked in self.acked.items():
@@ -204,14 +204,14 @@ async def test_a_failed_sync_of_the_write_ahead_log_goes_to_a_fresh_file(simulat
     await storage.close()
 
 
-async def test_a_failed_write_fails_the_log_and_only_it(simulated_disk):
+async def test_a_missing_file_stops_the_log_and_only_it(simulated_disk):
     disk = simulated_disk()
     storage = await open_test_storage(disk)
     logs = [storage.create_log(n, TopicPartition("t", n), TopicConfig()) for n in (0, 1)]
     for log in logs:
         put(log, b"first")
     await until(lambda: all(log.durable_offset == 1 for log in logs))
-    disk.fail_next["write kafka"] = errno.EIO
+    disk.fail_next["write kafka"] = errno.ENOENT
     put(logs[0], b"lost")
     await until(lambda: logs[0].failed is not None)
     with pytest.raises(StorageFailed):
@@ -238,11 +238,12 @@ async def test_a_failed_sync_of_a_directory_fails_the_logs_below_it_and_only_the
             raise OSError(errno.EIO, "injected")
         real(path)
 
-    disk.sync_directory = failing
+    disk.sync_directory, failed = failing, []
     for log in logs:
+        log.on_failure = lambda which, _error: failed.append(which)
         put(log, b"first")
     good = logs[:1] + logs[2:]
-    await until(lambda: all(log.durable_offset == 1 for log in good) and logs[1].failed is not None)
+    await until(lambda: all(log.durable_offset == 1 for log in good) and failed == [logs[1]])
     assert logs[1].durable_offset == logs[1].end_offset == 0
     survivor = await open_test_storage(disk.crash(lose_all=True))
     assert all(survivor.logs[log.log_id].end_offset == 1 for log in good)
@@ -289,7 +290,7 @@ async def compact_and_crash(simulated_disk, seed):
                     batch = build_batch([(key, value)], base_offset=offset)
                     log.append(batch, parse_header(batch))
                     sent[offset] = (key, value)
-                await until(lambda: log.durable_offset == log.end_offset or log.failed is not None)  # noqa: B023  # awaited before the next turn
+                await until(lambda: log.durable_offset == log.end_offset or log.error is not None)  # noqa: B023  # awaited before the next turn
                 acked = log.durable_offset
                 if round_ == 1 and restart:
                     low = max(low, log.durable_offset - 10)

@@ -105,7 +105,8 @@ async def test_a_rollback_completes_if_the_segment_is_unreadable(monkeypatch, ha
     with monkeypatch.context() as patch:
         patch.setattr(disk, "read", unreadable)
         storage.fail(log, StorageFull("no space"))
-        await until(lambda: log.failed, "the log stops")
+        await until(storage.failures, "the resumption fails")
+    await until(lambda: storage.context.background.poll() or log.error is None, "the log resumes")
     assert (log.end_offset, log.size_bytes, log.epochs.latest) == (10, size, 1)
     log.check_invariants()
     assert await after_power_cut(disk, storage) == (0, 10, False)

@@ -22,24 +22,29 @@ def test_each_call_of_an_operation_may_fail(operation):
 
 
 @pytest.mark.parametrize(
-    ("target", "planted", "operation", "code"),
+    ("target", "planted", "operation", "fault"),
     [
         (
             "sync_guard.SyncGuard.run",
             lambda _guard, sync, *arguments: sync(*arguments),
             "large_append",
-            errno.ENOSPC,
+            Fault(errno.ENOSPC),
         ),
-        ("checkpointer.Checkpointer._pin", lambda *_: set(), "append", errno.EIO),
+        (
+            "checkpointer.Checkpointer._pin",
+            lambda *_: set(),
+            "delayed_resumption",
+            Fault(errno.EIO, evicts=True),
+        ),
         (
             "recovery.apply.plan_swaps",
             lambda _scanner, log, _state: dict.fromkeys(log.pending_swaps, Fate.DISCARD),
             "compaction",
-            errno.EMFILE,
+            Fault(errno.EMFILE),
         ),
     ],
     ids=["a failed sync is forgotten", "unsynced frames are recycled", "a committed swap is discarded"],
 )
-def test_the_sweep_finds_a_planted_fault(monkeypatch, target, planted, operation, code):
+def test_the_sweep_finds_a_planted_fault(monkeypatch, target, planted, operation, fault):
     monkeypatch.setattr(f"engine.storage.{target}", planted)
-    assert any(error for _, error in sweep(operation, [Fault(code)]))
+    assert any(error for _, error in sweep(operation, [fault]))

@@ -42,7 +42,7 @@ async def test_recovery_syncs_every_replayed_segment(simulated_disk):
     await storage.close()
 
 
-async def test_a_failed_sync_in_a_checkpoint_fails_only_its_log(simulated_disk):
+async def test_a_failed_sync_in_a_checkpoint_suspends_only_its_log(simulated_disk):
     disk = simulated_disk()
     storage, (broken, *others) = await open_with_dirty_logs(disk)
     real = disk.sync
@@ -54,7 +54,7 @@ async def test_a_failed_sync_in_a_checkpoint_fails_only_its_log(simulated_disk):
 
     disk.sync = sync
     await storage.checkpointer.run()
-    await until(lambda: broken.failed is not None, "the rewrite fails too")
+    assert broken.suspended
     assert broken.recovery_offset == 0
-    assert [(log.failed, log.recovery_offset) for log in others] == [(None, 1)] * (LOGS - 1)
+    assert [(log.error, log.recovery_offset) for log in others] == [(None, 1)] * (LOGS - 1)
     await storage.close()

@@ -8,6 +8,7 @@ from engine.base.conditions import TABLE
 from engine.model.topic_config import TopicConfig
 from engine.storage import held_back, space
 from engine.storage.config import StorageConfig
+from engine.storage.errors import StorageFailed
 from engine.wire.records import build_batch
 from tests.engine.storage.faulty_disk import Fault, FaultyDisk
 from tests.engine.storage.helpers import PARTITION, append, open_simulated, wait_durable
@@ -38,9 +39,7 @@ async def test_the_cause_is_reported_while_a_log_is_failed(simulated_disk):
     disk = simulated_disk()
     storage = await open_simulated(disk, StorageConfig(free_bytes_poll_ms=5))
     log = storage.create_log(1, PARTITION, TopicConfig())
-    disk.fail_next["write kafka"] = errno.EIO
-    append(log, b"v")
-    await until(lambda: log.failed is not None)
+    storage.fail(log, StorageFailed("injected").caused_by(OSError(errno.EIO, "injected")))
     assert active() == [("disk_io_error", "")]
     TABLE.reset()
     await until(lambda: active() == [("disk_io_error", "")])

@@ -23,7 +23,7 @@ from engine.model.topic_config import TopicConfig
 from engine.storage import wal_writer
 from engine.storage.config import MIB
 from engine.storage.disk import HostDisk
-from engine.storage.errors import StorageFailed
+from engine.storage.errors import StorageSuspended
 from tests.engine.storage.helpers import (
     PARTITION,
     append,
@@ -318,8 +318,8 @@ async def test_a_file_system_that_shuts_down_keeps_exactly_the_acknowledged_reco
             assert log.tail.has_unwritten
             volume.shut_down()
             append(log, b"rejected")
-            await until(lambda: log.failed)
-            assert isinstance(log.refusal(), StorageFailed)
+            await until(lambda: log.suspended)
+            assert isinstance(log.refusal(), StorageSuspended)
             assert (log.durable_offset, log.end_offset) == (2, 2)
 
     await write_until_failure()

@@ -180,11 +180,9 @@ def test_caching_can_be_disabled_after_segments_were_deleted(simulated_disk):
     run(simulated_disk, scenario)
 
 
-def test_a_failed_sync_fails_the_log(simulated_disk):
+def test_a_failed_sync_suspends_the_log(simulated_disk):
     async def scenario(disk, storage):
         log = storage.create_log(1, TopicPartition("t", 0), caching(flush_bytes=1))
-        failures = []
-        log.on_failure = lambda which, error: failures.append(error)
         real = disk.sync
 
         def failing(handle):
@@ -195,9 +193,10 @@ def test_a_failed_sync_fails_the_log(simulated_disk):
         disk.sync = failing
         batch = build_batch([(None, b"x")], base_offset=0)
         log.append(batch, parse_header(batch))
-        await until(lambda: failures)
+        await until(lambda: log.suspended)
         disk.sync = real
-        assert log.failed is not None
+        await until(lambda: log.error is None)
+        assert log.recovery_offset == 1
 
     run(simulated_disk, scenario)
 
@@ -308,7 +307,9 @@ def test_a_failed_write_on_the_loop_is_not_acknowledged(simulated_disk):
         disk.write = failing
         batch = build_batch([(None, b"x")], base_offset=1)
         log.append(batch, parse_header(batch))
-        await until(lambda: log.failed)
+        failures = []
+        log.on_failure = lambda _log, error: failures.append(error)
+        await until(lambda: failures)
         assert writers == [threading.current_thread()]
         assert (log.durable_offset, log.end_offset) == (1, 1)
 

@@ -128,6 +128,17 @@ async def resumption(shard, owner):
         yield
 
 
+@operation("plain")
+async def delayed_resumption(shard, _owner):
+    """Write-ahead files are recycled while a log waits for its rewrite, which needs the lock."""
+    await leave_tails(shard)
+    async with shard.storage.context.files_lock:
+        yield
+        for _ in range(2):
+            shard.storage.key_value.put(99, {0: bytes(3_800)})
+            await asyncio.sleep(0.1)
+
+
 @operation("follower")
 async def wal_recycling(shard, _owner):
     await shard.write_some(4)
