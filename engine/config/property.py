@@ -66,7 +66,7 @@ class ClusterProperty:
         if self.enum_values:
             allowed = f" (one of {', '.join(self.enum_values)})"
         elif self.minimum is not None and self.maximum is not None:
-            allowed = f" (from {self.minimum:g} to {self.maximum:g})"
+            allowed = f" (from {self.minimum} to {self.maximum})"
         return InvalidProperty(self.name, f"out of range: '{mask_setting(str(raw))[:100]}'{allowed}")
 
     def _example(self) -> str:

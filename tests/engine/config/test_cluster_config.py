@@ -56,6 +56,7 @@ def test_coercion(name, raw, typed):
     [
         ("log_segment_size", "big", "expected type integer, for example '134217728'"),
         ("log_segment_size", 0, "out of range: '0'"),
+        ("storage_min_free_bytes", 1, "from 10485760 to 9223372036854775807"),
         ("log_segment_size", True, "expected type integer"),
         ("log_segment_size", None, "expected type integer"),
         ("auto_create_topics_enabled", "maybe", "expected type boolean, for example 'true'"),
