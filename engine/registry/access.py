@@ -12,6 +12,7 @@ from typing import Protocol
 
 from starlette.types import Scope
 
+from engine.http.audited import USER
 from engine.http.credentials import credentials
 from engine.http.fence import Freshness
 from engine.http.login import LoginRefused, LoginRules, authenticate_request, client_host
@@ -197,11 +198,14 @@ class Caller:
         )
 
 
-async def caller(auth: RegistryAuthRules, scope: Scope) -> Caller:
-    """Authenticate a request. Raises `RegistryError` on failure."""
+async def caller(auth: RegistryAuthRules, scope: Scope, freshness: Freshness | None = None) -> Caller:
+    """Authenticate a request. Raises `RegistryError` on failure; with `freshness`, only after catching up."""
     try:
         return Caller(auth, await authenticate_request(auth, scope), client_host(scope))
     except LoginRefused as refusal:
+        if refusal.status == 401 and freshness is not None:
+            async with freshness.authorizing():
+                return await caller(auth, scope)
         # A request without credentials is how clients, such as the console, learn that they must log in.
         if refusal.status == 401 and credentials(scope, tokens=True) is not None:
             conditions.LOGIN_FAILED.report(client_host(scope), refusal.message)
@@ -213,7 +217,8 @@ async def confirm_caller(auth: RegistryAuthRules, freshness: Freshness, scope: S
     async with freshness.authorizing():
         if freshness.has_outdated_access:
             raise RegistryError(503, "this broker's permissions are outdated: send the request again")
-        scope[CALLER] = await caller(auth, scope)
+        confirmed = await caller(auth, scope)
+        scope[CALLER], scope[USER] = confirmed, confirmed.user
 
 
 def caller_of(scope: Scope) -> Caller:

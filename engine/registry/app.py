@@ -68,7 +68,7 @@ def _build(service: Service) -> "ASGIApp":
     from engine.registry.routes import PUBLIC, Endpoints
 
     def need_of(method: str, path: str) -> Need:
-        # Most registrations find their schema. The others catch up before they write (`CONFIRM_CALLER`).
+        # Most registrations find their schema. The others catch up before a write or a denial (`CONFIRM_CALLER`).
         is_lookup = method == "POST" and (_LOOKUP_BY_POST.fullmatch(path) or _REGISTRATION.fullmatch(path))
         if method not in READ_METHODS and not is_lookup:
             return Need.CURRENT
@@ -202,8 +202,9 @@ class _Authentication:
         from engine.registry.routes import PUBLIC
 
         if scope["path"] not in PUBLIC:
+            is_registration = scope["method"] == "POST" and _REGISTRATION.fullmatch(scope["path"])
             try:
-                authenticated = await caller(self._auth, scope)
+                authenticated = await caller(self._auth, scope, self._freshness if is_registration else None)
             except RegistryError as error:
                 await _error(error.code, error.message)(scope, receive, send)
                 return

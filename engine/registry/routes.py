@@ -27,6 +27,7 @@ from engine.registry.model import (
     qualified,
 )
 from engine.registry.registry import Registry, SchemaRequest, find
+from engine.registry.store import Result
 from engine.registry.table import Table
 from engine.security.acls import Operation
 
@@ -248,8 +249,9 @@ class Endpoints:
 
     async def register(self, request: Request) -> object:
         """Register a schema under a subject."""
-        subject = await self._target(request, Operation.WRITE)
-        sent = await self._schema_request(request, subject)
+        subject = await _confirming_denial(request, lambda: self._target(request, Operation.WRITE))
+        sent = await bodies.parse_schema_body(request)
+        await _confirming_denial(request, lambda: self._check_references(request, subject, sent))
 
         async def authorize_write() -> None:
             await request.scope[CONFIRM_CALLER](request.scope)
@@ -434,6 +436,17 @@ class Endpoints:
         else:
             caller.check_admin(Operation.ALTER_CONFIGS, subject)
         return subject
+
+
+async def _confirming_denial(request: Request, authorize: Callable[[], Awaitable[Result]]) -> Result:
+    """Run `authorize`, and after a denial again with current permissions: they may have just been granted."""
+    try:
+        return await authorize()
+    except RegistryError as error:
+        if error.code != 403:
+            raise
+    await request.scope[CONFIRM_CALLER](request.scope)
+    return await authorize()
 
 
 def _caller(request: Request) -> Caller:
