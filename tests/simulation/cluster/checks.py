@@ -20,6 +20,13 @@ def _last_term(partition: Partition, end_offset: int) -> int:
     return partition.leader_epoch if partition.group is None else partition.group.term_at(end_offset - 1)
 
 
+def _end_term(history: History, partition: Partition) -> int:
+    """Return the term of an unreplicated log's end. A log that retention has emptied records none."""
+    if partition.log.epochs.latest >= 0:
+        return partition.log.epochs.latest
+    return max((term for term in history.model.logs if term <= partition.leader_epoch), default=0)
+
+
 def _holds(partition: Partition, entry: Entry) -> bool:
     log = partition.log
     is_in_range = log.start_offset <= entry.offset < log.durable_offset
@@ -91,7 +98,7 @@ class Checks:
         if partition.leads and (history := self._history(partition.log.log_id)):
             if partition.group is None and partition.leader_epoch not in history.model.logs:
                 history.model.elected(
-                    partition.leader_epoch, max(partition.log.epochs.latest, 0), partition.end_offset
+                    partition.leader_epoch, _end_term(history, partition), partition.end_offset
                 )
             try:
                 self.check_leader(history, partition)
@@ -100,9 +107,7 @@ class Checks:
 
     def opened_alone(self, partition: Partition) -> None:
         if history := self._history(partition.log.log_id):
-            history.model.elected(
-                partition.leader_epoch, max(partition.log.epochs.latest, 0), partition.end_offset
-            )
+            history.model.elected(partition.leader_epoch, _end_term(history, partition), partition.end_offset)
             self.leadership_changed(partition)
 
     def check_leader(self, history: History, leader: Partition, *, is_last: bool = False) -> None:
