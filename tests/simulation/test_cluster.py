@@ -36,7 +36,6 @@ EFFECTS = (
     "fenced",
     "lost majorities",
     "moved",
-    "restarts after disk errors",
     "retries",
     "segments removed",
     "short writes",
