@@ -32,7 +32,7 @@ from rpk.out.errors import AuthError, OperationFailed, RpkError, TransientError,
 from rpk.system import platform
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from rpk.config.run import Run
     from rpk.container.runtimes import Runtime
@@ -304,8 +304,27 @@ def _wait_until_ready(
     in_use = access.settings(run, cluster)
     _check_authentication(run, in_use)
     with run.waiting("the local cluster"):
-        verify_round_trip(broker_runtime, cluster, retries, login_options(in_use))
+        verify_round_trip(
+            broker_runtime, cluster, retries, login_options(in_use), lambda: _warn_of_full_disks(run, in_use)
+        )
     return cluster, in_use
+
+
+def _warn_of_full_disks(run: Run, settings: Settings) -> None:
+    """Name the brokers with full disks, which the readiness probe sees only as a timeout."""
+    from rpk.client.admin import connect_to
+
+    try:
+        with connect_to(run, settings.admin_addresses, PROBE_S, settings=settings, quiet=True) as admin:
+            full = admin.cluster.health().get("high_disk_usage_nodes")
+    except RpkError as error:
+        run.debug(error.message)
+        return
+    if full:
+        run.out.warning(
+            f"the disk of broker {', '.join(map(str, full))} is full, so it refuses records; "
+            "free space, or lower storage_min_free_bytes with rpk cluster config set"
+        )
 
 
 def _parse_ports(
@@ -453,17 +472,22 @@ def prepare_restart(
 
 
 def verify_round_trip(
-    broker_runtime: Runtime, cluster: Cluster, retries: int, login: Mapping[str, str] | None = None
+    broker_runtime: Runtime,
+    cluster: Cluster,
+    retries: int,
+    login: Mapping[str, str] | None = None,
+    on_failure: Callable[[], None] = lambda: None,
 ) -> None:
     """Produce and fetch a test record. Raises TransientError after `retries` retries.
 
-    For `login`, see `rpk.client.records.probe`.
+    For `login`, see `rpk.client.records.probe`. `on_failure` is called after each failed attempt.
     """
     for left in range(max(0, retries), -1, -1):
         try:
             round_trip(brokers(cluster), replicas=len(cluster.nodes), timeout_s=PROBE_S, login=login)
             return
         except TransientError as error:
+            on_failure()
             if not left or any(
                 broker_runtime.state(cluster, node).status != RUNNING for node in cluster.nodes
             ):
