@@ -41,7 +41,7 @@ class Api(NamedTuple):
 ADMIN = Api(Method.ADMIN_REQUEST, body_bytes_max=256 << 10, in_flight_max=8, timeout_ms=25_000)
 REGISTRY = Api(Method.REGISTRY_REQUEST, body_bytes_max=4 << 20, in_flight_max=8, timeout_ms=25_000)
 PROXY = Api(Method.PROXY_REQUEST, body_bytes_max=8 << 20, in_flight_max=64, timeout_ms=65_000)
-"""Its limits allow for long polls."""
+"""The HTTP Proxy's limits allow for long polls."""
 
 
 class HttpForwarder:

@@ -28,7 +28,7 @@ _BROKER_ENTRIES = (layout.RESERVED - {layout.LOST_AND_FOUND, layout.SHARDS_DIREC
     state_copy.FILE_NAME,
     pid_file.NAME,
 }
-"""What a recovery may write in a shard's directory. Anything else there may be private to root."""
+"""The entries that a recovery may write in a shard's directory. Anything else there may be private to root."""
 
 
 def shard_directories(directory: Path) -> list[Path]:

@@ -38,7 +38,7 @@ async def prepare_snapshot(disk: Disk, shards: Sequence[Path]) -> set[str]:
                     for log_id, log in storage.logs.items()
                     if log_id != CONTROLLER_LOG_ID and storage.lost.lacks_wal(log_id)
                 )
-                if not is_whole_cluster:  # otherwise nobody could refill the logs
+                if not is_whole_cluster:  # otherwise no broker could refill the logs
                     storage.lost.mark_suspect({CONTROLLER_LOG_ID, *storage.logs})
                     # A reset age makes the controller list the logs that were created after the snapshot.
                     await storage.set_age(0)

@@ -208,7 +208,7 @@ class Method:
     ADMIN_REQUEST = Call(141, json(HttpRequest), or_none(json(HttpResponse)))
     """Serve a fenced broker's request; see `engine.node.http_forwarding`. Sent only to a leader that gossips its offset."""
     REGISTRY_REQUEST = Call(142, json(HttpRequest), or_none(json(HttpResponse)))
-    """The same for the Schema Registry; None if no listener has the policy. Releases before version 27 reject it."""
+    """Serve a forwarded Schema Registry request; None if no listener has the policy. Releases before version 27 reject it."""
     PROXY_REQUEST = Call(143, json(HttpRequest), or_none(json(HttpResponse)))
     """Like `REGISTRY_REQUEST`, for the HTTP Proxy."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)

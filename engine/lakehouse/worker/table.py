@@ -43,7 +43,7 @@ The latest value is also a table property, in case other engines expire those sn
 topic, as PROGRESS.ID, because clusters that share a bucket may write topics of the same name to one table.
 """
 CREATOR = "redpanda.created-by"
-"""The table property that says whose table it is until the first commit: a `Progress` without offsets."""
+"""The table property that names the table's creator until the first commit: a `Progress` without offsets."""
 ATTEMPTS_MAX = 10
 """Attempts per commit while other writers commit to the same table."""
 NO_ROWS = pa.schema([SYSTEM_FIELD]).empty_table()

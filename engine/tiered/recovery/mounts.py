@@ -86,7 +86,7 @@ class MountService:
         self._closed_s: dict[int, float] = {}
         """When each log was first seen closed to writes, by log ID."""
         self._overruns: dict[int, tuple[TopicMetadata, str]] = {}
-        """What a topic's table will lack if its unmount completes, by log ID."""
+        """The records that a topic's table will lack if its unmount completes, by log ID."""
         self._wait_reasons: dict[int, str] = {}
         """The last logged reason why each mount is waiting."""
         self._tasks = TaskSet()

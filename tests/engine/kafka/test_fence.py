@@ -1,4 +1,4 @@
-"""Who serves a raw Kafka request, for every scope, standing and state of the login (ADR 69)."""
+"""The routing of a raw Kafka request, for every scope, standing and state of the login (ADR 69)."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -18,7 +18,7 @@ from tests.engine.kafka.sasl import DISCONNECT_ERRORS, log_in, require_sasl, use
 from tests.support.fakes.freshness import FakeFreshness
 from tests.support.fakes.memory_network import MemoryHub
 
-HERE, LEADER, NOBODY = 1, 2, None
+HERE, LEADER, REFUSED = 1, 2, None
 REQUESTS = {
     Scope.LOOKUP: (ApiKey.DESCRIBE_CONFIGS, {"resources": []}),
     Scope.CHANGE: (ApiKey.DELETE_TOPICS, {"topic_names": []}),
@@ -31,18 +31,18 @@ CHANGES = {
     "deleted": [DELETION],
     "recreated": [DELETION, user("alice", password="second")],
 }
-"""What the leader has replayed since the login. Unless it is fenced, the broker gets that by catching up."""
+"""The leader's records since the login. Unless it is fenced, the broker gets them by catching up."""
 SERVED_BY = {
     #                                    valid   password deleted recreated
     (Standing.CURRENT, Scope.LOOKUP):   (HERE,   HERE,    HERE,   HERE),
-    (Standing.CURRENT, Scope.CHANGE):   (HERE,   HERE,    NOBODY, NOBODY),
-    (Standing.CURRENT, Scope.DELETION): (HERE,   HERE,    NOBODY, NOBODY),
+    (Standing.CURRENT, Scope.CHANGE):   (HERE,   HERE,    REFUSED, REFUSED),
+    (Standing.CURRENT, Scope.DELETION): (HERE,   HERE,    REFUSED, REFUSED),
     (Standing.BEHIND, Scope.LOOKUP):    (LEADER, HERE,    HERE,   HERE),
-    (Standing.BEHIND, Scope.CHANGE):    (HERE,   HERE,    NOBODY, NOBODY),
-    (Standing.BEHIND, Scope.DELETION):  (NOBODY, NOBODY,  NOBODY, NOBODY),
-    (Standing.FENCED, Scope.LOOKUP):    (LEADER, NOBODY,  NOBODY, NOBODY),
-    (Standing.FENCED, Scope.CHANGE):    (LEADER, NOBODY,  NOBODY, NOBODY),
-    (Standing.FENCED, Scope.DELETION):  (NOBODY, NOBODY,  NOBODY, NOBODY),
+    (Standing.BEHIND, Scope.CHANGE):    (HERE,   HERE,    REFUSED, REFUSED),
+    (Standing.BEHIND, Scope.DELETION):  (REFUSED, REFUSED,  REFUSED, REFUSED),
+    (Standing.FENCED, Scope.LOOKUP):    (LEADER, REFUSED,  REFUSED, REFUSED),
+    (Standing.FENCED, Scope.CHANGE):    (LEADER, REFUSED,  REFUSED, REFUSED),
+    (Standing.FENCED, Scope.DELETION):  (REFUSED, REFUSED,  REFUSED, REFUSED),
 }  # fmt: skip
 """The fence treats ISOLATED and MINORITY as CURRENT."""
 
@@ -62,7 +62,7 @@ async def response_or_none(client, *request):
 
 @pytest.mark.parametrize(("column", "login"), list(enumerate(CHANGES)))
 @pytest.mark.parametrize(("standing", "scope"), list(SERVED_BY))
-def test_who_serves_a_request(with_engine, standing, scope, column, login):
+def test_request_routing(with_engine, standing, scope, column, login):
     (key, body), served_by = REQUESTS[scope], []
 
     async def handle(_request, context):
@@ -93,8 +93,8 @@ def test_who_serves_a_request(with_engine, standing, scope, column, login):
             freshness.on_catch_up = lambda: replay_changes(local)
         response = await response_or_none(client, key, 1, body)
         expected = SERVED_BY[standing, scope][column]
-        assert served_by == ([] if expected is NOBODY else [expected])
-        assert (response is None) == (expected is NOBODY)
+        assert served_by == ([] if expected is REFUSED else [expected])
+        assert (response is None) == (expected is REFUSED)
 
     with_engine(scenario)
 

@@ -1,4 +1,4 @@
-"""Who serves an HTTP request, for every need and state of the metadata (ADR 69)."""
+"""The routing of an HTTP request, for every need and state of the metadata (ADR 69)."""
 
 import asyncio
 from types import SimpleNamespace
@@ -84,7 +84,7 @@ async def post(
         (Need.CURRENT, True, LEADER, 503),
     ],
 )
-def test_who_serves_the_request_of_a_fenced_broker(need, is_outdated, if_forwardable, otherwise, obstacle):
+def test_request_routing_of_a_fenced_broker(need, is_outdated, if_forwardable, otherwise, obstacle):
     assert asyncio.run(post(need, is_outdated=is_outdated)) == if_forwardable
     assert asyncio.run(post(need, is_outdated=is_outdated, **OBSTACLES[obstacle])) == otherwise
 
