@@ -193,6 +193,8 @@ def test_retention_frees_full_disks_that_refuse_even_the_controller_log(hosts, f
 @schedule(seeds=[0])
 async def test_leader_that_full_followers_keep_from_committing_frees_their_disks(cluster):
     await fill(cluster, (0, 1), SHORT | {"segment.bytes": 100})
+    follower = cluster.world.shards[1]
+    follower.disk.space = follower.storage.space.free_bytes = 8 << 20  # below the floor for required batches
     set_minimum_free(cluster, [1], 1 << 50)
     write = cluster.world.spawn(cluster.send(Batch(((b"key", b"value"),), producer_id=1, sequence=0)))
     group = cluster.replica(0).group
