@@ -126,12 +126,14 @@ class IndexCache:
             data = read_whole(self._disk, segment.index_path)
             if data is None:
                 return None
-            return SegmentIndex.decode_prefix(data, self._interval_bytes, segment.index_path)
+            index, size = SegmentIndex.decode_prefix(data, self._interval_bytes, segment.index_path)
         except OSError as error:
             report_os_error(error, "reading an index")
             return None
         except (CorruptFile, UnsupportedVersion):
             return None  # the index can be rebuilt from the segment
+        # An index from a time when the first batches were unreadable would make reads skip them.
+        return None if len(index.positions) and index.positions[0] else (index, size)
 
     def write(self, segment: Segment, index: SegmentIndex, size: int) -> None:
         """Save the index of the segment's first `size` bytes. Not on the loop."""

@@ -238,6 +238,10 @@ def _scan_segment(
     for item in scan_for_damage(file, size, base_offset=segment.base_offset, next_offset=next_offset):
         if isinstance(item, Damage):
             damage.append(file.classify(item))
+            if (
+                not item.position
+            ):  # no search starts before the first entry, and the range may become readable
+                index.add(item.start, 0, largest)
             index.insert(item.end, item.stop, largest)
         else:
             position, header = item
