@@ -9,6 +9,7 @@ import ssl
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -142,9 +143,8 @@ def test_kafka_python_works_across_session_expiry(secure):
             time.sleep(PAST_EXPIRY_SECONDS if value == b"one" else 0)
         producer.close()
         consumer = KafkaConsumer(topic, **login, auto_offset_reset="earliest", consumer_timeout_ms=60_000)
-        received = [next(consumer).value.decode() for _ in range(2)]
-        consumer.close()
-        return received
+        with closing(consumer):
+            return [next(consumer).value.decode() for _ in range(2)]
 
     assert with_each_mechanism(visit) == EXPECTED_RECORDS
 
