@@ -33,16 +33,16 @@ CHANGES = {
 }
 """The leader's records since the login. Unless it is fenced, the broker gets them by catching up."""
 SERVED_BY = {
-    #                                    valid   password deleted recreated
-    (Standing.CURRENT, Scope.LOOKUP):   (HERE,   HERE,    HERE,   HERE),
-    (Standing.CURRENT, Scope.CHANGE):   (HERE,   HERE,    REFUSED, REFUSED),
-    (Standing.CURRENT, Scope.DELETION): (HERE,   HERE,    REFUSED, REFUSED),
-    (Standing.BEHIND, Scope.LOOKUP):    (LEADER, HERE,    HERE,   HERE),
-    (Standing.BEHIND, Scope.CHANGE):    (HERE,   HERE,    REFUSED, REFUSED),
-    (Standing.BEHIND, Scope.DELETION):  (REFUSED, REFUSED,  REFUSED, REFUSED),
-    (Standing.FENCED, Scope.LOOKUP):    (LEADER, REFUSED,  REFUSED, REFUSED),
-    (Standing.FENCED, Scope.CHANGE):    (LEADER, REFUSED,  REFUSED, REFUSED),
-    (Standing.FENCED, Scope.DELETION):  (REFUSED, REFUSED,  REFUSED, REFUSED),
+    #                                    valid    password deleted  recreated
+    (Standing.CURRENT, Scope.LOOKUP):   (HERE,    HERE,    HERE,    HERE),
+    (Standing.CURRENT, Scope.CHANGE):   (HERE,    HERE,    REFUSED, REFUSED),
+    (Standing.CURRENT, Scope.DELETION): (HERE,    HERE,    REFUSED, REFUSED),
+    (Standing.BEHIND, Scope.LOOKUP):    (LEADER,  HERE,    HERE,    HERE),
+    (Standing.BEHIND, Scope.CHANGE):    (HERE,    HERE,    REFUSED, REFUSED),
+    (Standing.BEHIND, Scope.DELETION):  (REFUSED, REFUSED, REFUSED, REFUSED),
+    (Standing.FENCED, Scope.LOOKUP):    (LEADER,  REFUSED, REFUSED, REFUSED),
+    (Standing.FENCED, Scope.CHANGE):    (LEADER,  REFUSED, REFUSED, REFUSED),
+    (Standing.FENCED, Scope.DELETION):  (REFUSED, REFUSED, REFUSED, REFUSED),
 }  # fmt: skip
 """The fence treats ISOLATED and MINORITY as CURRENT."""
 
