@@ -109,6 +109,8 @@ class Ledger:
     committed: dict[int, int] = field(default_factory=dict)
     """The highest commit of the group that was acknowledged, by partition."""
     commits: int = 0
+    delayed_commits: set[tuple[int, int]] = field(default_factory=set)
+    """The partition and offset of commits that may still be in flight on a connection that the client closed."""
     ack_gaps: list[AckGap] = field(default_factory=list)
     last_ack: list[float] = field(default_factory=list)
     """The monotonic time of each partition's latest acknowledgement."""
@@ -172,9 +174,12 @@ class Ledger:
             return dict(self.committed)
 
     def check_committed(self, observer: str, floor: dict[int, int], fetched: dict[int, int]) -> None:
-        """Check fetched offsets against the `floor` taken before the request was sent."""
+        """Check fetched offsets against the `floor` taken before the request was sent.
+
+        Commits have no sequence number, so a delayed one can replace a later one (docs/consumer-groups.md).
+        """
         for partition, offset in fetched.items():
-            if partition in floor and offset < floor[partition]:
+            if offset < floor.get(partition, offset) and (partition, offset) not in self.delayed_commits:
                 self.add_violation(
                     "commit went back",
                     f"{observer} was told {offset} for partition {partition} after {floor[partition]} was acknowledged",

@@ -113,6 +113,15 @@ def test_commit_that_regressed_during_the_run_is_reported():
     assert set(find_violations(ledger, final, committed)) == {"commit went back"}
 
 
+def test_commit_may_regress_only_to_the_offset_of_a_delayed_commit():
+    ledger, final, committed = history()
+    ledger.delayed_commits.add((0, 2))
+    ledger.check_committed("a member", ledger.floor(), {0: 2})
+    assert not find_violations(ledger, final, committed)
+    ledger.check_committed("a member", ledger.floor(), {0: 3})
+    assert set(find_violations(ledger, final, committed)) == {"commit went back"}
+
+
 def test_record_skipped_by_the_group_is_reported():
     ledger, final, committed = history()
     ledger.views[GROUP_VIEW][0] = SparseArray([identity(*RECORDS[0])])

@@ -28,6 +28,8 @@ from tests.chaos.verdict import GROUP_VIEW
 
 GROUP = "workers"
 COMMIT_SECONDS = 0.3
+DELAYED_COMMIT_SECONDS = 3.0
+"""A slower commit may have been sent twice: the timeout of an earlier heartbeat also closes the connection."""
 FLUSH_SECONDS = 120.0
 SHORT_TIMEOUTS = {
     "reconnect.backoff.ms": 20,
@@ -329,11 +331,15 @@ class _Member:
         offsets = [TopicPartition(self._workload.topic, *position) for position in positions.items()]
         if not offsets:
             return
+        started = time.monotonic()
         try:
             done = self._consumer.commit(offsets=offsets, asynchronous=False)
         except KafkaException as error:
             self._workload._count_error("commit", error)  # the commit is not acknowledged
             return
+        finally:
+            if time.monotonic() - started > DELAYED_COMMIT_SECONDS:
+                self._ledger.delayed_commits.update(positions.items())
         for each in done or []:
             if each.error is None:
                 self._ledger.commit(each.partition, each.offset)
