@@ -56,7 +56,7 @@ EXAMPLES = (
     ("rpk topic produce orders -k user-1 -Z < /dev/null", "empty input produces no records"),
 )
 FLAG_GROUPS = (
-    ("Flags", "--format --key --header --partition --output-format --dry-run"),
+    ("Flags", "--format --key --header --partition --partitioner --output-format --dry-run"),
     ("Input flags", "--key-column --separator --keep-partitions --tombstone --strict"),
     ("Schema flags", "--schema-id --schema-key-id --schema-type --schema-key-type"),
     (
@@ -69,6 +69,7 @@ COMPLETIONS = {
     "format": lambda: ("json", "ndjson", "kcat", "value", "csv", "tsv"),
     "output_format": lambda: (r"%o\n", r"%p:%o\n"),
     "compression": lambda: ("none", "gzip", "snappy", "lz4", "zstd"),
+    "partitioner": lambda: ("java", "librdkafka", "sarama"),
     "acks": lambda: ("-1", "0", "1"),
 }
 
@@ -253,7 +254,12 @@ def command(
         Option("-H", "--header", metavar="KEY:VALUE", help="Header to add to every record (repeatable)."),
     ] = None,
     tombstone: Annotated[
-        bool, Option("-Z", "--tombstone", help="Produce empty values as null (tombstones).")
+        bool,
+        Option(
+            "-Z",
+            "--tombstone",
+            help="Produce empty values as null (tombstones); --partitioner must match the key's producer.",
+        ),
     ] = False,
     allow_auto_topic_creation: Annotated[
         bool,
@@ -306,6 +312,14 @@ def command(
             help="Separator of csv input, such as ';' or tab; detected by default.",
         ),
     ] = None,
+    partitioner: Annotated[
+        str,
+        Option(
+            "--partitioner",
+            metavar="CLIENT",
+            help="Hash keys as this client does: java (murmur2), librdkafka (crc32, as in kcat) or sarama (fnv1a).",
+        ),
+    ] = "java",
 ) -> None:
     r"""Read records from stdin and produce them.
 
@@ -332,6 +346,7 @@ def command(
     """
     run = current()
     collect_infrequently()
+    from rpk.client.records.partitioners import partitioner_named
     from rpk.client.records.producer import ProducerOptions
     from rpk.out.colour import is_terminal
     from rpk.out.records.formatter import Formatter
@@ -386,6 +401,7 @@ def command(
         reports=formatter is not None,
         keep_headers=needs_extra_fields,
         transactional_id=transactional_id,
+        partitioner=partitioner_named(partitioner),
     )
     _deliver(run, reader, formatter, defaults, check, options, dry_run=dry_run)
 

@@ -11,13 +11,12 @@ import random
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from kafka.partitioner.default import murmur2
-
 from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.model import TopicPartition
 from rpk.client.records.batch_producer import Batch, BatchProducer
 from rpk.client.records.batch_view import RecordFields
 from rpk.client.records.compression import NONE
+from rpk.client.records.partitioners import PARTITIONERS, Partitioner
 from rpk.client.records.raw_records import build_batch, encode_payload
 from rpk.out.errors import RpkError
 
@@ -69,7 +68,10 @@ class EpochProducer:
     treated as 1.
     """
 
-    def __init__(self, run: Run, *, acks: int, timeout_ms: int) -> None:
+    def __init__(
+        self, run: Run, *, acks: int, timeout_ms: int, partitioner: Partitioner = PARTITIONERS["java"]
+    ) -> None:
+        self._partitioner = partitioner
         self._run = run
         self._timeout_ms = timeout_ms
         self._producer = BatchProducer(acks=acks or 1, timeout_ms=timeout_ms)
@@ -108,17 +110,16 @@ class EpochProducer:
     def _by_partition(
         self, client: KafkaClient, records: Sequence[tuple[str, OutgoingRecord]]
     ) -> dict[TopicPartition, list[OutgoingRecord]]:
-        """Group the records by partition, hashing keys with murmur2 like other Kafka clients."""
+        """Group the records by partition."""
         topics = client.named_topics(list(dict.fromkeys(topic for topic, _ in records)))
         counts = {topic.name: len(topic.partitions) for topic in topics}
         sticky = {name: random.randrange(count) for name, count in counts.items()}
         partitioned: dict[TopicPartition, list[OutgoingRecord]] = {}
         for topic, record in records:
             partition, key = record.get("partition", -1), record.get("key")
-            if partition < 0 and key is None:
-                partition = sticky[topic]
-            elif partition < 0:
-                partition = (murmur2(key) & 0x7FFFFFFF) % counts[topic]
+            if partition < 0:
+                hashed = None if key is None else self._partitioner.hash(key)
+                partition = sticky[topic] if hashed is None else hashed % counts[topic]
             partitioned.setdefault((topic, partition), []).append(record)
         return partitioned
 

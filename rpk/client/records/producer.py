@@ -23,6 +23,7 @@ from rpk.client.records.librdkafka import (
     library_error,
     librdkafka_settings,
 )
+from rpk.client.records.partitioners import PARTITIONERS, Partitioner
 from rpk.client.records.tokens import ExpiredToken, ExpiryWatch
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.out.errors import OperationFailed, UsageError
@@ -93,6 +94,7 @@ class ProducerOptions(NamedTuple):
     keep_headers: bool = False
     transactional_id: str | None = None
     """If set, all records are produced in one transaction: call `begin` first and `end` last."""
+    partitioner: Partitioner = PARTITIONERS["java"]
 
     @property
     def record_bytes_max(self) -> int:
@@ -150,8 +152,7 @@ class RecordProducer:
             "enable.idempotence": options.acks == -1,
             "compression.type": options.compression,
             "message.timeout.ms": options.delivery_timeout_ms,
-            # Partition keys like the Java client does.
-            "partitioner": "murmur2_random",
+            "partitioner": options.partitioner.librdkafka_name,
             "linger.ms": 5,
             "queue.buffering.max.messages": RECORDS_IN_FLIGHT_MAX * 2,
             "queue.buffering.max.kbytes": 2_000_000,
@@ -320,7 +321,10 @@ class RecordProducer:
         if self._epoch_producer is None:
             options = self._options
             self._epoch_producer = EpochProducer(
-                self._run, acks=options.acks, timeout_ms=options.delivery_timeout_ms
+                self._run,
+                acks=options.acks,
+                timeout_ms=options.delivery_timeout_ms,
+                partitioner=options.partitioner,
             )
         records, self._zero_timestamp_records, self._zero_timestamp_bytes = (
             self._zero_timestamp_records,
