@@ -31,7 +31,8 @@ def report(error, record):
 
 
 def produce():
-    producer = Producer({**SETTINGS, "enable.idempotence": True})
+    # murmur2 sends a key to the same partition as rpk and Java do; the default hash does not.
+    producer = Producer({**SETTINGS, "enable.idempotence": True, "partitioner": "murmur2_random"})
     for line in sys.stdin:
         producer.produce(TOPIC, line.rstrip("\\n"), on_delivery=report)
         producer.poll(0.1 if len(producer) > 50_000 else 0)  # at 100,000 unsent records, produce() would fail
