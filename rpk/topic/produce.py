@@ -245,7 +245,7 @@ def command(
             "--max-message-bytes",
             metavar="SIZE",
             parser=size_option("--max-message-bytes"),
-            help="Maximum request size, such as 5MiB; -1 means about 1 MB.",
+            help="Maximum request size, such as 5MiB; -1 means about 1 MiB, as for a default topic.",
         ),
     ] = -1,
     key: Annotated[str | None, Option("-k", "--key", help="Key for records that have none.")] = None,

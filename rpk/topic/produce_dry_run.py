@@ -8,7 +8,13 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.client import connect
-from rpk.client.records.producer import OutgoingRecord, ProducerOptions, check_record, record_bytes
+from rpk.client.records.producer import (
+    BATCH_BYTES_MAX,
+    OutgoingRecord,
+    ProducerOptions,
+    check_record,
+    record_bytes,
+)
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
 from rpk.topic.collector import infrequent_gc
@@ -102,7 +108,7 @@ class DryRun:
             self._reject(self._read, name, over_client_limit(size_bytes, client_limit))
         elif violation := limits.violation(record, size_bytes):
             self._reject(self._read, name, violation)
-        elif limits.batch_bytes_max < client_limit:
+        elif limits.batch_bytes_max < min(client_limit, BATCH_BYTES_MAX):
             # Any hash spreads keys as evenly as the partitioner does; records without a key stick to one partition.
             spread = zlib.crc32(record.get("key") or b"") % len(topic.partitions)
             batch = self._batches.setdefault((name, record.get("partition", spread)), _Batch(self._read))

@@ -38,7 +38,10 @@ COMPRESSIONS = ("none", "gzip", "snappy", "lz4", "zstd")
 RECORDS_IN_FLIGHT_MAX = 200_000
 BYTES_IN_FLIGHT_MAX = 64 << 20
 DELIVERY_TIMEOUT_DEFAULT_MS = 120_000
-RECORD_BYTES_MAX = 1_000_000
+RECORD_BYTES_MAX = 1_048_588
+"""Kafka's default max.message.bytes, so that the client accepts every record that fits a default topic."""
+BATCH_BYTES_MAX = 1_000_000
+"""librdkafka's batch.size. A larger record is sent alone."""
 TRANSACTION_TIMEOUT_MS = 900_000
 """The brokers' default for the maximum transaction timeout."""
 UNSAFE_RETRY_MS = 60_000
@@ -80,7 +83,7 @@ class Origin(NamedTuple):
 
 
 class ProducerOptions(NamedTuple):
-    """Producer options. `acks` is -1, 0 or 1; a `max_message_bytes` of -1 selects the default of 1 MB.
+    """Producer options. `acks` is -1, 0 or 1; a `max_message_bytes` of -1 selects the default of 1 MiB.
 
     With `reports` False, only failures get a delivery report. `keep_headers` keeps each record's headers for
     its report, since librdkafka's reports omit them.

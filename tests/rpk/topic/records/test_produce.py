@@ -152,7 +152,7 @@ def test_one_record_too_large_fails_alone(rpk, new_topic):
     _, stderr = rpk.produce(topic, b"a\n" + b"x" * 2_000_000 + b"\nc\n", status=1)
     assert "records read 3, acked 2, failed 1" in stderr
     assert (
-        "MESSAGE_TOO_LARGE: the record exceeds the client's limit of 1000000 bytes (--max-message-bytes)"
+        "MESSAGE_TOO_LARGE: the record exceeds the client's limit of 1048588 bytes (--max-message-bytes)"
         in stderr
     )
     assert rpk.consume(topic, "-f", "value") == b"a\nc\n"

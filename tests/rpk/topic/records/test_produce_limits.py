@@ -94,3 +94,11 @@ def test_records_that_retention_will_delete_get_one_warning(rpk, new_topic, conf
     for mode in (["--dry-run"], []):
         _, stderr = rpk.produce(topic, data, "-f", r"%d %k %v\n", *mode)
         assert stderr.count("retention.ms of") == stderr.count("record 3 is older") == warnings
+
+
+def test_largest_record_of_a_default_topic_is_accepted_among_others(rpk, new_topic):
+    framing_bytes = 72
+    topic, data = new_topic(), b"\n".join([LINES, b"x" * ((1 << 20) - framing_bytes), LINES, b""])
+    for mode in (["--dry-run"], ["-o", ""]):
+        rpk.produce(topic, data, "-z", "none", *mode)
+    assert rpk.consume(topic, "-f", "value") == data
