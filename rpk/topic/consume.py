@@ -353,8 +353,9 @@ def command(
     from rpk.topic.consume_output import RecordPrinter
     from rpk.topic.consume_session import Selection
     from rpk.topic.filters import compile_filters
-    from rpk.topic.record_formats import writer_for
+    from rpk.topic.record_formats import warn_of_file_name, writer_for
 
+    warn_of_file_name("--format", format, run.out.warning, group=group)
     offsets = parse_offset_range(offset, int(time.time() * 1000))
     requested = _partitions(partitions or ())
     terminal = is_terminal(run.out.stdout) and not raw and exec_ is None

@@ -351,7 +351,7 @@ def command(
     from rpk.out.colour import is_terminal
     from rpk.out.records.formatter import Formatter
     from rpk.topic.produce_session import RecordDefaults
-    from rpk.topic.record_formats import JSON_WORDS, reject_unknown_format
+    from rpk.topic.record_formats import JSON_WORDS, reject_unknown_format, warn_of_file_name
 
     deprecated = {"--num": num, "--timestamp": timestamp, "--jvm-partitioner": jvm_partitioner or None}
     for flag, value in deprecated.items():
@@ -372,6 +372,7 @@ def command(
         separator=separator,
     )
     reject_unknown_format("--output-format", output_format, ())
+    warn_of_file_name("--output-format", output_format, run.out.warning)
     formatter = Formatter(output_format, terminal=is_terminal(run.out.stdout)) if output_format else None
     if topic is None and "topic" not in reader.fields:
         hint = r"name a topic, or read it from the input with %t, as in -f '%t %v\n'"

@@ -21,6 +21,8 @@ JSON_WORDS = ("json", "ndjson", "kcat")
 WORDS = (*JSON_WORDS, "value")
 _OPEN_JSON = rb'\s*(\[|(\[\s*)?\{(\s*"[^"\n]*"\s*:[^\n]*[,\[{])?)[ \t\r]*\n'
 """A first line that opens a JSON document without closing it."""
+_FILE_NAME = r"[^%\\\n]*\w\.[A-Za-z]\w*|[\w.~/-]*/[\w.-]+"
+"""A name with an extension, or a path, that has no verb or escape."""
 
 
 def reject_unknown_format(flag: str, text: str, names: tuple[str, ...] = WORDS) -> None:
@@ -30,6 +32,16 @@ def reject_unknown_format(flag: str, text: str, names: tuple[str, ...] = WORDS) 
     if text.isalpha() and text not in names:
         known = f"use {', '.join(names)}, or a" if names else "use a"
         raise UsageError(f"{flag}: unknown record format {text!r}", hint=rf"{known} layout such as '%k %v\n'")
+
+
+def warn_of_file_name(flag: str, layout: str, warn: Callable[[str], None], *, group: str = "") -> None:
+    """Warn if an output layout is only a file name, which the same flag takes in other commands."""
+    if re.fullmatch(_FILE_NAME, layout):
+        undo = f"; group {group} still commits the records, and rpk group seek rewinds it" if group else ""
+        warn(
+            f"{flag} takes a layout, not a file, so the text {layout!r} is printed in place of each record; "
+            f"to write a file, redirect the output with >{undo}"
+        )
 
 
 def reader_for(

@@ -542,3 +542,13 @@ def test_only_finished_work_is_committed_over_ctrl_c_and_registry_outages(cli, b
         registry.is_available = True
         handled += cli("consume", *arguments, "cat")[0].split()
     assert handled == [b"%d" % number for number in range(count)]
+
+
+@pytest.mark.parametrize(
+    ("layout", "warns"),
+    [("out.json", True), ("/tmp/dump", True), ("", False), (".", False), (r"x\n", False), ("%k.json", False)],
+)
+def test_layout_that_is_only_a_file_name_warns(rpk, new_topic, layout, warns):
+    topic = new_topic()
+    assert ("not a file" in rpk.produce(topic, b"v\n", "-o", layout)[1]) == warns
+    assert ("not a file" in rpk("consume", topic, "-o", ":end", "-f", layout)[1]) == warns
