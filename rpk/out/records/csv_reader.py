@@ -63,6 +63,8 @@ class CsvReader:
             None, translate=False
         )  # holds back a CR that may begin a CRLF
         self._pending = ""
+        self._quoted_chars = 0
+        """The length of a prefix of the pending text that ends within a quoted cell, or 0."""
         self._line = 1
         """The number of the first pending line."""
         self._separator = ","
@@ -88,7 +90,9 @@ class CsvReader:
         try:
             text = self._newlines.decode(self._decoder.decode(data, final=at_end), at_end)
             self._pending += text + "\n" * at_end
-            records.extend(self._records(at_end=at_end))
+            if at_end or not self._is_still_quoted():
+                self._quoted_chars = 0
+                records.extend(self._records(at_end=at_end))
             if len(self._pending) > (0 if at_end else ROW_CHARS_MAX):
                 problem = "has a quote that is not closed" if at_end else f"exceeds {ROW_CHARS_MAX >> 20} MiB"
                 self.error = self._error(f"the row {problem}", "check for a missing quote")
@@ -100,6 +104,15 @@ class CsvReader:
         except InputError as error:
             self.error = error
         return records
+
+    def _is_still_quoted(self) -> bool:
+        """Return whether no new line can close an open quote, so that its row need not be parsed again."""
+        if not self._quoted_chars:
+            return False
+        # A final quote may be the first of an escaped pair.
+        new = self._pending[self._quoted_chars :].rstrip('"')
+        self._quoted_chars += len(new)
+        return '"' not in new.replace('""', "")
 
     def _records(self, *, at_end: bool) -> Iterator[InputRecord]:
         lines = io.StringIO(self._pending, newline="").readlines()
@@ -115,6 +128,8 @@ class CsvReader:
                     yield record
                 self._line = start + line_count
         self._pending = "".join([*lines[self._line - first :], rest])
+        if self._names:
+            self._quoted_chars = len(self._pending) - len(rest)
 
     def _rows(self, lines: list[str], separator: str) -> Iterator[tuple[list[str], int]]:
         """Yield each row with the number of lines read so far, then raise `_Incomplete`."""
@@ -144,12 +159,9 @@ class CsvReader:
 
     def _choose_dialect(self, lines: list[str], *, at_end: bool) -> None:
         """Take the dialect from lines that begin with the header. Raises `_Incomplete` if it needs more."""
-        header = ""
-        for line in lines:
-            header += line
-            if _OPEN_QUOTE.search(unquoted := _QUOTED.sub("", header)) is None:
-                break
-        else:
+        unquoted = _without_quoted(lines)
+        if unquoted is None:
+            self._quoted_chars = sum(map(len, lines))
             raise _Incomplete
         bare = _BRACKETED.sub("_", unquoted)
         found = sorted((each for each in SEPARATORS if each in bare), key=bare.count, reverse=True)
@@ -276,6 +288,19 @@ class CsvReader:
 
     def _error(self, problem: str, hint: str) -> InputError:
         return InputError(problem, line=self._line, hint=hint)
+
+
+def _without_quoted(lines: list[str]) -> str | None:
+    """Return the first row without its quoted parts, or None if a quote is still open after the last line."""
+    parts: list[str] = []
+    carried = ""
+    for line in lines:
+        text = _QUOTED.sub("", carried + line)
+        if (opening := _OPEN_QUOTE.search(text)) is None:
+            return "".join([*parts, text])
+        parts.append(text[: opening.start()])
+        carried = opening[0]
+    return None
 
 
 def _column_names(header: list[str]) -> list[str]:

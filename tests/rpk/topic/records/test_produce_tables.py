@@ -265,3 +265,11 @@ def test_rows_are_produced_with_their_key_and_schema(rpk, new_topic):
         rpk.produce(topic, table, "-f", "csv", "--schema-id", "1", "-X", f"registry.hosts={registry.address}")
     out, _ = rpk("consume", topic, "-o", ":end", "-f", r"%k %v\n")
     assert out == b'007 {"id":"007","n":"05"}\n \0\0\0\0\1{"id":"007","n":5}\n'
+
+
+@pytest.mark.parametrize("start", [b'id,"note\n', b'id,note\n1,"a\n'])
+@pytest.mark.parametrize("row", [b"1,a\n", b'1,""\n'])
+def test_open_quote_in_a_large_file_is_refused(start, row):
+    rows, error = read(start + row * 300_000)
+    assert rows == []
+    assert "quote that is not closed" in error
