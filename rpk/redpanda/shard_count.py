@@ -15,12 +15,12 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.redpanda.preparation import tuned_settings
 from rpk.system.host import HostReader
 from rpk.tune.facts.cpu import probe_cpu
-from rpk.tune.intent import IRQ_TUNERS
 from rpk.tune.intent_file import read_intent
 from rpk.tune.irq.masks import cpus, parse_list
 from rpk.tune.irq.modes import PlacementError
 from rpk.tune.layout import confines_broker, cpu_layout
 from rpk.tune.session import TuneFlags, read_parameters, state_of
+from rpk.tune.tuners.table import IRQ_TUNERS
 
 if TYPE_CHECKING:
     from rpk.config.node_file import NodeFile

@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from rpk.tune.intent import IRQ_TUNERS
-from rpk.tune.tuners.table import TUNERS
+from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 HEAD = "# Made by rpk redpanda tune --persist; rpk redpanda tune revert removes it.\n"
 _EXEC = "ExecStart="
 _LAYOUT_FLAGS = ("--mode", "--cpu-set")
+_DEVICE_FLAGS = {"--nic": "nic", "--disks": "disk", "--dirs": "disk"}
 _TEMPLATE = f"""\
 {HEAD}[Unit]
 Description=Tune this host for the broker
@@ -47,10 +47,8 @@ class BootCommand:
 
     def devices(self, tuner: str) -> list[tuple[str, str]]:
         """Return the flags that select the devices of `tuner`."""
-        selectors = (
-            ("--nic",) if tuner == "net" else ("--disks", "--dirs") if tuner.startswith("disk_") else ()
-        )
-        return [pair for pair in self.flags if pair[0] in selectors]
+        kind = TUNERS[tuner].device_kind
+        return [pair for pair in self.flags if kind and _DEVICE_FLAGS.get(pair[0]) == kind]
 
 
 def parse_command(argv: Sequence[str]) -> BootCommand | None:

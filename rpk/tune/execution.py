@@ -13,13 +13,14 @@ from rpk.tune.executors.apply import apply_plan
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.facts.state_file import OWNERS
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import IRQ_TUNERS, Intent, Selection, Tuning
+from rpk.tune.intent import Intent, Selection, Tuning
 from rpk.tune.intent_file import read_intent, write_intent
 from rpk.tune.irq.modes import PlacementError
 from rpk.tune.journal import Journal
 from rpk.tune.layout import cpu_layout
 from rpk.tune.plan import Plan, Step
 from rpk.tune.session import Session
+from rpk.tune.tuners.table import IRQ_TUNERS
 
 COMMAND_TIMEOUT_S = 60.0
 """The default timeout of external commands; long enough for grub-mkconfig, which probes every disk."""

@@ -72,7 +72,7 @@ def plan_selections(
 def with_unreadable(session: Session, tuner: TunerPlan, selections: Sequence[Selection]) -> TunerPlan:
     """Record the paths that a tuner's plan depends on, and that this user may not read."""
     needed = tuner.targets
-    if tuner.name.startswith("disk_"):
+    if tuner.name in TUNERS and TUNERS[tuner.name].device_kind == "disk":
         own = (each for each in selections if each.tuner == tuner.name)
         needed += [path for each in own for path in session.request_for(each).directories]
     denied = (path for path in needed if path.startswith("/") and session.host.is_denied(path))

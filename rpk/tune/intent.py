@@ -11,10 +11,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from rpk.tune.parameters import CONFIG_FILE, STATE_FILE
+from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 VERSION = 1
-IRQ_TUNERS = frozenset({"net", "disk_irq"})
-"""The tuners that share the host's CPU layout."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,13 +47,13 @@ class Selection:
     @classmethod
     def of(cls, tuner: str, flags: TuneFlags, config: str) -> Selection:
         """Return the selection that these flags make for a tuner."""
-        disk = tuner.startswith("disk_")
+        kind = TUNERS[tuner].device_kind
         return cls(
             tuner=tuner,
             config=config,
-            nics=flags.nics if tuner == "net" else (),
-            disks=flags.disks if disk else (),
-            directories=flags.directories if disk else (),
+            nics=flags.nics if kind == "nic" else (),
+            disks=flags.disks if kind == "disk" else (),
+            directories=flags.directories if kind == "disk" else (),
             write_back_cache=flags.write_back_cache if tuner == "disk_write_cache" else "",
         )
 
@@ -144,7 +143,9 @@ class Intent:
         has_lost = any(
             each.tuner == tuner and each not in self.in_effect() for each in self.applied.selections
         )
-        return _latest(stored if stored and tuner == "net" and not has_lost else (given, *stored))
+        return _latest(
+            stored if stored and TUNERS[tuner].device_kind == "nic" and not has_lost else (given, *stored)
+        )
 
     def after(self, run: Tuning, persisted: Collection[str]) -> Intent:
         """Return the intent after a run, in which the `persisted` tuners were given with --persist."""

@@ -12,6 +12,7 @@ from rpk.tune.irq.masks import cpus, format_list, parse_list, parse_mask, stride
 from rpk.tune.irq.modes import PlacementError
 from rpk.tune.layout import confines_broker, cpu_layout
 from rpk.tune.tuners import disk_irq, net
+from rpk.tune.tuners.table import IRQ_TUNERS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -28,7 +29,6 @@ OUTPUT = (
     "list of {device, kind, cpus}}, kernel_managed: {irqs, devices}}, or null if the mode or CPU set is impossible"
 )
 COLUMNS = (Column("NUMA-NODE", "node"), Column("USE", "use"), Column("CPUS", "cpus"))
-IRQ_TUNERS = ("net", "disk_irq")
 DEVICES_MAX = 4
 """The most devices that a row names, and the most rows for a node's NICs or disks, without -v."""
 

@@ -23,7 +23,7 @@ from rpk.tune.boot_unit import BootCommand
 from rpk.tune.execution import execute, rejected_selections
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import IRQ_TUNERS, with_devices_of
+from rpk.tune.intent import with_devices_of
 from rpk.tune.irq.modes import MODES
 from rpk.tune.plan import Plan
 from rpk.tune.session import (
@@ -35,7 +35,7 @@ from rpk.tune.session import (
     parse_tuner_names,
     split,
 )
-from rpk.tune.tuners.table import TUNERS
+from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 LINUX_ONLY = True
 EXAMPLES = (

@@ -23,7 +23,7 @@ from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
 from rpk.tune.facts.state_file import parse_state
 from rpk.tune.grub import BLS_ENTRIES, DROP_INS
-from rpk.tune.intent import IRQ_TUNERS, Intent, Selection, TuneFlags, with_devices_of
+from rpk.tune.intent import Intent, Selection, TuneFlags, with_devices_of
 from rpk.tune.intent_file import intent_of_boot_unit, read_intent
 from rpk.tune.irq.masks import parse_list
 from rpk.tune.irq.modes import parse_mode
@@ -31,7 +31,7 @@ from rpk.tune.parameters import Parameters
 from rpk.tune.persist import DIRECTORIES, LINK
 from rpk.tune.persist import FILES as PERSIST_FILES
 from rpk.tune.tuners import coredump, cpu, cpu_latency, fstrim
-from rpk.tune.tuners.table import TUNERS
+from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 if TYPE_CHECKING:
     from typer import Context
@@ -90,9 +90,10 @@ class Session:
 
     def request_for(self, selection: Selection) -> ProbeRequest:
         """Return the probe request, reduced to the devices of one selection."""
-        if selection.tuner == "net":
+        kind = TUNERS[selection.tuner].device_kind
+        if kind == "nic":
             return replace(self.request, nics=selection.nics or None)
-        if not selection.tuner.startswith("disk_"):
+        if kind is None:
             return self.request
         return replace(
             self.request,
@@ -180,7 +181,7 @@ def _session(
     named = bool(choices.disks or choices.directories)
     selections = intent.in_effect()
     stored = with_devices_of(choices, selections)
-    default_nics = any(each.tuner == "net" and not each.nics for each in selections)
+    default_nics = any(TUNERS[each.tuner].device_kind == "nic" and not each.nics for each in selections)
     request = ProbeRequest(
         directories=choices.directories if named else tuple(dict.fromkeys((data, *stored.directories))),
         disks=choices.disks if named else stored.disks,

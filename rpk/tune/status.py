@@ -15,13 +15,13 @@ from rpk.out.tables import Column, Text
 from rpk.system.host_writer import HostWriter
 from rpk.tune import drift, layout_view, summary
 from rpk.tune.executors.boot import in_this_boot, set_by_boot_files
-from rpk.tune.intent import IRQ_TUNERS
 from rpk.tune.intent_file import intent_of_boot_unit, read_intent
 from rpk.tune.journal import read_entries, readable_entries
 from rpk.tune.parameters import INTENT_FILE
 from rpk.tune.persist import FILES
 from rpk.tune.persist import NAME as PERSIST
 from rpk.tune.session import Session, TuneFlags, broker_service_tunes, open_session, stored_sessions
+from rpk.tune.tuners.table import IRQ_TUNERS
 
 LINUX_ONLY = True
 EXAMPLES = (

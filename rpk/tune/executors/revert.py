@@ -17,11 +17,12 @@ from rpk.tune.executors.perform import ReloadFailed, perform
 from rpk.tune.facts import state_file
 from rpk.tune.facts.files import snapshot
 from rpk.tune.grub import BLS_ENTRIES
-from rpk.tune.intent import IRQ_TUNERS, Intent
+from rpk.tune.intent import Intent
 from rpk.tune.irq import irqbalance_file
 from rpk.tune.journal import Entry, Journal
 from rpk.tune.parameters import STATE_FILE
 from rpk.tune.plan import Step
+from rpk.tune.tuners.table import IRQ_TUNERS
 from rpk.tune.verify import read_back
 
 REVERTED, ALREADY_REVERTED, LOST, REFUSED, FAILED = (

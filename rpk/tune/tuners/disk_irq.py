@@ -53,5 +53,7 @@ TUNER = Tuner(
     "most 4 CPUs, sq with at most 4 cores, otherwise sq-split. Kernel-managed IRQs stay where they are.",
     why="By default, one CPU may handle the I/O completions of all disks, which delays the shard on that CPU.",
     risk="The wrong mode concentrates IRQs on a few CPUs; compare latency before and after.",
+    device_kind="disk",
+    places_irqs=True,
     plan=plan,
 )

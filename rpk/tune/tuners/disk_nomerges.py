@@ -60,5 +60,6 @@ TUNER = Tuner(
     why="Searching for requests to merge costs CPU time and gains little: the bundled broker writes through the page cache, "
     "which batches adjacent pages, and Redpanda writes large aligned blocks.",
     risk="Slows other programs that write many small adjacent blocks to the same disk.",
+    device_kind="disk",
     plan=plan,
 )

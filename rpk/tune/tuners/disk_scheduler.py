@@ -82,5 +82,6 @@ TUNER = Tuner(
     why="A scheduler adds latency and lock contention to each request. The bundled broker appends sequentially, so there is "
     "little to reorder; Redpanda schedules its own I/O.",
     risk="Programs that share the disk are no longer scheduled fairly, and rotational disks lose request reordering.",
+    device_kind="disk",
     plan=plan,
 )

@@ -72,5 +72,6 @@ TUNER = Tuner(
     risk="With write through, the kernel stops sending flushes, but the disk's cache stays enabled. If that cache is "
     "volatile, a power failure loses acknowledged records. Never force this setting on such a disk.",
     is_optional=True,
+    device_kind="disk",
     plan=plan,
 )

@@ -193,5 +193,7 @@ TUNER = Tuner(
     why="By default, one CPU may handle the packets of all connections, and bursts of new connections may be refused.",
     risk="The sq and dedicated modes help only if the broker stays off the interrupt CPUs. Changing the queue count briefly "
     "takes the NIC down, and enabling ntuple may.",
+    device_kind="nic",
+    places_irqs=True,
     plan=plan,
 )

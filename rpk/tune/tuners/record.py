@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from rpk.tune.actions import Comparison
 from rpk.tune.plan import Proposal, Setting
@@ -39,6 +39,9 @@ class Tuner:
     prod: str = "on"
     severity: str = "warning"
     is_optional: bool = False
+    device_kind: Literal["nic", "disk"] | None = None
+    """What the tuner applies to, which decides the flags that select its devices. None is the whole host."""
+    places_irqs: bool = False
     plan: Planner
 
 

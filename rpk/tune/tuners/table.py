@@ -38,3 +38,5 @@ ORDER: tuple[Tuner, ...] = (
 )
 TUNERS: dict[str, Tuner] = {tuner.name: tuner for tuner in sorted(ORDER, key=lambda tuner: tuner.name)}
 """The tuners by name, in alphabetical order for display."""
+IRQ_TUNERS = frozenset(tuner.name for tuner in ORDER if tuner.places_irqs)
+"""The tuners that share the host's CPU layout."""
