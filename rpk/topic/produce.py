@@ -11,6 +11,7 @@ from typer import Argument, Option
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, broker_error
 from rpk.config.durations import parse_duration
 from rpk.config.flag_values import size_option
+from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
 from rpk.out.errors import NotFound, RpkError, UsageError
 from rpk.topic.collector import collect_infrequently
@@ -57,7 +58,7 @@ EXAMPLES = (
 )
 FLAG_GROUPS = (
     ("Flags", "--format --key --header --partition --partitioner --output-format --dry-run"),
-    ("Input flags", "--key-column --separator --keep-partitions --tombstone --strict"),
+    ("Input flags", "--columns --key-column --separator --keep-partitions --tombstone --strict"),
     ("Schema flags", "--schema-id --schema-key-id --schema-type --schema-key-type"),
     (
         "Delivery flags",
@@ -165,14 +166,17 @@ def _reader(
     encoded: bool,
     key_column: str | None,
     separator: str | None,
+    columns: list[str] | None,
 ) -> Reader:
     from rpk.topic.record_formats import JSON_WORDS, partition_keeping_reader, reader_for
 
     if format in TABLE_FORMATS and not keep_partitions:
         from rpk.out.records.csv_reader import CsvReader
 
-        return CsvReader(format, current().out.warning, separator=separator, key_column=key_column)
-    for flag, value in (("--key-column", key_column), ("--separator", separator)):
+        return CsvReader(
+            format, current().out.warning, separator=separator, key_column=key_column, columns=columns
+        )
+    for flag, value in (("--key-column", key_column), ("--separator", separator), ("--columns", columns)):
         if value is not None:
             raise UsageError(f"{flag} requires -f csv or -f tsv")
     if not keep_partitions:
@@ -320,6 +324,10 @@ def command(
             help="Hash keys as this client does: java (murmur2), librdkafka (crc32, as in kcat) or sarama (fnv1a).",
         ),
     ] = "java",
+    columns: Annotated[
+        list[str] | None,
+        Option("--columns", metavar="LIST", help="Column names for csv or tsv input that has no header row."),
+    ] = None,
 ) -> None:
     r"""Read records from stdin and produce them.
 
@@ -336,9 +344,9 @@ def command(
     schema ID. Reading stops at the first record that does not match the schema. Blank lines are skipped, or
     produced as tombstones with -Z.
 
-    With -f csv or tsv, each row becomes a JSON object with the names in the header row. Its values are strings,
-    unless --schema-id gives them other types. If a second separator fits the input, rpk warns or stops; name the
-    right one with --separator.
+    With -f csv or tsv, each row becomes a JSON object with the names in the header row or in --columns. Its values
+    are strings, unless --schema-id gives them other types. If a second separator fits the input, rpk warns or stops;
+    name the right one with --separator.
 
     With --transactional-id, read-committed consumers see all records at once, after the whole input has been
     produced. Any failure, including Ctrl-C, aborts the transaction. The transaction times out after 15 minutes, and
@@ -370,6 +378,7 @@ def command(
         encoded=bool(schema_id),
         key_column=key_column,
         separator=separator,
+        columns=comma_separated(columns) if columns else None,
     )
     reject_unknown_format("--output-format", output_format, ())
     warn_of_file_name("--output-format", output_format, run.out.warning)

@@ -1,4 +1,4 @@
-"""Reads CSV or TSV with a header row as records whose values are JSON objects of strings."""
+"""Reads CSV or TSV rows as records whose values are JSON objects of strings."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.errors import UsageError
+from rpk.out.records.csv_header import name_like_data
 from rpk.out.records.errors import InputError
 from rpk.out.records.incoming import InputRecord
 
@@ -26,7 +27,8 @@ _COMMA_AS_TEXT = re.compile(r"[^,]*(?:\d,-?\d|, )[^,]*")
 """A cell whose only comma reads as a decimal mark or as punctuation."""
 _OPEN_QUOTE = re.compile(rf'(?:^|[{SEPARATORS}] ?)"')
 _UNDECODED = re.compile("[\0\udc80-\udcff]")
-_HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator"
+_HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator; without a header, pass --columns"
+_COLUMNS_HINT = "name every column in --columns, and quote cells that contain the separator"
 _TITLE_HINT = "remove a title above the header; for a single column, pass --separator ,"
 _ENCODING_HINT = 'save it as "CSV UTF-8", or convert it with iconv -f WINDOWS-1252 -t UTF-8'
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -46,8 +48,12 @@ class CsvReader:
         *,
         separator: str | None = None,
         key_column: str | None = None,
+        columns: list[str] | None = None,
     ) -> None:
-        """format: csv or tsv. Raises UsageError."""
+        """format: csv or tsv. columns: the names, for input without a header. Raises UsageError."""
+        if columns is not None:
+            _check_columns(columns, key_column)
+        self._columns = columns
         separator = "\t" if separator in ("tab", r"\t") else separator
         if separator is not None and (len(separator) != 1 or separator in '"\r\n'):
             raise UsageError(
@@ -96,6 +102,8 @@ class CsvReader:
             if len(self._pending) > (0 if at_end else ROW_CHARS_MAX):
                 problem = "has a quote that is not closed" if at_end else f"exceeds {ROW_CHARS_MAX >> 20} MiB"
                 self.error = self._error(f"the row {problem}", "check for a missing quote")
+            elif at_end and self._names and not self._row_count:
+                self._warn_of_missing_header(self._names)
         except csv.Error as error:
             hint = 'within a quoted cell, write a quote as ""; for another separator, pass --separator'
             self.error = self._error(str(error), hint)
@@ -172,6 +180,8 @@ class CsvReader:
         }
         if self._declared:
             found = [self._declared]
+        elif self._columns:
+            found = ["\t"] if self._is_tsv else self._fitting_columns(lines, found, at_end=at_end)
         elif self._is_tsv:
             for each in () if "\t" in found else found:
                 if each not in self._spaced and self._first_row(lines, each, at_end=at_end):
@@ -182,11 +192,7 @@ class CsvReader:
             rows = {each: row for each in found if (row := self._first_row(lines, each, at_end=at_end))}
             found = list(rows) or found
             if rivals := [each for each in list(rows)[1:] if self._rivals(each, found[0], bare, rows[each])]:
-                names = [_shown(each) for each in SEPARATORS if each in (found[0], *rivals)]
-                raise self._error(
-                    f"the separator is ambiguous: it may be {' or '.join(names)}",
-                    f"name it, as in --separator {names[-1]}",
-                )
+                raise self._ambiguity([found[0], *rivals])
             if others := [
                 each for each in list(rows)[1:] if not self._is_text(each, found[0], rows[found[0]])
             ]:
@@ -196,11 +202,27 @@ class CsvReader:
                 )
         self._separator = found[0] if found else ","
 
+    def _fitting_columns(self, lines: list[str], found: list[str], *, at_end: bool) -> list[str]:
+        """Narrow the separators of the first row to the one that splits it into the given columns."""
+        fitting = [each for each in found if self._first_row(lines, each, at_end=at_end)]
+        if "\t" in fitting:
+            return ["\t"]
+        if len(fitting) > 1:
+            raise self._ambiguity(fitting)
+        return fitting or found
+
+    def _ambiguity(self, separators: list[str]) -> InputError:
+        names = [_shown(each) for each in SEPARATORS if each in separators]
+        return self._error(
+            f"the separator is ambiguous: it may be {' or '.join(names)}",
+            f"name it, as in --separator {names[-1]}",
+        )
+
     def _first_row(self, lines: list[str], separator: str, *, at_end: bool) -> list[str] | None:
         """Return the cells of the first row, if the separator makes it fit the header."""
         rows = (cells for cells, _ in self._rows(lines, separator) if "".join(cells).strip(f" {SEPARATORS}"))
         try:
-            names, cells = _column_names(next(rows)), next(rows)
+            names, cells = self._columns or _column_names(next(rows)), next(rows)
         except csv.Error:
             return None
         except _Incomplete:
@@ -227,15 +249,17 @@ class CsvReader:
         return other == "," and other in self._spaced and not any(", " in each for each in cells)
 
     def _record(self, cells: list[str], first_line: str) -> InputRecord | None:
+        if not self._names:
+            self._read_header(self._columns or cells)
+            if not self._columns or (len(cells) > 1 and _column_names(cells) == self._columns):
+                return None
         names = self._names
-        if not names:
-            self._read_header(cells)
-            return None
         if not _fits(cells, names):
-            raise self._error(
-                f"the row has {len(cells)} cells, but the header names {len(names)}", _HEADER_HINT
-            )
-        if len(names) == 1 and not (self._declared or self._is_tsv):
+            source, hint = ("--columns", _COLUMNS_HINT) if self._columns else ("the header", _HEADER_HINT)
+            raise self._error(f"the row has {len(cells)} cells, but {source} names {len(names)}", hint)
+        if not self._row_count:
+            self._warn_of_missing_header(cells)
+        if len(names) == 1 and not (self._declared or self._is_tsv or self._columns):
             self._check_single_column(cells[0], is_quoted=first_line.startswith('"'))
         if len(names) > 1 and [cells[0].removeprefix(MARK), *cells[1 : len(names)]] == names:
             raise self._error("the header is repeated", "produce each file separately")
@@ -247,6 +271,13 @@ class CsvReader:
         if self._key_column is not None:
             record["key"] = row[self._key_column].encode() or None
         return record
+
+    def _warn_of_missing_header(self, row: list[str]) -> None:
+        if not self._columns and (name := name_like_data(self._names, row)):
+            self._warn(
+                f"the first row names the columns and is not produced, but {name[:100]!r} looks like data; "
+                "if the input has no header, name the columns with --columns"
+            )
 
     def _check_single_column(self, cell: str, *, is_quoted: bool) -> None:
         """Detect a table below a title. Bars are common in text, so they only warn, and only in consecutive rows."""
@@ -288,6 +319,17 @@ class CsvReader:
 
     def _error(self, problem: str, hint: str) -> InputError:
         return InputError(problem, line=self._line, hint=hint)
+
+
+def _check_columns(columns: list[str], key_column: str | None) -> None:
+    if not columns or len(set(columns)) < len(columns):
+        raise UsageError(
+            "--columns requires a distinct name for each column", hint="for example: --columns id,total"
+        )
+    if key_column is not None and key_column not in columns:
+        raise UsageError(
+            f"--key-column {key_column} is not in --columns", hint=f"use one of {', '.join(columns)}"
+        )
 
 
 def _without_quoted(lines: list[str]) -> str | None:

@@ -273,3 +273,38 @@ def test_open_quote_in_a_large_file_is_refused(start, row):
     rows, error = read(start + row * 300_000)
     assert rows == []
     assert "quote that is not closed" in error
+
+
+@pytest.mark.parametrize("size", [1, 1000])
+@pytest.mark.parametrize("separator", ",;\t|")
+@pytest.mark.parametrize("start", ["", "\ufeff\n", "id_note_total\n"])
+def test_columns_name_the_cells_of_every_row(start, separator, size):
+    data = (start + '1_"a,\nb"_\n2_c_3\n').replace("_", separator).encode()
+    rows = [{"id": "1", "note": "a,\nb", "total": ""}, {"id": "2", "note": "c", "total": "3"}]
+    assert read(data, size, columns=["id", "note", "total"]) == (rows, None)
+
+
+def test_columns_decide_the_separator():
+    assert read(b"1|a,b,c\n", columns=["id", "tags"]) == ([{"id": "1", "tags": "a,b,c"}], None)
+    assert "ambiguous" in read(b"1;2,50\n", columns=["id", "total"])[1]
+    assert "3 cells, but --columns names 2" in read(b"1,2,3\n", columns=["id", "total"])[1]
+
+
+@pytest.mark.parametrize(
+    "data",
+    [b"1|Ann\n2|Bob\n3|Cy", b"Ann;9,50\nBob;3", b"1,Ann", b"a,2026-01-31\nb,2026-02-01", b"2001,a\n2002,b",
+     b"1,2,3\n4,5,6", b"a@example.com\nb@example.com"],
+)  # fmt: skip
+def test_header_that_looks_like_data_warns_once(data):
+    warnings = []
+    assert read(data, warn=warnings.append)[1] is None
+    assert ["--columns" in each for each in warnings] == [True]
+
+
+@pytest.mark.parametrize(
+    "data",
+    [b"country,2024,2025\nPeru,1.5,2001", b"country,2024,2025", b"2024,2025\n1,2", b"0,1,2\n5,6,7",
+     b"shop,2026-01-30,2026-01-31\na,1,2", b"shop,1,2,3\na,4,5,6"],
+)  # fmt: skip
+def test_header_of_a_wide_table_is_quiet(data):
+    assert read(data)[1] is None
