@@ -17,6 +17,7 @@ from rpk.config.moments import POSITION_SYNONYMS, parse_time
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
 from rpk.group.lag import position
+from rpk.group.offset_delete import parse_partitions
 from rpk.out.errors import (
     AuthError,
     NotFound,
@@ -41,6 +42,7 @@ EXAMPLES = (
     ("rpk group seek billing --to start", "consume everything again"),
     ("rpk group seek billing --to @-1h --topics orders --dry-run", "preview rewinding one topic by an hour"),
     ("rpk group seek billing --to-group audit", "copy another group's offsets"),
+    ("rpk group seek billing --shift-by 1 --topics orders:0", "skip one record of partition 0"),
 )
 OUTPUT = {
     **ITEM_FIELDS,
@@ -56,6 +58,7 @@ COLUMNS = (
     Column("CURRENT-OFFSET", "current_offset", diff=ADDED),
     Column("ERROR", "error"),
 )
+OFFSET_MAX = (1 << 63) - 1
 DIGITS_TO_MS = {10: (1000, 1), 13: (1, 1), 19: (1, 1_000_000)}
 """Digit count of a Unix timestamp → (factor, divisor) that converts it to milliseconds."""
 
@@ -75,7 +78,10 @@ def command(
         Option("--to-file", help="Seek to the offsets in this file: rows of topic, partition and offset."),
     ] = None,
     topics: Annotated[
-        list[str] | None, Option("--topics", metavar="LIST", help="Seek only in these topics.")
+        list[str] | None,
+        Option(
+            "--topics", metavar="LIST", help="Seek only in these topics, or in partitions such as orders:0,1."
+        ),
     ] = None,
     allow_new_topics: Annotated[
         bool, Option("--allow-new-topics", help="Allow topics for which the group has no committed offsets.")
@@ -87,6 +93,10 @@ def command(
         list[str] | None,
         Option("--to-offset", metavar="LIST", help="Seek partitions to offsets, such as orders/0=42."),
     ] = None,
+    shift_by: Annotated[
+        int | None,
+        Option("--shift-by", metavar="N", help="Move each committed offset by N; a negative N rewinds."),
+    ] = None,
 ) -> None:
     """Reset the committed offsets of an empty group.
 
@@ -95,44 +105,86 @@ def command(
     outside its partition is replaced by the start or the end, with a warning, unless the partition has never had records.
     """
     run = current()
-    if sum(each is not None for each in (to, to_group, to_file, to_offset)) != 1:
+    if sum(each is not None for each in (to, to_group, to_file, to_offset, shift_by)) != 1:
         raise UsageError(
-            "specify exactly one of --to, --to-group and --to-file",
+            "specify exactly one of --to, --to-group, --to-file, --to-offset and --shift-by",
             hint="for example: --to start, or else --to-offset orders/0=42",
         )
-    names = comma_separated(topics)
     timestamp = None if to is None else timestamp_of(to)
     given = dict(map(_partition_offset, ",".join(to_offset).split(","))) if to_offset else {}
     with connect(run) as client:
+        whole = comma_separated(each for each in topics or () if ":" not in each)
+        partitions = parse_partitions(client, [each for each in topics or () if ":" in each])
+        names = list(dict.fromkeys([*whole, *(topic for topic, _ in partitions)]))
+
+        def selected(offsets: dict[TopicPartition, int]) -> dict[TopicPartition, int]:
+            return {
+                key: at for key, at in offsets.items() if not names or key[0] in whole or key in partitions
+            }
+
         exists = check_empty(client, group)
         committed = {
             key: item for key, item in client.groups.offsets(group).items() if not isinstance(item, RpkError)
         }
         refuse_hidden_topics(client, set(names) - {topic for topic, _ in committed})
+        for error in missing_partitions(client, partitions).values() if partitions else ():
+            raise error
         if timestamp is not None:
-            targets = offsets_by_time(client, group, committed, timestamp, names, allow_new=allow_new_topics)
+            targets = selected(
+                offsets_by_time(client, group, committed, timestamp, names, allow_new=allow_new_topics)
+            )
+        elif shift_by is not None:
+            _require_commits(group, committed, whole, partitions)
+            shifted = selected({key: each.offset + shift_by for key, each in committed.items()})
+            targets = _clamped(run, client, shifted, allow_unwritten=False)
         else:
             offsets = given or (
                 partition_offsets(to_file, commits=True)
                 if to_file is not None
                 else offsets_of_group(client, str(to_group))
             )
-            targets = {key: offset for key, offset in offsets.items() if not names or key[0] in names}
+            targets = selected(offsets)
             refuse_new_topics(group, committed, targets, allow_new=allow_new_topics)
-            for key, (nearest, error) in out_of_range(client, targets, allow_unwritten=True).items():
-                run.out.warning(f"{error.message}; using {nearest}, because {error.cause}")
-                targets[key] = nearest
-            client.renew(run.timeout_s())  # the check may have waited for a dead broker
+            targets = _clamped(run, client, targets, allow_unwritten=True)
         if not targets:
-            if timestamp is None:
+            if timestamp is None and shift_by is None:
                 source = "--to-offset" if given else to_file if to_file is not None else f"group {to_group}"
                 raise NotFound(
-                    f"{source} has no offsets" + (f" for {', '.join(names)}" if names else ""),
+                    f"{source} has no offsets"
+                    + (f" for {', '.join([*whole, *map(position, partitions)])}" if names else ""),
                     hint="check --topics" if names else "check the source, or use --to",
                 )
             raise _no_offsets(client, group, exists=exists)
         errors = predict_errors(client, targets) if dry_run else client.groups.commit(group, targets)
     report(run, committed, targets, errors)
+
+
+def _require_commits(
+    group: str,
+    committed: dict[TopicPartition, Committed],
+    topics: list[str],
+    partitions: list[TopicPartition],
+) -> None:
+    """Raise NotFound for a named topic or partition that has no offset to shift."""
+    missing = sorted(set(topics) - {topic for topic, _ in committed})
+    missing += [position(key) for key in partitions if key not in committed]
+    if missing:
+        raise NotFound(
+            f"group {group} has no committed offset to shift for {', '.join(missing)}",
+            hint="set one with --to-offset TOPIC/PARTITION=OFFSET",
+        )
+
+
+def _clamped(
+    run: Run, client: KafkaClient, targets: dict[TopicPartition, int], *, allow_unwritten: bool
+) -> dict[TopicPartition, int]:
+    """Replace each offset outside its partition by the nearest valid one, with a warning."""
+    valid = {key: min(max(offset, 0), OFFSET_MAX) for key, offset in targets.items()}
+    for key, (nearest, error) in out_of_range(client, targets, allow_unwritten=allow_unwritten).items():
+        run.out.warning(f"{error.message}; using {nearest}, because {error.cause}")
+        valid[key] = nearest
+    client.renew(run.timeout_s())  # the check may have waited for a dead broker
+    return valid
 
 
 def _partition_offset(text: str) -> tuple[TopicPartition, int]:

@@ -61,3 +61,19 @@ def test_a_seek_does_not_wait_for_a_partition_leader(rpk, new_topic, invoke, mon
     monkeypatch.setenv("RPK_BROKERS", rpk.environment["RPK_BROKERS"])
     result = invoke("group", "seek", topic, "--allow-new-topics", "--to-offset", f"{topic}/0=0")
     assert (result.status, result.stderr, len(lookups)) == (0, "", 1)
+
+
+def test_shift_moves_the_selected_commits_within_their_partitions(rpk, new_topic):
+    topic = new_topic(3)
+    rpk.produce(topic, b"0 v\n1 v\n2 v\n" * 10, "-f", r"%p %v\n")
+    seek(rpk, topic, "--to-offset", f"{topic}/0=3,{topic}/1=7")
+    assert seek(rpk, topic, "--shift-by", "1", "--topics", f"{topic}:1") == ([8], "")
+    assert seek(rpk, topic, "--shift-by", "5", "--dry-run")[0] == [8, 10]
+    offsets, warning = seek(rpk, topic, "--shift-by", "-4", "--topics", topic)
+    assert offsets == [0, 4]
+    assert f"offset -1 is outside {topic}/0" in warning
+    with pytest.raises(subprocess.CalledProcessError) as raised:
+        seek(rpk, topic, "--shift-by", "1", "--topics", f"{topic}:1,2")
+    assert f"no committed offset to shift for {topic}/2" in raised.value.stderr
+    assert seek(rpk, topic, "--to", "end", "--topics", f"{topic}:0") == ([10], "")
+    assert seek(rpk, topic, "--shift-by", "0") == ([10, 4], "")
