@@ -50,6 +50,14 @@ EXAMPLES = (
     ("rpk topic consume orders -o @-1h:end --grep v:error", "search the values of the last hour"),
     ("rpk topic consume orders --tail 5 -o :end", "print the last five records of each partition"),
     ("rpk topic consume orders -g billing -n 10", "read ten records as a member of a group"),
+    (
+        "rpk topic consume orders -o :end --read-committed -f ndjson > orders.ndjson",
+        "dump a topic; restore it with rpk topic produce -f json --keep-partitions",
+    ),
+    (
+        "rpk topic consume orders -g workers -o :end --read-committed --exec ./handle.sh",
+        "run a job for each record, and commit those that succeed",
+    ),
     ("rpk topic consume orders --use-schema-registry -n 1", "decode records with their schemas"),
 )
 FLAG_GROUPS = (

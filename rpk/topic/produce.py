@@ -42,7 +42,16 @@ EXAMPLES = (
         "read a key and a value, separated by a space, from each line",
     ),
     (
-        "rpk topic consume a -o :end | rpk topic produce b -f json",
+        "rpk topic produce orders -f csv --key-column id < orders.csv",
+        "load a CSV file, one JSON object per row",
+    ),
+    ("rpk topic produce orders -f csv --columns id,total < rows.csv", "load a CSV file that has no header"),
+    (
+        "rpk topic produce orders -f json --keep-partitions < orders.ndjson",
+        "restore a dump made by rpk topic consume",
+    ),
+    (
+        "rpk topic consume a -o :end --read-committed | rpk topic produce b -f json",
         "repartition records by key (rpk topic copy makes an exact copy)",
     ),
     (
