@@ -54,6 +54,7 @@ def run(arguments: list[str]) -> int:
 
         status = _report(run, internal_error(error, arguments, verbose=run.options.verbose))
     finally:
+        run.out.release_warnings()
         leave()
     try:
         streams.flush()

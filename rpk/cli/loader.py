@@ -198,6 +198,7 @@ class Leaf(TyperCommand):
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as in LazyGroup
         run = current()
         run.command = self.path
+        run.out.hold_warnings()
         if run.environment.get("RPK_COMPAT"):
             from rpk.cli.compatible import apply_compatibility
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
     from typing import TextIO
 
+    from rpk.out.held_warnings import HeldWarnings
     from rpk.out.live import LiveLine
     from rpk.out.screen import Screen
     from rpk.out.waiting import Waits
@@ -108,8 +109,6 @@ class Output:
         """Whether to report errors as Redpanda's rpk does: tables always end with an ERROR column, and a
         result's `error` in JSON is a string or absent.
         """
-        self.streaming = False
-        """Whether records are being streamed, so that the terminal's last line may be a partial record."""
         self.terminal_lock = threading.RLock()
         """Held while the live line (a progress line redrawn in place) is started or stopped, or while other
         output is printed during its display.
@@ -117,6 +116,19 @@ class Output:
         self._live: LiveLine | None = None
         self._waits: Waits | None = None
         self._csv_header: list[str] | None = None
+        self._streaming = False
+        self._held: HeldWarnings | None = None
+
+    @property
+    def streaming(self) -> bool:
+        """Whether records are being streamed, so that the terminal's last line may be a partial record."""
+        return self._streaming
+
+    @streaming.setter
+    def streaming(self, streaming: bool) -> None:
+        self._streaming = streaming
+        if streaming and self._held is not None:
+            self._held.shorten()
 
     @property
     def stdin(self) -> TextIO:
@@ -268,7 +280,27 @@ class Output:
             self._write("".join(self._draw([Table(columns, changes)])))
 
     def warning(self, text: str) -> None:
-        self._print_message(text, "warning:", "yellow")
+        if self._held is None or not self._held.hold(text):
+            self._print_message(text, "warning:", "yellow")
+
+    def hold_warnings(self) -> None:
+        """If errors are JSON, keep warnings for the error object. Call `release_warnings` before the process ends."""
+        if self.format == "json":
+            from rpk.out.held_warnings import HeldWarnings
+
+            self._held = HeldWarnings(self.terminal_lock, self._write_held_warning)
+            if self.is_attended:
+                self._held.release()
+
+    def release_warnings(self) -> None:
+        """Print the held warnings, and hold no further ones. Any other output to stderr does this first."""
+        if self._held is not None:
+            self._held.release()
+
+    def _write_held_warning(self, text: str) -> None:
+        # Unlike `_write_stderr`, this does not flush stdout, which another thread may be writing.
+        self.stderr.write(self._labeled(one_line(text), "warning:", "yellow") + "\n")
+        self.stderr.flush()
 
     @property
     def is_attended(self) -> bool:
@@ -321,7 +353,8 @@ class Output:
     def error(self, error: RpkError) -> None:
         """Print one error, as a JSON line when the format is JSON, on stderr."""
         if self.format == "json":
-            self._write_stderr(_json(error.as_json()))
+            warnings = self._held.take() if self._held is not None else []
+            self._write_stderr(_json({**error.as_json(), **({"warnings": warnings} if warnings else {})}))
             return
         self._print_message(error.message, "error:", "red")
         if error.cause:
@@ -372,6 +405,7 @@ class Output:
         return self.stdin.readline()
 
     def _prompt(self, text: str) -> None:
+        self.release_warnings()
         screen = self._screen(self.stderr)
         self.stdout.flush()
         self.stderr.write(("\n".join(screen.message(text)) if screen else text) + " ")
@@ -430,6 +464,8 @@ class Output:
         self.has_escaped_formula = True
 
     def _write(self, text: str) -> None:
+        if self._held is not None:
+            self._held.shorten()
         try:
             self.stdout.write(text)
         except BrokenPipeError:
@@ -442,11 +478,13 @@ class Output:
         if screen := self._screen(self.stderr):
             self._write_stderr("\n".join(screen.message(text, label, style)))
         else:
-            self._write_stderr(
-                f"{paint(label, style, enabled=self.colour_on(self.stderr))} {text}" if label else text
-            )
+            self._write_stderr(self._labeled(text, label, style))
+
+    def _labeled(self, text: str, label: str, style: str) -> str:
+        return f"{paint(label, style, enabled=self.colour_on(self.stderr))} {text}" if label else text
 
     def _write_stderr(self, text: str) -> None:
+        self.release_warnings()
         self.stdout.flush()
         with self.terminal_lock:
             if self._live is not None:

@@ -65,5 +65,6 @@ class Progress:
                 "" if done is None else f"{done}/{self._total} " if self._total is not None else f"{done} "
             )
             text = (count + one_line(note)).rstrip()
+            self._out.release_warnings()
             self._out.stderr.write(f"{self._what}: {text}\n" if text else f"{self._what}…\n")
             self._out.stderr.flush()

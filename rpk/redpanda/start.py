@@ -440,6 +440,7 @@ def show(run: Run, file: NodeFile, line: list[str]) -> None:
 def exec_broker(run: Run, line: list[str]) -> None:
     """Replace this process by the broker."""
     run.debug("exec " + " ".join(line))
+    run.out.release_warnings()
     sys.stdout.flush()
     sys.stderr.flush()
     try:
