@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
-from rpk.client.deadline import Deadline
+from rpk.client.cluster_ids import admin_field, cluster_ids, nested_field, with_addresses
 from rpk.config.address_sources import (
     ADMIN,
     KAFKA,
@@ -22,21 +22,15 @@ from rpk.config.address_sources import (
     overriding,
     replaced,
 )
-from rpk.config.settings import Settings, Value
-from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError
+from rpk.config.settings import Settings
+from rpk.out.errors import AuthError, ConfigError, RpkError
 from rpk.out.fix import setting_fix
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from rpk.client.admin import AdminClient
     from rpk.config.run import Run
 
 __all__ = ["ADMIN", "KAFKA", "REGISTRY", "OtherCluster", "require_same_cluster"]
 
-_PREFIX = "redpanda."
-"""The prefix that Redpanda and the bundled broker add to the cluster id, except in the Admin API."""
-_NO_ID_YET = "initializing"
 _ABSENT = ("CONNECTION_REFUSED", "DNS_FAILED")
 _UNREACHABLE = ("DIAL_TIMED_OUT", "CONNECTION_FAILED")
 
@@ -69,7 +63,7 @@ def require_same_cluster(run: Run, api: Api, *, other_login: bool = False) -> No
     if not overridden or api in verified:
         return
     try:
-        ids: set[str] | RpkError = _ids(run, settings, api)
+        ids: set[str] | RpkError = cluster_ids(run, settings, api)
     except RpkError as error:
         if error.name in _ABSENT or (_is_tls_or_auth_error(error, api) and not other_login):
             return  # the command's own requests will fail the same way, and it reports or tolerates that
@@ -86,7 +80,7 @@ def _selects_from_source(settings: Settings, named: Api, inherited: Api) -> bool
     text = replaced(settings, named, inherited)
     try:
         return bool(text) and endpoints(settings, named) <= endpoints(
-            _with_addresses(settings, named, text), named
+            with_addresses(settings, named, text), named
         )
     except ConfigError:  # an invalid address that is overridden does no harm
         return False
@@ -109,11 +103,11 @@ def _compare(run: Run, named: Api, inherited: Api, ids: set[str] | RpkError) -> 
     if isinstance(ids, RpkError) and (text := replaced(settings, named, inherited)):
         # One source describes one cluster, so the addresses that were replaced identify it too.
         with suppress(RpkError):
-            ids = _ids(run, _with_addresses(settings, named, text), named)
+            ids = cluster_ids(run, with_addresses(settings, named, text), named)
     try:
         if isinstance(ids, RpkError):
             raise ids
-        named_ids = _ids(run, settings, named)
+        named_ids = cluster_ids(run, settings, named)
     except RpkError as error:
         run.debug(f"cluster ids cannot be compared: {error.message}")
         if named == REGISTRY or _addresses_agree(run, named, inherited):
@@ -122,59 +116,6 @@ def _compare(run: Run, named: Api, inherited: Api, ids: set[str] | RpkError) -> 
     if named_ids.isdisjoint(ids):
         cause = f"their cluster ids are {min(ids)} and {min(named_ids)}"
         raise _other_cluster_error(settings, named, inherited, "belongs to", cause)
-
-
-def _ids(run: Run, settings: Settings, api: Api) -> set[str]:
-    """Return the cluster ids that an API reports. Raises RpkError if it reports none."""
-    reported: list[object]
-    if api == KAFKA:
-        from rpk.client.kafka.client import KafkaClient
-
-        with KafkaClient(settings, Deadline(*_timeouts(run)), debug=run.debug, waiting=run.waiting) as client:
-            reported = [client.metadata(()).cluster_id]
-    elif api == ADMIN:
-        reported = [_admin_field(run, settings, lambda client: client.cluster.uuid(), "cluster_uuid")]
-        # Redpanda's Kafka API reports this property, which may differ from the UUID.
-        reported.append(
-            _admin_field(run, settings, lambda client: client.config.lookup("cluster_id"), "cluster_id")
-        )
-    else:
-        reported = [_registry_id(run, settings)]
-    ids = {each.removeprefix(_PREFIX) for each in reported if isinstance(each, str)} - {"", _NO_ID_YET}
-    if not ids:
-        raise OperationFailed(f"the {api.title} reports no cluster id")
-    return ids
-
-
-def _admin_field(
-    run: Run, settings: Settings, request: Callable[[AdminClient], object], field: str
-) -> object:
-    """Return one field of an Admin API response, or None if this release lacks the route or property."""
-    from rpk.client.admin import connect_to
-    from rpk.client.http.client import start_deadline
-
-    try:
-        with connect_to(
-            run, settings.admin_addresses, start_deadline(*_timeouts(run)), settings=settings
-        ) as client:
-            return _field(request(client), field)
-    except (NotFound, OperationFailed) as error:
-        run.debug(error.message)
-        return None
-
-
-def _registry_id(run: Run, settings: Settings) -> str | None:
-    """Return the id of the cluster that a registry is built into, or None for a standalone one, which may
-    serve many.
-    """
-    from rpk.client.http.client import start_deadline
-    from rpk.client.registry import RegistryClient
-
-    with RegistryClient(
-        settings, start_deadline(*_timeouts(run)), debug=run.debug, waiting=run.waiting
-    ) as client:
-        cluster_id = _field(client.get("/v1/metadata/id"), "scope", "clusters", "kafka-cluster")
-    return cluster_id if isinstance(cluster_id, str) and cluster_id.startswith(_PREFIX) else None
 
 
 def _addresses_agree(run: Run, named: Api, inherited: Api) -> bool:
@@ -202,9 +143,9 @@ def _kafka_ports(run: Run) -> set[object]:
     listeners: list[object] = []
     with suppress(RpkError):
         for name in ("kafka_api", "advertised_kafka_api"):
-            configured = _admin_field(run, run.settings, lambda client: client.brokers.node_config(), name)
+            configured = admin_field(run, run.settings, lambda client: client.brokers.node_config(), name)
             listeners += configured if isinstance(configured, list) else [configured]
-    return {_field(each, "port") for each in listeners}
+    return {nested_field(each, "port") for each in listeners}
 
 
 def _other_cluster_error(
@@ -225,17 +166,3 @@ def _other_cluster_error(
     )
     error.named = named
     return error
-
-
-def _with_addresses(settings: Settings, api: Api, text: str) -> Settings:
-    return Settings({**settings.values, api.key: Value(text=text, source=settings.values[api.key].source)})
-
-
-def _timeouts(run: Run) -> tuple[float, float | None]:
-    return min(run.timeout_s(), run.settings.command_timeout_s), run.settings.retry_timeout_s
-
-
-def _field(value: object, *path: str) -> object:
-    for name in path:
-        value = value.get(name) if isinstance(value, dict) else None
-    return value

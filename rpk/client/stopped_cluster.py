@@ -1,7 +1,8 @@
 """A guard for the profile of a stopped local cluster, whose ports another cluster may have taken.
 
 Every command with such a profile runs it, so it reads the few fields that it needs from the cluster's state file
-without loading `rpk.container`. Nothing is sent while one of the cluster's brokers runs.
+without loading `rpk.container`. Nothing is sent while the process of one of its brokers is visible. Otherwise the cluster
+ID decides, because the brokers may run in another PID namespace.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import os
 from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakSet
 
+from rpk.client.cluster_ids import reports_id
 from rpk.config.address_sources import ADMIN, KAFKA, REGISTRY, Api, endpoints
 from rpk.out.errors import ConfigError
 from rpk.system import paths
@@ -53,13 +55,16 @@ def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
     sources = {settings.values[each.key].source for each in (KAFKA, ADMIN, api)} - {"default"}
     if not settings.local_cluster or sources != {f"profile {settings.profile}"}:
         return None
-    ports = _ports_if_stopped(settings.local_cluster, api)
+    ports, cluster_id = _ports_to_probe(settings.local_cluster, api)
     if not ports:
         return None
     from rpk.system.ports import is_listening
 
     for host, port, _ in sorted(endpoints(settings, api)):
         if host == "localhost" and port in ports and is_listening(_HOST, port):
+            if reports_id(settings, api, cluster_id):
+                mark_reported(settings)  # one probe for each command
+                return None
             name = paths.local_cluster_name(settings.local_cluster)
             return TakenAddress(
                 f"the local cluster of profile {settings.profile} is stopped",
@@ -70,8 +75,8 @@ def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
     return None
 
 
-def _ports_if_stopped(directory: str, api: Api) -> set[int]:
-    """Return the cluster's ports of `api`; empty if one of its brokers runs or its state cannot be read."""
+def _ports_to_probe(directory: str, api: Api) -> tuple[set[int], str]:
+    """Return the cluster's ports of `api` and its ID; no ports if one of its brokers runs or its state cannot be read."""
     import json
 
     from rpk.system.process import Identity, is_running
@@ -84,6 +89,7 @@ def _ports_if_stopped(directory: str, api: Api) -> set[int]:
             is_up = any(is_running(Identity(node["pid"], node["started"])) for node in nodes)
         else:  # querying Docker or Podman would slow down every command
             is_up = any(node["wanted"] for node in nodes)
-        return set() if is_up else {node["ports"][_PORT_FIELDS[api]] for node in nodes}
+        ports = set() if is_up else {node["ports"][_PORT_FIELDS[api]] for node in nodes}
+        return ports, state.get("cluster_id", "")
     except (OSError, ValueError, KeyError, TypeError):  # rpk container reports a corrupt file
-        return set()
+        return set(), ""

@@ -92,6 +92,8 @@ class Cluster:
     """The admin user's SASL mechanism."""
     defers_auto_creation: bool = False
     """Whether topics are not yet created automatically, because seeding must first deploy on-write transforms."""
+    cluster_id: str = ""
+    """The ID that the brokers reported at the last start, which identifies them where their PIDs are not visible."""
     # The next three defaults describe a cluster created by a release that did not store these fields.
     instance_id: str = ""
     """A random ID that distinguishes the cluster from an earlier one in the same directory."""

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import secrets
 import time
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Option
 
+from rpk.client.cluster_ids import cluster_ids
 from rpk.client.records.probe import login_options, round_trip
+from rpk.config.address_sources import KAFKA
 from rpk.config.passwords import new_password
 from rpk.config.run import current
 from rpk.config.settings import Settings
@@ -307,7 +310,18 @@ def _wait_until_ready(
         verify_round_trip(
             broker_runtime, cluster, retries, login_options(in_use), lambda: _warn_of_full_disks(run, in_use)
         )
-    return cluster, in_use
+    return _record_id(run, cluster, in_use), in_use
+
+
+def _record_id(run: Run, cluster: Cluster, settings: Settings) -> Cluster:
+    try:
+        (cluster_id,) = cluster_ids(run, settings, KAFKA)
+        if cluster_id != cluster.cluster_id:
+            cluster = replace(cluster, cluster_id=cluster_id)
+            cluster.save()
+    except RpkError as error:  # the cluster works without it, and the next start tries again
+        run.debug(f"the cluster ID was not recorded: {error.message}")
+    return cluster
 
 
 def _warn_of_full_disks(run: Run, settings: Settings) -> None:

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from rpk.client.cluster_ids import reports_id, with_addresses
+from rpk.config.address_sources import KAFKA
 from rpk.config.run import Run
+from rpk.container import secure
 from rpk.container.addresses import HOST
-from rpk.container.brokers import PAUSED, RUNNING
-from rpk.container.cluster import Cluster
+from rpk.container.brokers import FAILED, PAUSED, RUNNING, State
+from rpk.container.cluster import Cluster, Node
 from rpk.container.faults import describe_faults
 from rpk.container.runtimes import runtime
 from rpk.out.colour import is_terminal, terminal_width
 from rpk.out.output import Output
 from rpk.out.tables import Column, Table
+from rpk.system.ports import is_listening
 
 OUTPUT = {
     "node_id": "integer",
@@ -64,6 +68,9 @@ def rows(cluster: Cluster, run: Run | None = None) -> list[dict[str, object]]:
     result: list[dict[str, object]] = []
     for node in cluster.nodes:
         state = broker_runtime.state(cluster, node)
+        pid = node.pid if state.status == RUNNING else 0
+        if state.status == FAILED and run is not None and _responds(run, cluster, node):
+            state = State(status=RUNNING)
         is_reachable = run is not None and state.status == RUNNING and not state.paused
         result.append(
             {
@@ -75,12 +82,20 @@ def rows(cluster: Cluster, run: Run | None = None) -> list[dict[str, object]]:
                 "schema_registry_address": f"{HOST}:{node.ports.schema_registry}",
                 "reason": state.reason,
                 "faults": describe_faults(run, cluster, node) if is_reachable and run is not None else [],
-                "pid": node.pid if state.status == RUNNING and node.pid else None,
+                "pid": pid or None,
                 "data_directory": f"{cluster.node_directory(node)}/data",
                 "log": cluster.log_path(node),
             }
         )
     return result
+
+
+def _responds(run: Run, cluster: Cluster, node: Node) -> bool:
+    """Return whether the broker's port reports the cluster's ID, as when it runs in another PID namespace."""
+    if not cluster.cluster_id or not is_listening(HOST, node.ports.kafka):
+        return False
+    settings = with_addresses(secure.settings(run, cluster), KAFKA, f"{HOST}:{node.ports.kafka}")
+    return reports_id(settings, KAFKA, cluster.cluster_id)
 
 
 def columns(shown: list[dict[str, object]]) -> tuple[Column, ...]:

@@ -51,6 +51,26 @@ def test_reused_pid_does_not_count_as_running(invoke, stopped):
     assert (result.status, result.stderr.count(f"warning: {STOPPED}")) == (0, 1)
 
 
+@pytest.mark.integration
+def test_cluster_with_invisible_processes_is_recognized_by_its_id(invoke):
+    assert invoke("container", "start", "--any-port", "--topic", "orders").status == 0
+    cluster = clusters.load(clusters.home(os.environ))
+    try:
+        hidden = cluster.with_node(replace(cluster.nodes[0], started=-1))
+        replace(hidden, cluster_id="another").save()
+        assert f"error: {STOPPED}" in invoke("topic", "delete", "orders", *NAMED).stderr
+        assert "failed" in invoke("container", "status").stdout
+        hidden.save()
+        for line in ("topic delete orders", "cluster brokers list", "registry subject list"):
+            result = invoke(*line.split(), *NAMED)
+            assert (result.status, STOPPED in result.stderr) == (0, False)
+        assert "running" in invoke("container", "status").stdout
+        assert "fatal" not in invoke("doctor", *NAMED).stdout.lower()
+    finally:
+        cluster.save()
+        invoke("container", "purge")
+
+
 @pytest.mark.parametrize("runtime", ["process", "docker"])
 def test_running_cluster_is_not_probed(invoke, stopped, monkeypatch, runtime):
     own, probes = identify(os.getpid()), []
