@@ -7,6 +7,7 @@ from typing import Annotated
 from typer import Argument
 
 from rpk.cli.complete import complete
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 
 EXAMPLES = (
@@ -19,7 +20,9 @@ CONTEXT_SETTINGS = {"ignore_unknown_options": True, "allow_interspersed_args": F
 
 def command(
     words: Annotated[
-        list[str] | None, Argument(metavar="WORD", help="The words after rpk; the last one is completed.")
+        list[str] | None,
+        Argument(metavar="WORD", help="The words after rpk; the last one is completed."),
+        VERBATIM,
     ] = None,
 ) -> None:
     """Print completions for the last word, one per line, with a tab before the description."""

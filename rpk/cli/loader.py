@@ -8,14 +8,14 @@ from contextlib import contextmanager
 from functools import cache
 from importlib import import_module
 from types import MappingProxyType
-from typing import Any
+from typing import Any, get_args
 
 import typer
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from rpk.cli import options, usage, words
 from rpk.cli.declare import command_of, option, options_of
-from rpk.cli.empty_filters import check_filters
+from rpk.cli.empty_values import Given, check_empty_values
 from rpk.cli.table import GLOBAL_FLAGS, ROOT
 from rpk.config.run import current
 from rpk.out.commands import Command, Group, find
@@ -133,6 +133,8 @@ class Leaf(TyperCommand):
 
     path: str
     entry: Command
+    markers: Mapping[str, Sequence[object]]
+    """The `Annotated` metadata of the command's own parameters; see `rpk.config.parameters`."""
     examples: tuple[tuple[str, str], ...] = ()
     flag_groups: tuple[tuple[str, str], ...] = ()
     output: dict[str, str] | None = None
@@ -203,22 +205,18 @@ class Leaf(TyperCommand):
             from rpk.cli.compatible import apply_compatibility
 
             apply_compatibility(run, self.path)
-        if not run.out.compatible:
-            given = {
-                name: ctx.params.get(each.name)
-                for each in self.params
-                if (source := ctx.get_parameter_source(each.name)) and source.name == "COMMANDLINE"
-                for name in each.opts
-            }
-            check_filters(self.path, given, run.out)
+        module = import_module(self.entry.module)
+        is_destructive = getattr(module, "DESTRUCTIVE", False)
+        dry_run = bool(run.options.dry_run or ctx.params.get("dry_run"))
+        if self.makes_changes and not run.out.compatible:
+            check_empty_values(list(self._given(ctx)), run.out, deletes=is_destructive, dry_run=dry_run)
         if self.entry.deprecated:
             run.out.warning(f'"{self.path}" is deprecated; use "{self.entry.deprecated}"')
-        module = import_module(self.entry.module)
         if getattr(module, "LINUX_ONLY", False):
             from rpk.system.platform import require_linux
 
             require_linux(self.path)
-        if getattr(module, "DESTRUCTIVE", False):
+        if is_destructive:
             from rpk.cli.target import announce_target
 
             announce_target(run)
@@ -230,6 +228,24 @@ class Leaf(TyperCommand):
             super().invoke(ctx)
         if run.options.dry_run or ctx.params.get("dry_run"):
             run.out.notice("dry run: nothing was changed")
+
+    @property
+    def makes_changes(self) -> bool:
+        """Whether the command changes something, in which case it has `--dry-run`."""
+        return any("--dry-run" in each.opts for each in self.params)
+
+    def _given(self, ctx: typer.Context) -> Iterator[Given]:
+        """Yield the command's own flags and arguments that are on the command line."""
+        for each in self.params:
+            name = each.name or ""
+            if (
+                name in self.markers
+                and (source := ctx.get_parameter_source(name))
+                and source.name == "COMMANDLINE"
+            ):
+                flags = sorted(each.opts, key=lambda flag: not flag.startswith("--"))
+                shown = name.upper() if isinstance(each, TyperArgument) else flags[0]
+                yield Given(shown, ctx.params.get(name), self.markers[name])
 
 
 def load(entry: Command, path: str, letters: str = "") -> Leaf:
@@ -247,6 +263,7 @@ def load(entry: Command, path: str, letters: str = "") -> Leaf:
             item.metavar = f"{item.name}{'...' if item.nargs == -1 else ''}".upper()
     leaf.path = path
     leaf.entry = entry
+    leaf.markers = {name: get_args(kind)[1:] for name, kind in module.command.__annotations__.items()}
     leaf.examples = tuple(getattr(module, "EXAMPLES", ()))
     leaf.flag_groups = tuple(getattr(module, "FLAG_GROUPS", ()))
     leaf.output = getattr(module, "OUTPUT", None)

@@ -10,6 +10,7 @@ from typing import Annotated
 
 from typer import Argument, Exit, Option
 
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import Run, current
 from rpk.container import addresses, ephemeral, node_file
 from rpk.container.brokers import START_S, ProcessRuntime, brokers
@@ -32,7 +33,7 @@ CONTEXT_SETTINGS = {"ignore_unknown_options": True, "allow_interspersed_args": F
 
 
 def command(
-    words: Annotated[list[str], Argument(metavar="-- CMD...", help="Command and its arguments.")],
+    words: Annotated[list[str], Argument(metavar="-- CMD...", help="Command and its arguments."), VERBATIM],
     nodes: Annotated[int, Option("--nodes", "-n", min=1, help="Brokers.")] = 1,
     settings: Annotated[
         list[str] | None,

@@ -10,6 +10,7 @@ from typer import Argument, Option
 
 from rpk.config import shared_profile, yaml_file
 from rpk.config.node_profile import node_profile
+from rpk.config.parameters import VERBATIM
 from rpk.config.passwords import read_password
 from rpk.config.redact import is_secret_key
 from rpk.config.resolve import unknown_profile
@@ -69,7 +70,7 @@ def command(
         bool, Option("--from-rpk-container", help="Use the settings of the local cluster (rpk container).")
     ] = False,
     description: Annotated[
-        str, Option("--description", "-d", metavar="TEXT", help="Description of the profile.")
+        str, Option("--description", "-d", metavar="TEXT", help="Description of the profile."), VERBATIM
     ] = "",
     password_stdin: PasswordStdin = False,
     password_file: PasswordFile = None,

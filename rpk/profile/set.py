@@ -6,6 +6,7 @@ from typing import Annotated
 
 from typer import Argument
 
+from rpk.config.parameters import VERBATIM
 from rpk.config.passwords import read_password
 from rpk.config.redact import is_secret_key
 from rpk.config.run import current
@@ -31,7 +32,9 @@ DRY_RUN = True
 
 
 def command(
-    assignments: Annotated[list[str] | None, Argument(metavar="KEY=VALUE", help="Fields to set.")] = None,
+    assignments: Annotated[
+        list[str] | None, Argument(metavar="KEY=VALUE", help="Fields to set."), VERBATIM
+    ] = None,
     password_stdin: PasswordStdin = False,
     password_file: PasswordFile = None,
 ) -> None:

@@ -6,6 +6,7 @@ from typing import Annotated
 
 from typer import Argument
 
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 from rpk.profile.store import open_file, parse_assignments, set_field
@@ -19,7 +20,7 @@ DRY_RUN = True
 
 
 def command(
-    assignments: Annotated[list[str], Argument(metavar="KEY=VALUE", help="Fields to set.")],
+    assignments: Annotated[list[str], Argument(metavar="KEY=VALUE", help="Fields to set."), VERBATIM],
 ) -> None:
     """Set global settings, which apply unless a profile overrides them."""
     run = current()

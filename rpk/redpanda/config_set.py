@@ -10,6 +10,7 @@ from typer import Argument, Option
 from rpk.config.known_names import node_keys
 from rpk.config.node_check import check_edit
 from rpk.config.node_file import NodeFile, parse_value
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 from rpk.out.output import DONE_FIELDS
@@ -46,7 +47,7 @@ COMPLETIONS = {"words": known_keys}
 
 def command(
     words: Annotated[
-        list[str], Argument(metavar="KEY VALUE | KEY=VALUE...", help="Dotted keys, [i] for lists.")
+        list[str], Argument(metavar="KEY VALUE | KEY=VALUE...", help="Dotted keys, [i] for lists."), VERBATIM
     ],
     dry_run: Annotated[
         bool, Option("--dry-run", "--dry", help="Show the changes without writing them.")

@@ -15,6 +15,7 @@ from rpk.client.kafka.acls import OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, 
 from rpk.client.kafka.errors import flag_value
 from rpk.client.registry_acls import REGISTRY, SUBJECT
 from rpk.config.lists import comma_separated
+from rpk.config.parameters import Filter
 from rpk.out.errors import UsageError
 from rpk.out.tables import Column
 
@@ -168,17 +169,24 @@ class Selection:
 
 def _parse_flags(
     *,
-    topic: Annotated[list[str] | None, Option("--topic", metavar="NAME", help="Topics, * for all.")] = None,
+    topic: Annotated[
+        list[str] | None, Option("--topic", metavar="NAME", help="Topics, * for all."), Filter("resource")
+    ] = None,
     group: Annotated[
-        list[str] | None, Option("--group", metavar="NAME", help="Consumer groups, * for all.")
+        list[str] | None,
+        Option("--group", metavar="NAME", help="Consumer groups, * for all."),
+        Filter("resource"),
     ] = None,
     transactional_id: Annotated[
-        list[str] | None, Option("--transactional-id", metavar="ID", help="Transactional ids.")
+        list[str] | None,
+        Option("--transactional-id", metavar="ID", help="Transactional ids."),
+        Filter("resource"),
     ] = None,
-    cluster: Annotated[bool, Option("--cluster", help="The cluster itself.")] = False,
+    cluster: Annotated[bool, Option("--cluster", help="The cluster itself."), Filter("resource")] = False,
     operation: Annotated[
         list[str] | None,
         Option("--operation", metavar="NAME", help="Such as read, write, create, describe, alter, all."),
+        Filter("operation"),
     ] = None,
     pattern: Annotated[
         str,
@@ -189,31 +197,46 @@ def _parse_flags(
         ),
     ] = "any",
     allow_principal: Annotated[
-        list[str] | None, Option("--allow-principal", metavar="USER", help="Principals to allow, * for all.")
+        list[str] | None,
+        Option("--allow-principal", metavar="USER", help="Principals to allow, * for all."),
+        Filter("allowed"),
     ] = None,
     allow_role: Annotated[
-        list[str] | None, Option("--allow-role", metavar="ROLE", help="Roles to allow.")
+        list[str] | None, Option("--allow-role", metavar="ROLE", help="Roles to allow."), Filter("allowed")
     ] = None,
     allow_host: Annotated[
-        list[str] | None, Option("--allow-host", metavar="IP", help="Client hosts (default: all).")
+        list[str] | None,
+        Option("--allow-host", metavar="IP", help="Client hosts (default: all)."),
+        Filter("allowed host"),
     ] = None,
     deny_principal: Annotated[
-        list[str] | None, Option("--deny-principal", metavar="USER", help="Principals to deny, * for all.")
+        list[str] | None,
+        Option("--deny-principal", metavar="USER", help="Principals to deny, * for all."),
+        Filter("denied"),
     ] = None,
     deny_role: Annotated[
-        list[str] | None, Option("--deny-role", metavar="ROLE", help="Roles to deny.")
+        list[str] | None, Option("--deny-role", metavar="ROLE", help="Roles to deny."), Filter("denied")
     ] = None,
     deny_host: Annotated[
-        list[str] | None, Option("--deny-host", metavar="IP", help="Client hosts (default: all).")
+        list[str] | None,
+        Option("--deny-host", metavar="IP", help="Client hosts (default: all)."),
+        Filter("denied host"),
     ] = None,
-    resource: Annotated[str | None, Option("--resource", hidden=True)] = None,
-    resource_name: Annotated[list[str] | None, Option("--resource-name", hidden=True)] = None,
+    resource: Annotated[
+        str | None, Option("--resource", hidden=True), Filter("resource name", only="cluster")
+    ] = None,
+    resource_name: Annotated[
+        list[str] | None, Option("--resource-name", hidden=True), Filter("resource name")
+    ] = None,
     registry_subject: Annotated[
         list[str] | None,
         Option("--registry-subject", metavar="NAME", help="Schema Registry subjects, * for all."),
+        Filter("resource"),
     ] = None,
     registry_global: Annotated[
-        bool, Option("--registry-global", help="The Schema Registry's global config, mode and contexts.")
+        bool,
+        Option("--registry-global", help="The Schema Registry's global config, mode and contexts."),
+        Filter("resource"),
     ] = False,
 ) -> Selection:
     return Selection(

@@ -13,6 +13,7 @@ from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.config.lists import comma_separated
 from rpk.config.moments import parse_time_prefix
+from rpk.config.parameters import Filter
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, UsageError, result_or_raise
@@ -56,7 +57,9 @@ def command(
         Option("--offset", "-o", help="First offset to keep: N, end, or a time such as @-1h."),
     ] = None,
     partitions: Annotated[
-        list[str] | None, Option("--partitions", "-p", metavar="LIST", help="Trim only these partitions.")
+        list[str] | None,
+        Option("--partitions", "-p", metavar="LIST", help="Trim only these partitions."),
+        Filter("partition"),
     ] = None,
     from_file: Annotated[
         str | None,

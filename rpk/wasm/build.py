@@ -9,6 +9,7 @@ from typing import Annotated
 
 from typer import Argument
 
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
@@ -30,7 +31,7 @@ TINYGO_SCHEDULERS = {"tinygo-with-goroutines": "asyncify"}
 
 def command(
     words: Annotated[
-        list[str] | None, Argument(metavar="[-- FLAG...]", help="Flags for the compiler.")
+        list[str] | None, Argument(metavar="[-- FLAG...]", help="Flags for the compiler."), VERBATIM
     ] = None,
 ) -> None:
     """Build the project in this directory into NAME.wasm.

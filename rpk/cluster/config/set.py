@@ -10,6 +10,7 @@ from typer import Argument
 from rpk.client import admin
 from rpk.cluster.config import properties
 from rpk.config.known_names import cluster_properties
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 
@@ -24,7 +25,9 @@ DRY_RUN = True
 
 def command(
     words: Annotated[
-        list[str], Argument(metavar="PROPERTY VALUE | PROPERTY=VALUE...", help="Properties and their values.")
+        list[str],
+        Argument(metavar="PROPERTY VALUE | PROPERTY=VALUE...", help="Properties and their values."),
+        VERBATIM,
     ],
 ) -> None:
     """Set one or more properties.

@@ -1,10 +1,13 @@
 """An unset variable never silently widens what a command changes."""
 
 import pytest
+from typer.core import TyperArgument
 
-from rpk.cli.empty_filters import CHANGING, DELETING
-from rpk.cli.loader import named_leaf
+from rpk.cli.loader import LazyGroup
+from rpk.cli.table import ROOT
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
+from tests.rpk.cli.test_dry_run import leaves
 
 
 @pytest.fixture
@@ -14,12 +17,30 @@ def parse(invoke, monkeypatch):
     return lambda line, *more: invoke(*line.split(), *more)
 
 
-def test_every_filter_is_a_parameter_of_its_command():
-    for end, filters in {**DELETING, **CHANGING}.items():
-        leaf, _ = named_leaf(end.split())
-        known = {name for each in leaf.params for name in each.opts}
-        assert leaf.path.endswith(f" {end}")
-        assert known.issuperset(name.partition("=")[0] for name in " ".join(filters).split()), end
+def line_with_empty(leaf, empty):
+    """Return a command line on which the parameter `empty` is empty."""
+    flags, arguments = [], []
+    for each in leaf.params:
+        value = "" if each is empty else "1"
+        if isinstance(each, TyperArgument):
+            arguments.append(value)
+        elif each is empty or each.required:
+            flags += [each.opts[0], value]
+    return [*flags, *arguments]
+
+
+def test_no_empty_value_changes_something_silently_unless_declared(parse):
+    quiet, declared = set(), set()
+    for leaf in filter(lambda leaf: leaf.makes_changes, leaves(LazyGroup(ROOT, "rpk"))):
+        for each in leaf.params:
+            if each.expose_value and not getattr(each, "is_flag", False):
+                result = parse(leaf.path.removeprefix("rpk "), *line_with_empty(leaf, each))
+                assert result.status in (0, 2), result.stderr
+                if result.status == 0 and "is empty" not in result.stderr:
+                    quiet.add((leaf.path, each.name))
+                if VERBATIM in leaf.markers[each.name]:
+                    declared.add((leaf.path, each.name))
+    assert quiet == declared
 
 
 @pytest.mark.parametrize("value", ["", " ,", '""'])
@@ -38,6 +59,8 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
     result = parse(line, value)
     assert (result.status, result.stdout) == (2, "")
     assert "is empty, so nothing was deleted" in result.stderr
+    planned = parse(line, value, "--dry-run")
+    assert (planned.stdout, planned.stderr.count("refused without --dry-run")) == ("ran", 1)
     monkeypatch.setenv("RPK_COMPAT", "rpk")
     assert parse(line, value).stdout == "ran"
 
@@ -51,6 +74,7 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
         "security acl delete --resource cluster --resource-name",
         "topic delete orders --profile",
         "cluster loggers set",
+        "topic produce orders --schema-id",
         "registry mode set --mode READONLY orders-value",
         "cluster config force-reset name --cache-file",
         "redpanda tune all --dry-run --nic",
