@@ -17,6 +17,8 @@ from rpk.cli import options, usage, words
 from rpk.cli.declare import command_of, option, options_of
 from rpk.cli.empty_values import Given, check_empty_values
 from rpk.cli.table import GLOBAL_FLAGS, ROOT
+from rpk.config.lists import line_separated
+from rpk.config.parameters import NAMES, VERBATIM
 from rpk.config.run import current
 from rpk.out.commands import Command, Group, find
 from rpk.out.errors import UsageError
@@ -173,7 +175,18 @@ class Leaf(TyperCommand):
                 raise usage.invalid_usage(self.path, error.format_message()) from error
         if extra and not takes_extra:
             raise usage.extra_arguments(self.path, extra)
+        self._split_lines(ctx.params)
         return extra
+
+    def _split_lines(self, values: dict[str, Any]) -> None:
+        """Split the lists of names among the parsed values at line breaks."""
+        if values.get("regex"):  # one line of a verbose pattern may match more than the whole
+            return
+        for each in self.params:
+            name = each.name or ""
+            markers = self.markers.get(name, ())
+            if values.get(name) and (NAMES in markers or (each.nargs == -1 and VERBATIM not in markers)):
+                values[name] = tuple(line_separated(values[name]))
 
     @contextmanager
     def _habit_hints(self) -> Iterator[None]:

@@ -11,6 +11,7 @@ from typing import NamedTuple, TypeVar
 from rpk.config.durations import parse_duration
 from rpk.config.endpoints import Endpoint, host_port, parse_endpoint, parse_host_port
 from rpk.config.keys import BY_NAME, KEYS
+from rpk.config.lists import comma_separated
 from rpk.config.token import TOKEN_OWNER, user_of
 from rpk.out.errors import ConfigError, UsageError
 from rpk.out.fix import setting_fix
@@ -340,7 +341,7 @@ def addresses(text: str, default_port: int) -> tuple[str, ...]:
 
 def has_tls_scheme(text: str) -> bool:
     """Return whether any of the comma-separated addresses requires TLS, as SSL://, SASL_SSL:// and kafka+ssl:// do."""
-    schemes = [part.partition("://")[0].strip().lower() for part in text.split(",") if "://" in part]
+    schemes = [part.partition("://")[0].strip().lower() for part in comma_separated([text]) if "://" in part]
     return any(scheme.endswith(("ssl", "tls", "https")) for scheme in schemes)
 
 
@@ -362,7 +363,7 @@ def is_on_this_host(address: str) -> bool:
 
 
 def _parts(text: str) -> list[str]:
-    parts = [part.strip() for part in text.split(",") if part.strip()]
+    parts = comma_separated([text])
     if not parts:
         raise ConfigError("the list of addresses is empty")
     return parts

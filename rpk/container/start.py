@@ -12,6 +12,7 @@ from typer import Option
 from rpk.client.cluster_ids import cluster_ids
 from rpk.client.records.probe import login_options, round_trip
 from rpk.config.address_sources import KAFKA
+from rpk.config.parameters import NAMES
 from rpk.config.passwords import new_password
 from rpk.config.run import current
 from rpk.config.settings import Settings
@@ -116,10 +117,12 @@ def command(
         ),
     ] = "",
     topic: Annotated[
-        list[str] | None, Option("--topic", metavar="NAME[:PARTITIONS]", help="Topic to create if missing.")
+        list[str] | None,
+        Option("--topic", metavar="NAME[:PARTITIONS]", help="Topic to create if missing."),
+        NAMES,
     ] = None,
     user: Annotated[
-        list[str] | None, Option("--user", metavar="NAME", help="User to create if missing.")
+        list[str] | None, Option("--user", metavar="NAME", help="User to create if missing."), NAMES
     ] = None,
     no_profile: Annotated[bool, Option("--no-profile", help="Do not create or select a profile.")] = False,
     image: Annotated[str, Option(help="Image for docker and podman.")] = "",

@@ -10,6 +10,7 @@ from typing import Annotated
 from typer import Option
 
 from rpk.config.lists import comma_separated
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.config.shared_flags import SshConfig
 from rpk.deploy import release, report, servers
@@ -52,6 +53,7 @@ def command(
     hosts: Annotated[
         list[str] | None,
         Option("--hosts", metavar="LIST", help="SSH hosts: [user@]host[=address],…"),
+        NAMES,
     ] = None,
     local: Annotated[bool, Option("--local", help="Deploy on this host, without SSH.")] = False,
     self_: Annotated[

@@ -14,6 +14,7 @@ from rpk.client.members import reachable_hosts
 from rpk.cluster.health.command import fetch_overview
 from rpk.cluster.health.hints import main_hint
 from rpk.cluster.health.reasons import describe_reasons
+from rpk.config.parameters import NAMES
 from rpk.config.run import Run
 from rpk.deploy import inventory, servers
 from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
@@ -29,6 +30,7 @@ Hosts: TypeAlias = Annotated[
         metavar="LIST",
         help="SSH hosts as [user@]host[=address]; defaults to those of rpk cluster bootstrap.",
     ),
+    NAMES,
 ]
 HEALTHY_S = 300.0
 POLL_S = 0.5

@@ -11,6 +11,7 @@ from typer import Option
 from rpk.cluster.health.finding import FATAL, Finding, finding_of, ranked, split_not_checked
 from rpk.config.address_sources import ADMIN
 from rpk.config.durations import parse_duration
+from rpk.config.parameters import NAMES
 from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.history import explain_losses, history_view, read_history
@@ -46,7 +47,7 @@ COLUMNS = (Column("SEVERITY", "severity"), Column("AREA", "area"), Column("FINDI
 def command(
     fix: Annotated[bool, Option("--fix", help="Run the automatic fixes, after confirmation.")] = False,
     topic: Annotated[
-        list[str] | None, Option("--topic", "-t", metavar="TOPIC", help="Also check this topic.")
+        list[str] | None, Option("--topic", "-t", metavar="TOPIC", help="Also check this topic."), NAMES
     ] = None,
     strict: Annotated[bool, Option("--strict", help="Exit 10 for warnings too.")] = False,
     root: Annotated[str, Option("--root", metavar="DIR", help="Use DIR as the host's root directory.")] = "",

@@ -9,6 +9,7 @@ from typer import Argument, Option
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.config_changes import changes, report
 from rpk.config.known_names import group_configs, group_settings
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.output import ITEM_FIELDS
 
@@ -43,6 +44,7 @@ def command(
     delete: Annotated[
         list[str] | None,
         Option("--delete", "-d", metavar="KEY", help="Revert a config to the cluster default."),
+        NAMES,
     ] = None,
     dry_run: Annotated[
         bool, Option("--dry-run", "--dry", help="Show the old and new values without applying them.")

@@ -12,6 +12,7 @@ from rpk.client.kafka.leaders import missing_partitions
 from rpk.client.kafka.model import SHARE, TopicPartition
 from rpk.config import row_file
 from rpk.config.lists import comma_separated
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.group.lag import position
 from rpk.out.errors import NotFound, RpkError, UsageError
@@ -31,6 +32,7 @@ def command(
     topic: Annotated[
         list[str] | None,
         Option("--topic", "-t", metavar="TOPIC[:LIST]", help="Topic, optionally with a list of partitions."),
+        NAMES,
     ] = None,
     from_file: Annotated[
         str | None, Option("--from-file", "-f", help="File with rows of topic and partition.")

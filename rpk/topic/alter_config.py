@@ -9,6 +9,7 @@ from typer import Argument, Option
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.config_changes import changes, report
 from rpk.config.known_names import topic_configs, topic_settings
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.errors import RpkError
 from rpk.out.output import ITEM_FIELDS
@@ -42,7 +43,9 @@ def command(
         list[str] | None, Option("--set", "-s", metavar="KEY=VALUE", help="Set a config.")
     ] = None,
     delete: Annotated[
-        list[str] | None, Option("--delete", "-d", metavar="KEY", help="Revert a config to its default.")
+        list[str] | None,
+        Option("--delete", "-d", metavar="KEY", help="Revert a config to its default."),
+        NAMES,
     ] = None,
     append: Annotated[
         list[str] | None, Option("--append", metavar="KEY=VALUE", help="Append a value to a list config.")

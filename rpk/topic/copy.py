@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
+from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
 from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
 from rpk.out.tables import Column, Table, Text
@@ -118,7 +119,7 @@ def command(
                 "--keep-offsets needs --to-profile and either topics or --all; topics keep their names",
                 hint="rpk topic copy orders,payments --keep-offsets --to-profile NAME",
             )
-        names = source.split(",") if source else None
+        names = (comma_separated([source]) or [source]) if source else None
         copy_with_offsets(
             current(), with_profile(current(), to_profile), names, follow=follow, dry_run=dry_run
         )

@@ -9,6 +9,7 @@ from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
 from rpk.config.durations import parse_duration
+from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
 from rpk.out.errors import NotFound, Unhealthy, UsageError
 from rpk.out.tables import Text
@@ -86,7 +87,7 @@ def command(
     )
     run = current()
     target = with_profile(run, to_profile)
-    names = _imported(target, [name for each in topics or () for name in each.split(",")])
+    names = _imported(target, [name for each in topics or () for name in comma_separated([each]) or [each]])
     if force:
         _force(target, names, dry_run=dry_run)
         return

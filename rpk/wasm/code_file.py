@@ -8,6 +8,7 @@ from typing import Annotated, TypeAlias
 
 from typer import Option
 
+from rpk.config.parameters import NAMES
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.wasm.project import Project
@@ -18,6 +19,7 @@ Variables: TypeAlias = Annotated[
 AllowedHosts: TypeAlias = Annotated[
     list[str] | None,
     Option("--allow-host", metavar="HOST:PORT", help="A service that the code may call; repeatable."),
+    NAMES,
 ]
 
 EXTENSIONS = (".wasm", ".js", ".py")

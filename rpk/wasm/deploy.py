@@ -11,6 +11,7 @@ from typer import Argument, Option
 
 from rpk.client.admin import connect
 from rpk.config.moments import parse_time
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
@@ -66,6 +67,7 @@ def command(
     output_topic: Annotated[
         list[str] | None,
         Option("-o", "--output-topic", metavar="TOPIC", help="An output topic; up to 8."),
+        NAMES,
     ] = None,
     name: Annotated[
         str | None, Option("--name", metavar="NAME", help="The transform's name. Default: the file name.")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
 
+from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.errors import DifferencesFound, OperationFailed, UsageError
 from rpk.out.sizes import human_size
@@ -68,6 +69,7 @@ def command(
     output_topic: Annotated[
         list[str] | None,
         Option("-o", "--output-topic", metavar="TOPIC", help="An output topic. Default: output."),
+        NAMES,
     ] = None,
     var: Variables = None,
     allow_host: AllowedHosts = None,
