@@ -12,6 +12,7 @@ from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, broker_error
 from rpk.config.durations import parse_duration
 from rpk.config.flag_values import size_option
 from rpk.config.lists import comma_separated
+from rpk.config.parameters import VERBATIM
 from rpk.config.run import Run, current
 from rpk.out.errors import NotFound, RpkError, UsageError
 from rpk.topic.collector import collect_infrequently
@@ -231,6 +232,7 @@ def command(
             metavar="LAYOUT",
             help="Layout to print for each acknowledged record; '' prints nothing.",
         ),
+        VERBATIM,
     ] = DEFAULT_OUTPUT,
     compression: Annotated[
         str, Option("-z", "--compression", help="Compression codec: none, gzip, snappy, lz4 or zstd.")
@@ -261,7 +263,9 @@ def command(
             help="Maximum request size, such as 5MiB; -1 means about 1 MiB, as for a default topic.",
         ),
     ] = -1,
-    key: Annotated[str | None, Option("-k", "--key", help="Key for records that have none.")] = None,
+    key: Annotated[
+        str | None, Option("-k", "--key", help="Key for records that have none."), VERBATIM
+    ] = None,
     header: Annotated[
         list[str] | None,
         Option("-H", "--header", metavar="KEY:VALUE", help="Header to add to every record (repeatable)."),
