@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.consumer import BATCH
+from rpk.client.records.group_consumer import POLL_INTERVAL_S
 from rpk.config.run import current
 from rpk.out.errors import RpkError, TransientError
 from rpk.out.wording import counted
 from rpk.topic.bounds import PartitionBounds
-from rpk.topic.consume_offsets import DeliveredOffsets
+from rpk.topic.consume_offsets import READER_IDLE_MAX_S, DeliveredOffsets
 from rpk.topic.consume_session import ConsumeSession, Record, Selection
 from rpk.topic.record_streams import GRACE_S
 
@@ -28,8 +29,13 @@ COMMIT_INTERVAL_S = 1.0
 JOIN_NOTICE_S = 10.0
 JOIN_MAX_S = 330.0
 """Longer than the default rebalance timeout of Kafka's clients, for which one member can hold up the group."""
-OTHERS_MAX_S = 60.0
-"""How long a drain waits for other members whose offsets do not advance."""
+OTHERS_NOTICE_S = 60.0
+HANDOVER_S = 60.0
+"""The time for a member's last commit, or for its session to expire and its partitions to be reassigned."""
+OTHERS_MAX_S = max(READER_IDLE_MAX_S, POLL_INTERVAL_S) + HANDOVER_S
+"""How long a drain waits for other members whose offsets do not advance. A healthy member may hold them while
+it waits for the reader of its pipe, or between two polls.
+"""
 BATCH_S = 0.5
 """The time that delivering one batch should take: a member takes part in rebalances only between batches."""
 
@@ -72,7 +78,7 @@ class GroupSession(ConsumeSession):
         self._acknowledged = 0
         """The number of records of the current batch that have been written."""
         self._rebalancing = True
-        self._announced = False
+        self._announced = self._others_announced = False
         self._rebalanced_s = self._committed_s = self._others_advanced_s = time.monotonic()
         self._others_checked_s = 0.0
         source.batch_records = 1
@@ -282,13 +288,20 @@ class GroupSession(ConsumeSession):
             if offset >= self._end_offsets[key]:
                 del self._undrained[key]
                 others.remove(key)
-        # A member that was killed keeps its partitions until its session expires.
-        if others and now_s - self._others_advanced_s >= max(OTHERS_MAX_S, self._selection.total_s):
-            topic, partition = min(others)
+        if others:
+            self._check_stall(min(others), now_s - self._others_advanced_s)
+        return not others
+
+    def _check_stall(self, key: TopicPartition, stalled_s: float) -> None:
+        limit_s = max(OTHERS_MAX_S, self._selection.total_s)
+        cause = f"{key[0]}/{key[1]} is assigned to another member, whose offsets have not advanced for {stalled_s:.0f}s"
+        if stalled_s >= limit_s:
             raise TransientError(
                 f"group {self._group} is not drained",
-                cause=f"{topic}/{partition} is assigned to another member, whose offsets have not advanced for {OTHERS_MAX_S:g}s",
-                hint=f"find the cause with rpk group why {self._group}",
+                cause=cause,
+                hint=f"find the cause with rpk group why {self._group}, or wait longer with --timeout",
                 name="TIMED_OUT",
             )
-        return not others
+        if stalled_s >= OTHERS_NOTICE_S and not self._others_announced:
+            self._others_announced = True
+            self._out.caution(f"still waiting for group {self._group}: {cause}")

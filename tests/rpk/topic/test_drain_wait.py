@@ -1,0 +1,41 @@
+"""How long a drain waits for the commits of a group's other members."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from rpk.client.kafka.model import LATEST
+from rpk.out.errors import TransientError
+from rpk.topic import consume_group
+from rpk.topic.consume_offsets import READER_IDLE_MAX_S
+from rpk.topic.consume_session import Selection
+
+KEY = ("jobs", 0)
+
+
+@pytest.mark.parametrize(
+    ("timeout_s", "healthy_s", "stuck_s"), [(0, READER_IDLE_MAX_S + 5, 400), (900, 890, 900)]
+)
+def test_drain_outlasts_a_long_job_and_reports_a_stuck_member(monkeypatch, timeout_s, healthy_s, stuck_s):
+    now = Mock(return_value=100.0)
+    monkeypatch.setattr(consume_group, "time", SimpleNamespace(monotonic=now))
+    member = Mock(
+        offsets_at=lambda _, at: {KEY: 20 if at == LATEST else 0}, committed_offsets=lambda _: {KEY: 2}
+    )
+    session = consume_group.GroupSession(
+        member,
+        Selection(total_s=timeout_s),
+        [KEY],
+        Mock(),
+        Mock(),
+        group="workers",
+        drain=True,
+        commit_each=False,
+    )
+    for waited_s in (0, healthy_s):
+        now.return_value = 100.0 + waited_s
+        assert not session._others_are_drained()
+    now.return_value = 100.0 + stuck_s
+    with pytest.raises(TransientError, match="not drained"):
+        session._others_are_drained()
