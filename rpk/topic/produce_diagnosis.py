@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from rpk.client.deadline import Deadline
 from rpk.client.records.producer import ProducerOptions, record_bytes
 from rpk.out.errors import RpkError
+from rpk.topic.stalled import full_brokers
 
 if TYPE_CHECKING:
     from rpk.config.run import Run
@@ -56,4 +57,9 @@ class Diagnosis:
         except RpkError as error:
             return f"{cause}; {error.message}" + (f": {error.cause}" if error.cause else "")
         leaderless = [each.index for each in described.partitions if each.leader < 0]
-        return f"{cause}; partition {leaderless[0]} has no leader" if leaderless else cause
+        if leaderless:
+            cause += f"; partition {leaderless[0]} has no leader"
+        replicas = {node for each in described.partitions for node in each.replicas}
+        if full := sorted(replicas.intersection(full_brokers(self._run))):
+            cause += f"; the disk of broker {', '.join(map(str, full))} is full, so it rejects records until space is freed"
+        return cause

@@ -33,24 +33,25 @@ class StallDetector:
             self._acked, self._since_s, self._checked = acked, now_s, False
         elif not self._checked and now_s - self._since_s >= STALLED_S:
             self._checked = True
-            full = self._full_brokers()
+            full = full_brokers(self._run)
             if full:
                 names = ", ".join(map(str, full))
                 self._run.out.warning(
                     f"no records are being acknowledged: the disk of broker {names} is full, so produce requests are rejected; retrying. Free disk space, delete topics, shorten retention, or lower storage_min_free_bytes (rpk cluster config set)"
                 )
 
-    def _full_brokers(self) -> list[int]:
-        """Return the brokers whose disks are full; empty if the health overview is unavailable."""
-        from rpk.client.admin import connect
 
-        try:
-            with connect(self._run, timeout_s=_REQUEST_S) as admin:
-                overview = admin.cluster.health()
-        except RpkError as error:
-            self._run.debug(
-                f"no records are being acknowledged, and the Admin API cannot be queried for the cause: {error}"
-            )
-            return []
-        nodes = overview.get("high_disk_usage_nodes") if isinstance(overview, dict) else None
-        return [node for node in nodes if isinstance(node, int)] if isinstance(nodes, list) else []
+def full_brokers(run: Run) -> list[int]:
+    """Return the brokers whose disks are full; empty if the health overview is unavailable."""
+    from rpk.client.admin import connect
+
+    try:
+        with connect(run, timeout_s=_REQUEST_S) as admin:
+            overview = admin.cluster.health()
+    except RpkError as error:
+        run.debug(
+            f"no records are being acknowledged, and the Admin API cannot be queried for the cause: {error}"
+        )
+        return []
+    nodes = overview.get("high_disk_usage_nodes") if isinstance(overview, dict) else None
+    return [node for node in nodes if isinstance(node, int)] if isinstance(nodes, list) else []

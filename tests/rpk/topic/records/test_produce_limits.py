@@ -5,8 +5,10 @@ import random
 import time
 
 import pytest
+import requests
 
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -102,3 +104,16 @@ def test_largest_record_of_a_default_topic_is_accepted_among_others(rpk, new_top
     for mode in (["--dry-run"], ["-o", ""]):
         rpk.produce(topic, data, "-z", "none", *mode)
     assert rpk.consume(topic, "-f", "value") == data
+
+
+def test_timeout_names_a_full_disk(rpk, tmp_path):
+    with BrokerProcess(tmp_path) as broker:
+        own = type(rpk)(broker.bootstrap, tmp_path, rpk.forked_program)
+        own.environment["RPK_ADMIN_HOSTS"] = broker.admin_url
+        own("create", "orders")
+        change = {"upsert": {"storage_min_free_bytes": 1 << 50}, "remove": []}
+        requests.put(f"{broker.admin_url}/v1/cluster_config", json=change, timeout=30).raise_for_status()
+        health = f"{broker.admin_url}/v1/cluster/health_overview"
+        wait_until(lambda: requests.get(health, timeout=30).json()["high_disk_usage_nodes"], "a full disk")
+        _, stderr = own.produce("orders", b"v\n", "--delivery-timeout", "2s", status=1)
+    assert "within 2s; the disk of broker" in stderr
