@@ -57,9 +57,11 @@ def _sysctls(facts: HostFacts, pending: Pending, *, bundled_engine: bool) -> Ite
 
 def _cpu(facts: HostFacts, pending: Pending) -> Iterator[Row]:
     if governors := facts.cpu.governors:
-        yield pending.row(
+        row = pending.row(
             "cpu_governor", "CPU governor set", "cpu", governors, failure="CPU governor is not set"
         )
+        is_optional = "cpu" not in pending.enabled and row.passed is False
+        yield replace(row, required="any", current="false", passed=True) if is_optional else row
     if "cpu" in pending.enabled and (facts.cpu.boost or facts.cpu.no_turbo):
         yield pending.row(
             "cpu_boost", "CPU boost tuned", "cpu", [cpu.BOOST, cpu.NO_TURBO], failure="CPU boost is not tuned"
@@ -125,7 +127,14 @@ def _disk_queues(facts: HostFacts, pending: Pending) -> Iterator[Row]:
             is_unneeded = (
                 row.passed is None and pending.plans[tuner].is_optional and pending.knows_devices(tuner)
             )
-            yield replace(row, current="true", passed=True) if is_unneeded else row
+            # Only the enabled tuner insists on merging beneath parity RAID.
+            is_accepted = (
+                attribute == "nomerges"
+                and tuner not in pending.enabled
+                and row.passed is False
+                and all(each.desired != "2" for each in pending.differences(tuner, paths))
+            )
+            yield replace(row, current="true", passed=True) if is_unneeded or is_accepted else row
 
 
 def _disk_interrupts(facts: HostFacts, pending: Pending) -> Iterator[Row]:

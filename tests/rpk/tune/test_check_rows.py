@@ -28,7 +28,7 @@ def tune(invoke, fake_host, names):
 @pytest.mark.parametrize(
     ("tuner", "path", "value", "row", "fails_if_disabled"),
     [
-        ("cpu", GOVERNOR, "powersave", "cpu_governor", True),
+        ("cpu", GOVERNOR, "powersave", "cpu_governor", False),
         ("cpu", cpu.BOOST, "1", "cpu_boost", False),
         ("aio_events", aio_events.PATH, "65536", "aio", False),
         ("clocksource", clocksource.PATH, "kvm-clock", "clocksource", False),
