@@ -47,10 +47,11 @@ class NodeFile:
             text = ""
         from ruamel.yaml.error import YAMLError
 
+        yaml_file.check_limits(text, path)
         yaml = _yaml(text)
         try:
             document = yaml.load(text)
-        except (YAMLError, ValueError) as error:
+        except (YAMLError, ValueError, RecursionError) as error:
             hint = "correct that line, or specify another file with --config FILE"
             raise yaml_file.syntax_error(error, text, path, hint) from error
         if document is None:

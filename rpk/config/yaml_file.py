@@ -35,19 +35,35 @@ def parse(text: str, path: str, *, hint: str = "correct that line") -> object:
     """Parse a YAML or JSON document. Raises ConfigError with `path`, the line and the cause."""
     import yaml
 
-    from engine.config.yaml_values import LimitExceeded
-
     try:
         return load(text)
-    except LimitExceeded as error:
-        line = error.problem_mark.line + 1 if error.problem_mark else 1
-        raise ConfigError(f"{path}:{line}: {error.problem}", hint="simplify the file, or split it") from error
     except (yaml.YAMLError, ValueError) as error:
         raise syntax_error(error, text, path, hint) from error
 
 
+def check_limits(text: str, path: str) -> None:
+    """Raise ConfigError if a document for another parser is too deep or large. That parser judges its syntax."""
+    import yaml
+
+    from engine.config import yaml_values
+
+    try:
+        yaml_values.load(text, yaml_values.Limits(VALUES_MAX, DEPTH_MAX, allows_tags=True))
+    except yaml_values.LimitExceeded as error:
+        raise syntax_error(error, text, path, "") from error
+    except (yaml.YAMLError, ValueError):
+        return
+
+
 def syntax_error(error: Exception, text: str, path: str, hint: str) -> ConfigError:
     """Convert a YAML library's exception to a ConfigError with the file, line and cause."""
+    from engine.config.yaml_values import LimitExceeded
+
+    if isinstance(error, LimitExceeded):
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        return ConfigError(f"{path}:{line}: {error.problem}", hint="simplify the file, or split it")
+    if isinstance(error, RecursionError):
+        return ConfigError(f"{path}: the file is nested too deeply", hint="simplify the file")
     legacy = next((at for at, letter in enumerate(text) if "\udc80" <= letter <= "\udcff"), None)
     if legacy is not None:
         line = text.count("\n", 0, legacy) + 1

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from rpk.tune.irq.masks import parse_list
+
 HEAD = "# Made by rpk redpanda tune for this boot; rpk redpanda start reads it.\n"
 OWNERS = {"cpusets": ("net", "disk_irq"), "cpu_dma_latency_us": ("cpu_latency",)}
 """The tuners that need each key."""
@@ -15,11 +17,22 @@ def parse_state(text: str | None) -> dict[str, object]:
         return {}
     import yaml
 
+    from rpk.config import yaml_file
+
     try:
-        data = yaml.safe_load(text)
-    except yaml.YAMLError:
+        data = yaml_file.load(text)
+    except (yaml.YAMLError, ValueError):
         return {}
     return {str(name): value for name, value in data.items()} if isinstance(data, dict) else {}
+
+
+def broker_cpus(state: Mapping[str, object]) -> int:
+    """Return the mask of the broker's CPUs, or 0 if the state has no valid one."""
+    cpusets = state.get("cpusets")
+    try:
+        return parse_list(str(cpusets.get("redpanda_cpuset") or "")) if isinstance(cpusets, dict) else 0
+    except ValueError:
+        return 0
 
 
 def normalized(state: Mapping[str, object]) -> dict[str, object]:
