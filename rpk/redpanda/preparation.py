@@ -104,12 +104,12 @@ def within_cgroup(tuned: TunedSettings) -> TunedSettings:
 
 def without_undersized_cpuset(run: Run, tuned: TunedSettings, smp: str) -> TunedSettings:
     """Drop the tuned CPU set if it is too small for the shards of rpk.smp, each of which may hold replicas."""
-    if not tuned.cpuset or not smp.isdecimal() or int(smp) <= tuned.cpus:
+    from rpk.tune.layout import shard_conflict
+
+    conflict = tuned.cpuset and smp.isdecimal() and shard_conflict(int(smp), tuned.cpus, tuned.cpuset)
+    if not conflict:
         return tuned
-    run.out.warning(
-        f"the shard count is {smp}, but the broker can use only {tuned.cpus} of the tuned CPUs ({tuned.cpuset}): "
-        "ignoring them, so shards may share a CPU with interrupts"
-    )
+    run.out.warning(f"{conflict}: ignoring them, so shards may share a CPU with interrupts")
     return replace(tuned, cpuset="", cpus=0)
 
 

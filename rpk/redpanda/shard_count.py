@@ -16,9 +16,9 @@ from rpk.redpanda.preparation import tuned_settings
 from rpk.system.host import HostReader
 from rpk.tune.facts.cpu import probe_cpu
 from rpk.tune.intent_file import read_intent
-from rpk.tune.irq.masks import cpus, parse_list
+from rpk.tune.irq.masks import cpus, parse_list, union
 from rpk.tune.irq.modes import PlacementError
-from rpk.tune.layout import confines_broker, cpu_layout
+from rpk.tune.layout import cpu_layout
 from rpk.tune.session import TuneFlags, read_parameters, state_of
 from rpk.tune.tuners.table import IRQ_TUNERS
 
@@ -48,6 +48,7 @@ class Resources:
     """Mask of the CPUs that tuning has assigned to the broker since boot; 0 if it assigned none."""
     flags: TuneFlags = field(default_factory=TuneFlags)
     """The mode and CPU set of the stored tuning intent."""
+    host_cpu_sets: tuple[int | None, ...] = ()
     quota: float | None = None
     memory_bytes: int
 
@@ -61,6 +62,7 @@ def host_resources() -> Resources:
         allowed=sum(1 << each for each in permitted_cpus(None)),
         cgroup=sum(1 << each for each in permitted_cpus(set(cpus(cpu.online)))),
         flags=TuneFlags(mode=tuning.mode, cpu_set=tuning.cpu_set),
+        host_cpu_sets=tuning.host_cpu_sets,
         tuned=parse_list(tuned_settings(state_of(host)).cpuset),
         quota=cpu_quota(),
         memory_bytes=available_bytes(),
@@ -121,18 +123,20 @@ def stored_shards(directory: Path) -> int:
 def automatic_count(resources: Resources, parameters: Parameters) -> int:
     """Return one shard per physical core that is not reserved for interrupts, within the host's limits."""
     cpu = resources.cpu
+    parameters = replace(parameters, host_cpu_sets=resources.host_cpu_sets)
+    selected = union(each or cpu.online for each in parameters.host_cpu_sets or (parameters.cpu_set,))
     limit = min(AUTO_MAX, resources.memory_bytes // SHARD_MEMORY_BYTES, int(resources.quota or AUTO_MAX))
 
     def count_with(smp: int | None) -> int:
         compute, is_confined = resources.tuned or cpu.online, bool(resources.tuned)
         if not is_confined and parameters.enabled & IRQ_TUNERS:
             layout = cpu_layout(cpu, replace(parameters, smp=smp))
-            is_confined = confines_broker(layout, parameters)
+            is_confined = layout.confines_broker
             if is_confined or "net" in parameters.enabled:
                 compute = layout.compute
         allowed = (resources.cgroup if is_confined else 0) or resources.allowed
         # A sibling thread outside --cpu-set serves no interrupts, so its core still counts.
-        reserved = (parameters.cpu_set or cpu.online) & ~compute
+        reserved = selected & ~compute
         cores = sum(1 for core in cpu.cores if core & compute & allowed and not core & reserved)
         return max(1, min(cores, limit))
 

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from rpk.config.lists import comma_separated
+from rpk.tune.intent import Device, Selection, TuneFlags, Tuning
+from rpk.tune.parameters import CONFIG_FILE
 from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 HEAD = "# Made by rpk redpanda tune --persist; rpk redpanda tune revert removes it.\n"
 _EXEC = "ExecStart="
-_LAYOUT_FLAGS = ("--mode", "--cpu-set")
 _DEVICE_FLAGS = {"--nic": "nic", "--disks": "disk", "--dirs": "disk"}
 _TEMPLATE = f"""\
 {HEAD}[Unit]
@@ -38,6 +40,36 @@ class BootCommand:
     flags: tuple[tuple[str, str], ...] = ()
     preparation: str = ""
     """The script that creates `program`, if that is a copy."""
+    layout: Tuning | None = None
+    """The mode and CPU sets that a new command persists, if it places interrupts."""
+    forgotten: frozenset[Device] = frozenset()
+    """The devices that a new command removes from the earlier ones."""
+
+    def selections(self) -> tuple[Selection, ...]:
+        """Return the selection that the flags make for each tuner."""
+        given = dict(self.flags)
+        nics, disks, directories = (
+            tuple(comma_separated([given.get(flag, "")])) for flag in ("--nic", "--disks", "--dirs")
+        )
+        cache, config = given.get("--write-back-cache", ""), given.get("--config", CONFIG_FILE)
+        flags = TuneFlags(nics=nics, disks=disks, directories=directories, write_back_cache=cache)
+        return tuple(Selection.of(name, flags, config) for name in self.tuners)
+
+    def with_flags(self, values: Mapping[str, str]) -> BootCommand:
+        """Return the command with these flags set. An empty value removes its flag."""
+        return replace(self, flags=tuple(pair for pair in {**dict(self.flags), **values}.items() if pair[1]))
+
+    def without_devices(self, devices: frozenset[Device]) -> BootCommand:
+        """Return the command without these devices, and without the tuners that have no other."""
+        remaining = {
+            flag: ",".join(
+                name for name in value.split(",") if Device(_DEVICE_FLAGS[flag], name) not in devices
+            )
+            for flag, value in self.flags
+            if flag in _DEVICE_FLAGS
+        }
+        tuners = tuple(each.tuner for each in self.selections() if not devices.issuperset(each.devices))
+        return replace(self.with_flags(remaining), tuners=tuners)
 
     def line(self) -> str:
         """Return the command in unit file syntax."""
@@ -81,28 +113,50 @@ def commands_of(unit: str) -> list[BootCommand | str]:
     return commands
 
 
-def with_command(unit: str, new: BootCommand) -> str:
+def with_command(unit: str, new: BootCommand, enabled: Collection[str] = IRQ_TUNERS) -> str:
     """Return the unit with `new` as its last command. It supersedes earlier runs of a tuner on the same devices."""
     commands: list[BootCommand | str] = []
     for command in commands_of(unit):
         if isinstance(command, str):
             commands.append(command)
-        elif kept := tuple(
-            name
-            for name in command.tuners
-            if name not in new.tuners or command.devices(name) != new.devices(name)
+            continue
+        old = command.without_devices(new.forgotten)
+        if kept := tuple(
+            name for name in old.tuners if name not in new.tuners or old.devices(name) != new.devices(name)
         ):
-            flags = command.flags
-            if IRQ_TUNERS.intersection(kept) and IRQ_TUNERS.intersection(new.tuners):  # one layout per host
-                flags = (
-                    *(pair for pair in flags if pair[0] not in _LAYOUT_FLAGS),
-                    *(pair for pair in new.flags if pair[0] in _LAYOUT_FLAGS),
-                )
-            commands.append(BootCommand(program=new.program, tuners=kept, flags=flags))
-    if commands and isinstance(last := commands[-1], BootCommand) and set(last.flags) == set(new.flags):
-        commands.pop()
-        new = replace(new, tuners=(*last.tuners, *new.tuners))
-    return _render([*commands, new])
+            commands.append(BootCommand(program=new.program, tuners=kept, flags=old.flags))
+    commands.append(new)
+    if new.layout is not None:
+        commands = _with_layout(commands, new.layout, enabled)
+    match commands[-2:]:
+        case [BootCommand() as previous, BootCommand() as last] if set(previous.flags) == set(last.flags):
+            commands[-2:] = [replace(last, tuners=(*previous.tuners, *last.tuners))]
+    return _render(commands)
+
+
+def _with_layout(
+    commands: Sequence[BootCommand | str], layout: Tuning, enabled: Collection[str]
+) -> list[BootCommand | str]:
+    """Set --mode and --cpu-set so that the commands, run in order, end in this layout.
+
+    A command whose devices have different CPU sets gets none, and takes them from the intent.
+    """
+    result: list[BootCommand | str] = []
+    set_later: set[Device] = set()
+    for command in reversed(commands):
+        if isinstance(command, str) or IRQ_TUNERS.isdisjoint(command.tuners):
+            result.append(command)
+            continue
+        scope = layout.cpu_set_scope(each for each in command.selections() if each.tuner in enabled)
+        if scope is None:
+            sets = {layout.cpu_set, *(text for each, text in layout.device_cpu_sets if each not in set_later)}
+        else:
+            sets = {layout.cpu_set_of(each) for each in scope - set_later}
+        cpu_set = sets.pop() if len(sets) == 1 else ""
+        if cpu_set and scope:
+            set_later |= scope
+        result.append(command.with_flags({"--mode": layout.mode, "--cpu-set": cpu_set}))
+    return result[::-1]
 
 
 def without_tuners(unit: str, names: Collection[str]) -> str:

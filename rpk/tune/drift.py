@@ -12,8 +12,10 @@ from rpk.tune.executors.revert import externally_changed_value
 from rpk.tune.host_plan import plan_selections
 from rpk.tune.intent import Intent, Selection
 from rpk.tune.journal import FILE, Entry
+from rpk.tune.layout import CONFLICT_ADVICE
 from rpk.tune.plan import TunerPlan
 from rpk.tune.session import Session
+from rpk.tune.tuners.table import IRQ_TUNERS
 from rpk.tune.verify import read_back
 
 IN_FORCE, DRIFTED, REVERTED, LOST, FAILED, UNKNOWN = (
@@ -54,6 +56,7 @@ def compare(
         for tuner in plan_selections(replace(session, parameters=parameters), selections):
             own = [each for each in selections if each.tuner == tuner.name]
             values.update((value.path, value) for value in _planned(session, tuner, own))
+        values.update((value.path, value) for value in _ignored_layout(session))
     if sessions and intent.persisted.selections and host.is_directory("/etc/systemd/system"):
         values.update((value.path, value) for value in _missing_boot_service(host))
     if entries is None:
@@ -96,6 +99,20 @@ def _planned(session: Session, tuner: TunerPlan, selections: Sequence[Selection]
                 state=FAILED,
                 reason=each.reason,
             )
+
+
+def _ignored_layout(session: Session) -> Iterator[Value]:
+    """Yield a failure if the broker would discard its tuned CPUs."""
+    tuners = IRQ_TUNERS & session.layout.tuners & session.parameters.enabled
+    if tuners and (layout := session.cpu_layout()) and layout.conflict:
+        yield Value(
+            tuner=max(tuners),
+            path="broker CPUs",
+            wanted=f">= {session.parameters.smp}",
+            now=str(layout.compute.bit_count()),
+            state=FAILED,
+            reason=f"{layout.conflict}; {CONFLICT_ADVICE}",
+        )
 
 
 def _missing_boot_service(host: HostReader) -> Iterator[Value]:

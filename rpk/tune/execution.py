@@ -13,11 +13,9 @@ from rpk.tune.executors.apply import apply_plan
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.facts.state_file import OWNERS
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import Intent, Selection, Tuning
+from rpk.tune.intent import Intent, Selection
 from rpk.tune.intent_file import read_intent, write_intent
-from rpk.tune.irq.modes import PlacementError
 from rpk.tune.journal import Journal
-from rpk.tune.layout import cpu_layout
 from rpk.tune.plan import Plan, Step
 from rpk.tune.session import Session
 from rpk.tune.tuners.table import IRQ_TUNERS
@@ -72,7 +70,7 @@ def rejected_selections(session: Session, plan: Plan, names: Sequence[str]) -> l
     # See `planner.combine`.
     incomplete = {tuner.name for tuner in plan if any(each.target == tuner.name for each in tuner.refused)}
     known = {each.key for each in session.intent.applied.selections}
-    has_layout = _has_layout(session) if session.changes_layout else True
+    has_layout = not session.changes_layout or session.cpu_layout() is not None
     return [
         each
         for each in session.selections(names)
@@ -81,23 +79,18 @@ def rejected_selections(session: Session, plan: Plan, names: Sequence[str]) -> l
     ]
 
 
-def _has_layout(session: Session) -> bool:
-    try:
-        cpu_layout(session.facts().cpu, session.parameters)
-    except PlacementError:
-        return False
-    return True
-
-
 def _intent_after(session: Session, plan: Plan, names: Sequence[str], *, persisted: Sequence[str]) -> Intent:
     intent = read_intent(session.host)  # again, under the journal's lock
+    intent = intent.without_devices(
+        session.forgotten, persist=not session.parameters.enabled.isdisjoint(persisted)
+    )
     rejected = rejected_selections(session, plan, names)
     selections = tuple(
         each
         for each in session.selections(names)
         if each.tuner in session.parameters.enabled and each not in rejected
     )
-    tuning = Tuning(mode=session.flags.mode, cpu_set=session.flags.cpu_set, selections=selections)
+    tuning = replace(session.layout, selections=selections)
     writes_state = any(tuning.tuners.intersection(owners) for owners in OWNERS.values())
     return replace(
         intent.after(tuning, persisted),

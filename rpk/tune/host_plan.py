@@ -14,7 +14,7 @@ from rpk.tune.intent import Selection
 from rpk.tune.journal import readable_entries
 from rpk.tune.plan import Plan, Proposal, TunerPlan
 from rpk.tune.planner import combine, make_plan
-from rpk.tune.session import WRITE_BACK_CACHE, Session
+from rpk.tune.session import Session
 from rpk.tune.tuned_conflicts import conflicts
 from rpk.tune.tuners.table import TUNERS
 
@@ -83,8 +83,6 @@ def _proposals(
     session: Session, selections: Sequence[Selection], probe: Callable[[ProbeRequest], HostFacts]
 ) -> dict[str, Proposal]:
     parts: dict[str, list[Proposal]] = {}
-    for each in selections:
-        parameters = replace(session.parameters, write_back_cache=WRITE_BACK_CACHE[each.write_back_cache])
-        proposal = TUNERS[each.tuner].plan(probe(session.request_for(each)), parameters)
-        parts.setdefault(each.tuner, []).append(proposal)
+    for name, request, parameters in session.parts(selections):
+        parts.setdefault(name, []).append(TUNERS[name].plan(probe(request), parameters))
     return {name: combine(TUNERS[name], proposals) for name, proposals in parts.items()}

@@ -8,12 +8,26 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
+from rpk.tune.irq.masks import parse_list
 from rpk.tune.parameters import CONFIG_FILE, STATE_FILE
 from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 VERSION = 1
+ALL = "all"
+
+
+class Device(NamedTuple):
+    """A NIC, disk or directory as a flag names it. An empty name stands for the default devices of its kind."""
+
+    kind: str
+    name: str
+
+
+def cpu_mask(cpu_set: str) -> int | None:
+    """Parse a value of --cpu-set; None is the default. Raises ValueError."""
+    return None if cpu_set in (ALL, "") else parse_list(cpu_set)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,6 +76,21 @@ class Selection:
         return bool(self.nics or self.disks or self.directories)
 
     @property
+    def devices(self) -> tuple[Device, ...]:
+        kind = TUNERS[self.tuner].device_kind or ""
+        return tuple(Device(kind, name) for name in self.nics + self.disks + self.directories or ("",))
+
+    def only(self, devices: Iterable[Device]) -> Selection:
+        """Return this selection reduced to some of its devices."""
+        names = {each.name for each in devices}
+        return replace(
+            self,
+            nics=tuple(name for name in self.nics if name in names),
+            disks=tuple(name for name in self.disks if name in names),
+            directories=tuple(name for name in self.directories if name in names),
+        )
+
+    @property
     def key(self) -> tuple[object, ...]:
         """The identity by which a selection replaces an earlier one."""
         return (self.tuner, self.nics, self.disks, self.directories, self.names_devices or self.config)
@@ -73,7 +102,53 @@ class Tuning:
 
     mode: str = ""
     cpu_set: str = ""
+    device_cpu_sets: tuple[tuple[Device, str], ...] = ()
+    """The devices that were given another CPU set than `cpu_set`, sorted."""
     selections: tuple[Selection, ...] = ()
+
+    @property
+    def devices(self) -> set[Device]:
+        return {device for each in self.selections for device in each.devices}
+
+    @property
+    def host_cpu_sets(self) -> tuple[int | None, ...]:
+        """The value for `Parameters.host_cpu_sets`."""
+        own = [text for _, text in self.device_cpu_sets]
+        return tuple(dict.fromkeys(cpu_mask(text) for text in (self.cpu_set, *own) if text)) if own else ()
+
+    def cpu_set_of(self, device: Device) -> str:
+        return dict(self.device_cpu_sets).get(device, self.cpu_set)
+
+    def cpu_set_scope(self, given: Iterable[Selection]) -> set[Device] | None:
+        """Return the devices to which --cpu-set applies in a run of these selections, or None for the whole host."""
+        placing = [each for each in given if each.tuner in IRQ_TUNERS]
+        if not any(each.names_devices for each in placing):
+            return None
+        unnamed = {each.tuner for each in placing if not each.names_devices}
+        placing += [each for each in self.selections if each.tuner in unnamed]
+        return {device for each in placing for device in each.devices}
+
+    def with_cpu_set(self, cpu_set: str, scope: Collection[Device] | None) -> Tuning:
+        """Return this tuning after --cpu-set was given for a scope. An empty value changes nothing."""
+        if not cpu_set:
+            return self
+        if scope is None:
+            return replace(self, cpu_set=cpu_set.removesuffix(ALL), device_cpu_sets=())
+        sets = dict(self.device_cpu_sets) | dict.fromkeys(scope, cpu_set)
+        own = {device: text for device, text in sets.items() if text != self.cpu_set}
+        placed = self.without(self.tuners - IRQ_TUNERS).devices.union(scope)
+        # A set that no device uses any longer must not keep its CPUs for the broker.
+        shared = self.cpu_set if placed - own.keys() else ""
+        if not shared and set(own.values()) == {ALL}:
+            own = {}
+        return replace(self, cpu_set=shared, device_cpu_sets=tuple(sorted(own.items())))
+
+    def without_devices(self, devices: Collection[Device]) -> Tuning:
+        """Return this tuning with the devices removed from its selections."""
+        kept = (
+            each.only(rest) for each in self.selections if (rest := set(each.devices).difference(devices))
+        )
+        return replace(self, selections=_latest(kept))
 
     @property
     def tuners(self) -> frozenset[str]:
@@ -132,19 +207,24 @@ class Intent:
         given = Selection.of(tuner, flags, config)
         if given.names_devices or given.write_back_cache:
             return (given,)
-        stored = [
-            replace(each, config=config)
-            for each in self.in_effect()
-            if each.tuner == tuner
-            and (each.names_devices or each.config == config)
-            # Disabled flushes can lose data, so only an explicit --persist repeats them.
-            and (each.write_back_cache != "off" or each in self.persisted.selections)
-        ]
-        has_lost = any(
-            each.tuner == tuner and each not in self.in_effect() for each in self.applied.selections
-        )
-        return _latest(
-            stored if stored and TUNERS[tuner].device_kind == "nic" and not has_lost else (given, *stored)
+        own = [each for each in self.applied.selections if each.tuner == tuner]
+        current = [each for each in self.in_effect() if each.tuner == tuner]
+        stored = [replace(each, config=config) for each in current if self._is_repeated(each, config)]
+        replaces_defaults = TUNERS[tuner].device_kind == "nic" and stored and current == own
+        return _latest(stored if replaces_defaults else (given, *stored))
+
+    def _is_repeated(self, selection: Selection, config: str) -> bool:
+        """Return whether a run with this redpanda.yaml and without flags repeats a stored selection."""
+        if selection.write_back_cache == "off" and selection not in self.persisted.selections:
+            return False  # disabled flushes can lose data, so only an explicit --persist repeats them
+        return selection.names_devices or selection.config == config
+
+    def without_devices(self, devices: Collection[Device], *, persist: bool) -> Intent:
+        """Return the intent without these devices, until the next reboot unless `persist` is set."""
+        return replace(
+            self,
+            applied=self.applied.without_devices(devices),
+            persisted=self.persisted.without_devices(devices if persist else ()),
         )
 
     def after(self, run: Tuning, persisted: Collection[str]) -> Intent:

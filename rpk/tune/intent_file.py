@@ -6,18 +6,16 @@ import json
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 
-from rpk.config.lists import comma_separated
 from rpk.out.errors import OperationFailed
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import persist
 from rpk.tune.boot_unit import BootCommand, commands_of
-from rpk.tune.intent import VERSION, Intent, Selection, TuneFlags, Tuning
-from rpk.tune.irq.masks import parse_list
+from rpk.tune.intent import VERSION, Intent, Tuning, cpu_mask
 from rpk.tune.irq.modes import parse_mode
 from rpk.tune.journal import Entry
-from rpk.tune.parameters import CONFIG_FILE, INTENT_FILE
+from rpk.tune.parameters import INTENT_FILE
 from rpk.tune.tuners.table import TUNERS
 
 
@@ -37,18 +35,9 @@ def intent_of_boot_unit(host: HostReader) -> Intent:
     for command in commands_of(host.read(persist.UNIT) or ""):
         if not isinstance(command, BootCommand):
             continue
-        given = dict(command.flags)
-        nics, disks, directories = (
-            tuple(comma_separated([given.get(flag, "")])) for flag in ("--nic", "--disks", "--dirs")
-        )
-        cache, config = given.get("--write-back-cache", ""), given.get("--config", CONFIG_FILE)
-        flags = TuneFlags(nics=nics, disks=disks, directories=directories, write_back_cache=cache)
-        later = Tuning(
-            mode=given.get("--mode", tuning.mode),
-            cpu_set=given.get("--cpu-set", tuning.cpu_set).removesuffix("all"),
-            selections=tuple(Selection.of(name, flags, config) for name in command.tuners),
-        )
-        tuning = tuning.merged(later)
+        given, selections = dict(command.flags), command.selections()
+        later = tuning.with_cpu_set(given.get("--cpu-set", ""), tuning.cpu_set_scope(selections))
+        tuning = tuning.merged(replace(later, mode=given.get("--mode", tuning.mode), selections=selections))
     return Intent(boot_id=boot_id_of(host), applied=tuning, persisted=tuning)
 
 
@@ -88,7 +77,8 @@ def _decode(text: str) -> Intent:
         intent = msgspec.convert(data, Intent)
         for tuning in (intent.applied, intent.persisted):
             parse_mode(tuning.mode)
-            parse_list(tuning.cpu_set)
+            for cpu_set in (tuning.cpu_set, *dict(tuning.device_cpu_sets).values()):
+                cpu_mask(cpu_set)
             for each in tuning.selections:
                 if each.tuner not in TUNERS or each.write_back_cache not in ("", "on", "off"):
                     raise ValueError(f"unrecognized selection for tuner {each.tuner!r}")

@@ -8,11 +8,12 @@ from engine.node.shards.cpus import shard_order
 from rpk.out.tables import Column, Table, Text, View
 from rpk.out.wording import counted
 from rpk.tune import summary
+from rpk.tune.facts.host import probe_host
 from rpk.tune.irq.masks import cpus, format_list, parse_list, parse_mask, strided_ranges, union
-from rpk.tune.irq.modes import PlacementError
-from rpk.tune.layout import confines_broker, cpu_layout
-from rpk.tune.tuners import disk_irq, net
-from rpk.tune.tuners.table import IRQ_TUNERS
+from rpk.tune.irq.modes import PlacementError, default_cpus
+from rpk.tune.layout import cpu_layout, device_placement
+from rpk.tune.tuners import net
+from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -20,9 +21,10 @@ if TYPE_CHECKING:
     from rpk.config.run import Run
     from rpk.tune.facts.cpu import CpuFacts
     from rpk.tune.facts.host import HostFacts
-    from rpk.tune.irq.modes import Placement
+    from rpk.tune.intent import Selection
     from rpk.tune.parameters import Parameters
     from rpk.tune.plan import Setting
+    from rpk.tune.session import Session
 
 OUTPUT = (
     "{mode, shards, broker_cpus, isolated_cpus, banned_cpus, nodes: list of {node, cpus, shard_cpus, interrupts: "
@@ -65,8 +67,23 @@ class Layout(TypedDict):
     kernel_managed: ManagedIrqs
 
 
-def describe(facts: HostFacts, parameters: Parameters, names: Collection[str] = IRQ_TUNERS) -> Layout | None:
-    """Return the layout that the enabled tuners of `names` plan, or None if the mode or CPU set is impossible."""
+def describe_selections(session: Session, selections: Sequence[Selection]) -> Layout | None:
+    """Return the layout of these selections, each with its own CPU sets."""
+    placing = [each for each in selections if each.tuner in IRQ_TUNERS & session.parameters.enabled]
+    parts = [(name, probe_host(session.host, request), own) for name, request, own in session.parts(placing)]
+    return describe(session.facts(), session.parameters, {each.tuner for each in placing}, parts)
+
+
+def describe(
+    facts: HostFacts,
+    parameters: Parameters,
+    names: Collection[str] = IRQ_TUNERS,
+    parts: Sequence[tuple[str, HostFacts, Parameters]] = (),
+) -> Layout | None:
+    """Return the layout that the enabled tuners of `names` plan, or None if the mode or CPU set is impossible.
+
+    `parts` holds the tuner and inputs of each group of devices, by default those of `facts`.
+    """
     running = parameters.enabled.intersection(names, IRQ_TUNERS)
     cpu = facts.cpu
     try:
@@ -74,14 +91,14 @@ def describe(facts: HostFacts, parameters: Parameters, names: Collection[str] = 
     except PlacementError:
         return None
     count = parameters.smp or 1
-    is_confined = (
-        running and confines_broker(placement, parameters) and count <= placement.compute.bit_count()
-    )
-    broker = placement.compute if is_confined else cpu.online & ~cpu.isolated or cpu.online
+    broker = placement.broker if running else default_cpus(cpu)
     shards = _shard_cpus(cpu, broker, count)
     placed: list[tuple[str, str, int]] = []
     managed: dict[str, set[str]] = {}
-    for kind, name, settings in _device_settings(facts, placement, parameters, running):
+    devices: dict[tuple[str, str], list[Setting]] = {}
+    for part in parts or [(name, facts, parameters) for name in running]:
+        devices.update(_device_settings(*part))
+    for (kind, name), settings in sorted(devices.items(), key=lambda item: item[0][0] != "nic"):
         placed.append((kind, name, union(parse_mask(each.desired) for each in settings if each.changeable)))
         if paths := {each.path for each in settings if not each.changeable}:
             managed[name] = paths
@@ -122,24 +139,22 @@ def _shard_cpus(cpu: CpuFacts, broker: int, count: int) -> int:
 
 
 def _device_settings(
-    facts: HostFacts, placement: Placement, parameters: Parameters, running: Collection[str]
-) -> Iterator[tuple[str, str, list[Setting]]]:
-    """Yield the kind and name of each device, with the planned affinities of its active queues."""
-    planned = {
-        setting.path: setting
-        for tuner in (net.TUNER, disk_irq.TUNER)
-        if tuner.name in running
-        for setting in tuner.plan(facts, parameters).settings
-    }
+    tuner: str, facts: HostFacts, parameters: Parameters
+) -> Iterator[tuple[tuple[str, str], list[Setting]]]:
+    """Yield the kind and name of each device of a tuner, with the planned affinities of its active queues."""
+    planned = {setting.path: setting for setting in TUNERS[tuner].plan(facts, parameters).settings}
 
     def settings(irqs: Sequence[int]) -> list[Setting]:
         return [planned[path] for irq in irqs if (path := facts.interrupts[irq].path) in planned]
 
-    for name in facts.nic_targets:
-        queues = net.queue_irqs(facts, facts.nics[name], placement, parameters)
-        yield "nic", name, settings(queues.receive + queues.transmit)
-    for name in facts.irq_disks:
-        yield "disk", name, settings(facts.disks[name].irqs)
+    if TUNERS[tuner].device_kind == "nic":
+        placement = device_placement(facts.cpu, parameters)
+        for name in facts.nic_targets:
+            queues = net.queue_irqs(facts, facts.nics[name], placement, parameters)
+            yield ("nic", name), settings(queues.receive + queues.transmit)
+    else:
+        for name in facts.irq_disks:
+            yield ("disk", name), settings(facts.disks[name].irqs)
 
 
 def views(run: Run, layout: Layout | None) -> list[View]:

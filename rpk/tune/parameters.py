@@ -26,6 +26,8 @@ class Parameters:
 
     mode: str | None = None
     cpu_set: int | None = None
+    host_cpu_sets: tuple[int | None, ...] = ()
+    """Every CPU set of a host whose devices have their own. `cpu_set` is then that of the devices being planned."""
     reboot_allowed: bool = False
     ballast_path: str = f"{DATA_DIRECTORY}/{BALLAST_NAME}"
     ballast_bytes: int = BALLAST_BYTES

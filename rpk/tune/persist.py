@@ -69,7 +69,7 @@ def plan_persistence(
         reason = "systemd is not available: values that the boot service would set are lost at reboot"
         refused.append(Refusal(target=UNIT, now="absent", desired="present", reason=reason, excused=True))
     elif has_unit(facts, parameters, command):
-        texts[UNIT] = with_command(old[UNIT], command)
+        texts[UNIT] = with_command(old[UNIT], command, parameters.enabled)
     created = [path for path, text in texts.items() if text] + ([LINK] if UNIT in texts else [])
     actions: list[Action] = [
         Directory(path=directory, why="directory for persistent settings")

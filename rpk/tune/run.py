@@ -26,6 +26,7 @@ from rpk.tune.host_plan import plan_for
 from rpk.tune.intent import with_devices_of
 from rpk.tune.irq.modes import MODES
 from rpk.tune.plan import Plan
+from rpk.tune.run_warnings import run_warnings
 from rpk.tune.session import (
     ALL,
     Session,
@@ -151,7 +152,8 @@ def command(
     revert restores the saved values. Without redpanda.yaml, --dry-run shows the plan of production mode.
 
     The mode, CPU set and devices are stored until the next reboot, or beyond it with --persist. A run without these
-    flags keeps them; --mode auto and --cpu-set all restore the defaults.
+    flags keeps them; --mode auto and --cpu-set all restore the defaults. A CPU set that is given with devices applies
+    only to those. Naming new devices forgets stored ones that are absent.
 
     Each tuner's state is applied, already-ok, refused (by the kernel, or for lack of permission), unsupported, failed or
     reboot-needed. Exits 1 if an enabled tuner failed or is unsupported. If this user or container cannot tune the host,
@@ -171,7 +173,7 @@ def command(
         state_file=node_tuner_state_path,
     )  # fmt: skip
     names = parse_tuner_names(tuners)
-    session = open_session(run, choices)
+    session = open_session(run, choices, names, persist=persist)
     if not (dry_run or output_script or session.has_config_file):
         raise ConfigError(
             f"no tuner is enabled: {session.config_path} does not exist",
@@ -195,12 +197,14 @@ def command(
             run.out.warning(
                 f"{tuner.name}: no permission to read {tuner.unreadable[0]}, so the plan takes it for missing; use sudo"
             )
+    for warning in run_warnings(session, plan):
+        run.out.warning(warning)
     if plan.preparation:
         run.out.notice(
             f"the boot service gets its own copy of rpk in {root_program.DIRECTORY}, which only root can modify"
         )
     if dry_run:
-        show_plan(run, session, plan, named=len(names) < len(TUNERS), preview=preview)
+        show_plan(run, session, plan, names, preview=preview)
     elif output_script:
         write_scripts(run, plan, output_script)
     elif cannot_tune_here(session, plan):
@@ -210,18 +214,28 @@ def command(
 
 
 def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], given: TuneFlags) -> None:
-    """Report the flags that this run takes from the intent."""
+    """Report the flags that this run takes from the intent, and the devices that it forgets."""
+    for device in sorted(session.forgotten):
+        is_persisted = device in session.intent.persisted.devices
+        advice = "; add --persist to remove it from the boot service too" if is_persisted else ""
+        run.out.notice(f"this run forgets {device.name}, which is no longer on this host{advice}")
     selections = [each for each in session.selections(names) if each.tuner in session.parameters.enabled]
     flags = with_devices_of(session.flags, selections)
     if not any(each.tuner in IRQ_TUNERS for each in selections):
         flags = replace(flags, mode="", cpu_set="")
+    else:
+        placed = (device for each in selections if each.tuner in IRQ_TUNERS for device in each.devices)
+        cpu_sets = set(map(session.layout.cpu_set_of, placed))
+        flags = replace(flags, cpu_set=cpu_sets.pop() if len(cpu_sets) == 1 else "")
     explicit = dict(_plan_flags(given))
     if stored := [arg for pair in _plan_flags(flags) if pair[0] not in explicit for arg in pair]:
         run.out.notice(f"keeping {shlex.join(stored)} from the stored tuning")
 
 
-def show_plan(run: Run, session: Session, plan: Plan, *, named: bool, preview: Text | None = None) -> None:
-    """Print the plan of a dry run. If the tuners were `named` explicitly, also print notes for disabled ones.
+def show_plan(
+    run: Run, session: Session, plan: Plan, names: Sequence[str], *, preview: Text | None = None
+) -> None:
+    """Print the plan of a dry run. If the tuners were named explicitly, also print notes for disabled ones.
 
     `preview` follows a plan that assumes production mode, and says how to apply it.
     """
@@ -234,14 +248,15 @@ def show_plan(run: Run, session: Session, plan: Plan, *, named: bool, preview: T
     results = [TunerResult(plan=tuner) for tuner in plan.tuners]
     failures = [f"{result.plan.name}: {result.reason}" for result in results if result.failed]
     views += [Text(*failures, title="NOT POSSIBLE")] if failures else []
-    notes = view.skip_reasons(results, named=named or run.options.verbose)
+    notes = view.skip_reasons(results, named=len(names) < len(TUNERS) or run.options.verbose)
     notes += [f"{tuner.name}: {note}" for tuner in plan.tuners if tuner.enabled for note in tuner.notes]
     views += [Text(*notes, title="NOTES")] if notes else []
     reboot = any(row["reboot_needed"] for row in tuners if row["enabled"])
     views += [preview] if preview is not None and steps else []
     # Enabled tuners that have not run and are not requested place nothing.
-    running = session.intent.applied.tuners.union(tuner.name for tuner in plan) & session.parameters.enabled
-    layout = layout_view.describe(session.facts(), session.parameters, running)
+    layout = layout_view.describe_selections(
+        session, [*session.intent.in_effect(), *session.selections(names)]
+    )
     if any(tuner.enabled and tuner.name in IRQ_TUNERS for tuner in plan):
         views = [*layout_view.views(run, layout), *views]
     run.out.document(
@@ -395,6 +410,10 @@ def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootComma
         preparation=rpk.preparation,
         tuners=tuple(names),
         flags=(*config_flag, *_plan_flags(flags)),
+        layout=replace(session.layout, selections=(*session.layout.selections, *session.selections(names)))
+        if IRQ_TUNERS.intersection(names, session.parameters.enabled)
+        else None,
+        forgotten=session.forgotten,
     )
 
 

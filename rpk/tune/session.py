@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
@@ -19,14 +19,16 @@ from rpk.system import paths
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import parameters as defaults
+from rpk.tune.absent_devices import absent_devices, devices_to_forget
+from rpk.tune.facts.cpu import probe_cpu
 from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
 from rpk.tune.facts.state_file import parse_state
 from rpk.tune.grub import BLS_ENTRIES, DROP_INS
-from rpk.tune.intent import Intent, Selection, TuneFlags, with_devices_of
+from rpk.tune.intent import ALL, Device, Intent, Selection, TuneFlags, Tuning, cpu_mask, with_devices_of
 from rpk.tune.intent_file import intent_of_boot_unit, read_intent
-from rpk.tune.irq.masks import parse_list
-from rpk.tune.irq.modes import parse_mode
+from rpk.tune.irq.modes import PlacementError, parse_mode
+from rpk.tune.layout import CpuLayout, cpu_layout
 from rpk.tune.parameters import Parameters
 from rpk.tune.persist import DIRECTORIES, LINK
 from rpk.tune.persist import FILES as PERSIST_FILES
@@ -36,9 +38,8 @@ from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 if TYPE_CHECKING:
     from typer import Context
 
-__all__ = ["TuneFlags"]
+__all__ = ["ALL", "TuneFlags"]
 
-ALL = "all"
 WRITE_BACK_CACHE = {"": None, "on": True, "off": False}
 PARAMETER_KEYS = (
     "allow_dedicated_interrupt_mode", "allow_rps_rfs_tuner", "ballast_file_path", "ballast_file_size", "coredump_dir",
@@ -62,6 +63,10 @@ class Session:
     intent: Intent
     flags: TuneFlags
     """The flags, with the mode and CPU set that are in effect; empty for their defaults."""
+    layout: Tuning
+    """The mode and CPU sets after this run, with the selections in effect before it."""
+    forgotten: frozenset[Device]
+    """The absent devices that this run removes. `intent` already lacks them."""
 
     @property
     def stored_config_path(self) -> str:
@@ -76,7 +81,7 @@ class Session:
     @property
     def changes_layout(self) -> bool:
         applied = self.intent.applied
-        return (self.flags.mode, self.flags.cpu_set) != (applied.mode, applied.cpu_set)
+        return replace(self.layout, selections=applied.selections) != applied
 
     def selections(self, names: Sequence[str]) -> list[Selection]:
         """Return what a run of these tuners covers. A new CPU layout also moves the interrupts placed earlier."""
@@ -87,6 +92,22 @@ class Session:
             return named
         placed = (replace(each, config=config) for each in self.intent.in_effect() if each.tuner in placing)
         return [*(each for each in placed if each not in named), *named]
+
+    def parts(self, selections: Sequence[Selection]) -> Iterator[tuple[str, ProbeRequest, Parameters]]:
+        """Yield the tuner and inputs of each group of devices that is planned together.
+
+        A group shares a CPU set. Stored devices that are absent form their own, so that the rest are still tuned.
+        """
+        absent = absent_devices(self.host, self.intent.applied.selections)
+        for each in selections:
+            groups: dict[tuple[str, bool], list[Device]] = {}
+            for device in each.devices:
+                cpu_set = self.layout.cpu_set_of(device) if each.tuner in IRQ_TUNERS else self.flags.cpu_set
+                groups.setdefault((cpu_set, device in absent), []).append(device)
+            cache = WRITE_BACK_CACHE[each.write_back_cache]
+            for (cpu_set, _), devices in groups.items():
+                parameters = replace(self.parameters, cpu_set=cpu_mask(cpu_set), write_back_cache=cache)
+                yield each.tuner, self.request_for(each.only(devices)), parameters
 
     def request_for(self, selection: Selection) -> ProbeRequest:
         """Return the probe request, reduced to the devices of one selection."""
@@ -111,6 +132,13 @@ class Session:
             "rpk": {key: tuned[key] for key in PARAMETER_KEYS if key in tuned},
         }
 
+    def cpu_layout(self) -> CpuLayout | None:
+        """Return the host's CPU layout, or None if the mode or a CPU set is impossible."""
+        try:
+            return cpu_layout(probe_cpu(self.host), self.parameters)
+        except PlacementError:
+            return None
+
     def facts(self) -> HostFacts:
         """Probe the host. The result is not cached."""
         return probe_host(self.host, self.request)
@@ -127,8 +155,10 @@ def given_cpu_set(context: Context, value: str) -> str:
     return "" if source is None or source.name == "DEFAULT" else value
 
 
-def open_session(run: Run, choices: TuneFlags) -> Session:
-    """Read redpanda.yaml, the intent and the flags. Raises ConfigError or UsageError for invalid input."""
+def open_session(
+    run: Run, choices: TuneFlags, names: Sequence[str] = tuple(TUNERS), *, persist: bool = False
+) -> Session:
+    """Read redpanda.yaml, the intent and the flags of a run of `names`. Raises ConfigError or UsageError for invalid input."""
     if choices.root and not os.path.isdir(choices.root):
         raise UsageError(f"--root {choices.root} is not a directory")
     host = HostWriter(choices.root or "/")
@@ -144,7 +174,7 @@ def open_session(run: Run, choices: TuneFlags) -> Session:
         # This must not keep a broker from starting. Applying tuners reads the intent again, and fails.
         run.out.warning(f"the stored tuning is unavailable: {error.message}")
         intent = intent_of_boot_unit(host)
-    return _session(host, intent, choices, path, config)
+    return _session(host, intent, choices, path, config, names=names, persist=persist)
 
 
 def stored_sessions(host: HostWriter, intent: Intent) -> list[Session]:
@@ -164,7 +194,14 @@ def stored_sessions(host: HostWriter, intent: Intent) -> list[Session]:
 
 
 def _session(
-    host: HostWriter, intent: Intent, choices: TuneFlags, path: str, config: Mapping[str, Any] | None
+    host: HostWriter,
+    intent: Intent,
+    choices: TuneFlags,
+    path: str,
+    config: Mapping[str, Any] | None,
+    *,
+    names: Sequence[str] = (),
+    persist: bool = False,
 ) -> Session:
     has_config_file = config is not None
     config = config or {}
@@ -174,10 +211,23 @@ def _session(
     choices = replace(
         choices,
         mode=choices.mode or intent.applied.mode,
-        cpu_set=choices.cpu_set or intent.applied.cpu_set,
         directories=tuple(os.path.abspath(each) if host.is_machine else each for each in choices.directories),
     )
     parameters = read_parameters(tuned, choices, path, data)
+    given = [Selection.of(name, choices, path) for name in names]
+    running = [each for each in given if each.tuner in parameters.enabled]
+    forgotten = devices_to_forget(host, intent, running, persist=persist)
+    intent = intent.without_devices(forgotten, persist=persist)
+    layout = Tuning(
+        mode=parameters.mode or "",
+        cpu_set=intent.applied.cpu_set,
+        device_cpu_sets=tuple(each for each in intent.applied.device_cpu_sets if each[0] not in forgotten),
+        selections=tuple(intent.in_effect()),
+    )
+    if (scope := layout.cpu_set_scope(running)) is not None:
+        scope -= absent_devices(host, running) - layout.devices  # a mistyped name is not stored
+    layout = layout.with_cpu_set(choices.cpu_set, scope)
+    parameters = replace(parameters, cpu_set=cpu_mask(layout.cpu_set), host_cpu_sets=layout.host_cpu_sets)
     named = bool(choices.disks or choices.directories)
     selections = intent.in_effect()
     stored = with_devices_of(choices, selections)
@@ -209,8 +259,10 @@ def _session(
         request=request,
         intent=intent,
         flags=replace(
-            choices, mode=parameters.mode or "", cpu_set="" if parameters.cpu_set is None else choices.cpu_set
+            choices, mode=layout.mode, cpu_set=(choices.cpu_set or layout.cpu_set).removesuffix(ALL)
         ),
+        layout=layout,
+        forgotten=forgotten,
     )
 
 
@@ -225,7 +277,7 @@ def read_parameters(tuned: Mapping[str, Any], choices: TuneFlags, path: str, dat
     except ValueError as error:
         raise UsageError(f"--mode {error}") from error
     try:
-        cpu_set = None if choices.cpu_set in (ALL, "") else parse_list(choices.cpu_set)
+        cpu_set = cpu_mask(choices.cpu_set)
     except ValueError as error:
         raise UsageError(f"--cpu-set {error}", hint="use OS CPU numbers, such as 0-3,7, or all") from error
     if choices.write_back_cache not in WRITE_BACK_CACHE:

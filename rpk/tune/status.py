@@ -79,19 +79,17 @@ def command(
     if broker_service_tunes(host):
         at_start = enabled if sessions else open_session(run, TuneFlags(root=root)).parameters.enabled
     covered = at_start | intent_of_boot_unit(host).persisted.tuners
+    if summary.is_text_on_terminal(run):
+        values.sort(key=lambda value: (value.state != drift.FAILED, value.state == drift.IN_FORCE))
     rows = [_row(host, value, covered) for value in values]
     states = Counter(value.state for value in values)
     drifted, lost = states[drift.DRIFTED] + states[drift.REVERTED] + states[drift.FAILED], states[drift.LOST]
-    # Values that the kernel has by default do not make a rebooted host tuned.
-    in_effect = {each.tuner for each in intent.in_effect()} & enabled
-    tuned = (bool(in_effect) and not values) or any(
-        each.state == drift.IN_FORCE
-        and each.tuner != PERSIST
-        and (each.entry or each.tuner in in_effect or not lost)
-        for each in values
-    )
+    tuned = _is_active(values, {each.tuner for each in intent.in_effect()} & enabled)
     persistent = any(value.tuner in at_start for value in values) or any(host.exists(path) for path in FILES)
     layout = _layout(sessions)
+    layout_views = layout_view.views(run, layout)
+    disabled = intent.applied.tuners - enabled if sessions else ()
+    verdict = _verdict(values, disabled, tuned=tuned, persistent=persistent)
     run.out.document(
         {
             "tuned": tuned,
@@ -103,10 +101,7 @@ def command(
             "layout": layout,
             "changes": rows,
         },
-        *layout_view.views(run, layout),
-        _verdict(
-            values, intent.applied.tuners - enabled if sessions else (), tuned=tuned, persistent=persistent
-        ),
+        *([verdict, *layout_views] if drifted or lost else [*layout_views, verdict]),
         *(
             summary.tables(run, COLUMNS, rows, change=("now", "wanted"), heading="NOW -> WANTED")
             if rows
@@ -121,12 +116,23 @@ def command(
         )
 
 
+def _is_active(values: Sequence[drift.Value], in_effect: Collection[str]) -> bool:
+    """Return whether any tuning is in force. `in_effect` names the tuners that ran in this boot or are persisted."""
+    if not values:
+        return bool(in_effect)
+    in_force = [each for each in values if each.state == drift.IN_FORCE and each.tuner != PERSIST]
+    if any(each.state == drift.LOST for each in values):
+        # Values that the kernel has by default do not make a rebooted host tuned.
+        return any(each.entry or each.tuner in in_effect for each in in_force)
+    return bool(in_force)
+
+
 def _layout(sessions: Sequence[Session]) -> layout_view.Layout | None:
     """Return the CPU layout of the IRQ tuners that are in effect, if there are any."""
     for session in reversed(sessions):
         applied = session.parameters.enabled & {each.tuner for each in session.intent.in_effect()}
         if applied & IRQ_TUNERS:
-            return layout_view.describe(session.facts(), session.parameters, applied)
+            return layout_view.describe_selections(session, session.intent.in_effect())
     return None
 
 

@@ -43,10 +43,15 @@ def parse_mode(text: str) -> str | None:
     return mode
 
 
+def default_cpus(cpu: CpuFacts) -> int:
+    """Return the CPUs of a process without an affinity: those that are not isolated."""
+    return cpu.online & ~cpu.isolated or cpu.online
+
+
 def allowed_cpus(cpu: CpuFacts, parameters: Parameters) -> int:
     """Return the CPUs of --cpu-set, by default those that are not isolated. PlacementError if none is online."""
     if parameters.cpu_set is None:
-        return cpu.online & ~cpu.isolated or cpu.online
+        return default_cpus(cpu)
     allowed = cpu.online & parameters.cpu_set
     if not allowed:
         raise PlacementError(
@@ -106,28 +111,11 @@ def _moved_into(cpu: CpuFacts, preferred: int, candidates: int) -> int:
     return chosen
 
 
-def nic_mode(cpu: CpuFacts, parameters: Parameters) -> str:
-    """Return the host's IRQ mode: dedicated if it is allowed and the broker uses the other CPUs, else mq."""
-    if parameters.mode is not None:
-        return parameters.mode
-    if parameters.dedicated_allowed and parameters.cpu_set is None:
-        allowed = allowed_cpus(cpu, parameters)
-        count = allowed.bit_count()
-        spared = dedicated_cpus(cpu, allowed, parameters.dedicated_ratio).bit_count()
-        # A broker that runs one shard per core leaves the sibling threads unused, but has not been scaled down.
-        cores = sum(1 for core in cpu.cores if core & allowed)
-        lowered = cores - parameters.smp if parameters.smp is not None else 0
-        if count >= parameters.dedicated_ratio and lowered <= spared and count > spared:
-            return "dedicated"
-    return "mq"
-
-
-def disk_mode(cpu: CpuFacts, disks: Sequence[Disk], parameters: Parameters) -> str:
-    """Return the IRQ mode for non-NVMe disks, which is the host's if that is explicit or reserves CPUs.
+def disk_mode(mode: str, cpu: CpuFacts, disks: Sequence[Disk], parameters: Parameters) -> str:
+    """Return the IRQ mode for non-NVMe disks, which is the host's `mode` if that is explicit or reserves CPUs.
 
     Otherwise every CPU may run a shard, and a larger host keeps these interrupts on its first CPU or core.
     """
-    mode = nic_mode(cpu, parameters)
     if parameters.mode is not None or mode != "mq":
         return mode
     if all(disk.nvme for disk in disks) or (cpu.online & ~cpu.isolated).bit_count() <= CORES_FEW:

@@ -6,15 +6,13 @@ from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison
 from rpk.tune.irq.masks import format_list, format_mask
-from rpk.tune.layout import confines_broker
 from rpk.tune.plan import Setting
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from rpk.tune.facts.host import HostFacts
-    from rpk.tune.irq.modes import Placement
-    from rpk.tune.parameters import Parameters
+    from rpk.tune.layout import CpuLayout
 
 
 def affinity_settings(facts: HostFacts, desired: Sequence[tuple[int, int]], why: str) -> list[Setting]:
@@ -40,16 +38,16 @@ def affinity_settings(facts: HostFacts, desired: Sequence[tuple[int, int]], why:
     return settings
 
 
-def broker_settings(placement: Placement, parameters: Parameters) -> Mapping[str, object]:
+def broker_settings(layout: CpuLayout) -> Mapping[str, object]:
     """Return the state file entries for the host's layout. The broker pins its shards to `redpanda_cpuset`."""
-    if not confines_broker(placement, parameters):
+    if not layout.confines_broker:
         return {"cpusets": {}}
     return {
         "cpusets": {
-            "irq_mode": placement.mode,
-            "redpanda_cpuset": format_list(placement.compute),
-            "redpanda_cpuset_size": placement.compute.bit_count(),
-            "interrupts_cpuset": format_list(placement.interrupts),
-            "interrupts_cpuset_size": placement.interrupts.bit_count(),
+            "irq_mode": layout.mode,
+            "redpanda_cpuset": format_list(layout.compute),
+            "redpanda_cpuset_size": layout.compute.bit_count(),
+            "interrupts_cpuset": format_list(layout.interrupts),
+            "interrupts_cpuset_size": layout.interrupts.bit_count(),
         }
     }

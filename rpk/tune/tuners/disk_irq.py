@@ -28,7 +28,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         return Proposal(unsupported=f"{names} {own}", excused=True)
     try:
         layout = cpu_layout(facts.cpu, parameters)
-        mode = disk_mode(facts.cpu, disks, parameters)
+        mode = disk_mode(layout.mode, facts.cpu, disks, parameters)
         affinities = disk_affinities(facts.cpu, disks, parameters)
     except PlacementError as error:
         return Proposal(unsupported=str(error))
@@ -39,7 +39,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     return Proposal(
         settings=tuple(affinity_settings(facts, list(queues.items()), f"disk interrupts, mode {mode}")),
         ban_irqs=tuple(sorted(queues.keys() | already_banned)),
-        broker_settings=broker_settings(layout, parameters),
+        broker_settings=broker_settings(layout),
         notes=(*notes, *ban_notes(facts.cpu, parameters)),
     )
 

@@ -10,7 +10,7 @@ from rpk.tune.irq.modes import PlacementError, near_device
 from rpk.tune.irq.nic_queues import DRIVERS_WITH_CHANNELS, RSS_QUEUES_MAX, QueueIrqs, classify, spread
 from rpk.tune.irq.topology import distribute
 from rpk.tune.irq.topology import restrict as restrict_tree
-from rpk.tune.layout import ban_notes, cpu_layout
+from rpk.tune.layout import ban_notes, cpu_layout, device_placement
 from rpk.tune.plan import Proposal, Refusal, Setting
 from rpk.tune.tuners.affinity import affinity_settings, broker_settings
 from rpk.tune.tuners.record import Tuner, number_setting
@@ -46,7 +46,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
     refused: list[Refusal] = []
     ban: list[int] = []
     try:
-        placement = cpu_layout(facts.cpu, parameters)
+        placement = device_placement(facts.cpu, parameters)
     except PlacementError as error:
         return Proposal(unsupported=str(error))
     for name in facts.nic_targets:
@@ -78,7 +78,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         actions=tuple(actions),
         refused=tuple(refused),
         ban_irqs=tuple(sorted(ban)),
-        broker_settings=broker_settings(placement, parameters),
+        broker_settings=broker_settings(cpu_layout(facts.cpu, parameters)),
         notes=(*notes, *ban_notes(facts.cpu, parameters)),
     )
 

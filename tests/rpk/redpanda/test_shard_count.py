@@ -6,8 +6,8 @@ from rpk.config.node_file import NodeFile
 from rpk.redpanda import shard_count
 from rpk.redpanda.shard_count import Resources, automatic_count
 from rpk.tune.facts.cpu import CpuFacts
-from rpk.tune.irq.modes import compute_placement, nic_mode
 from rpk.tune.irq.topology import build
+from rpk.tune.layout import cpu_layout
 from rpk.tune.session import TuneFlags, read_parameters
 
 GIB = 2**30
@@ -49,7 +49,7 @@ def test_auto_leaves_out_exactly_the_cores_that_the_network_tuner_will_reserve(c
     host = machine(cores, threads)
     count = automatic_count(host, parameters(allow_dedicated_interrupt_mode=True))
     saved = parameters(allow_dedicated_interrupt_mode=True, smp=count)
-    compute = compute_placement(nic_mode(host.cpu, saved), host.cpu, saved).compute
+    compute = cpu_layout(host.cpu, saved).compute
     assert count == sum(core & compute == core for core in host.cpu.cores)
 
 

@@ -2,14 +2,19 @@
 
 import json
 import random
+import shutil
 from pathlib import Path
 
 import pytest
 
+from rpk.config.run import Run
+from rpk.redpanda.preparation import tuned_settings, without_undersized_cpuset
 from rpk.system.host_writer import HostWriter
-from rpk.tune.irq.masks import union
-from rpk.tune.parameters import CONFIG_FILE
+from rpk.tune.irq.masks import parse_list, parse_mask, union
+from rpk.tune.parameters import CONFIG_FILE, STATE_FILE
+from rpk.tune.session import state_of
 from rpk.tune.tuners.table import TUNERS
+from tests.rpk.tune.runs import boot_commands
 from tests.support.fakes.kernel import snapshot_tree
 from tests.support.fakes.machines import PCI, Machine
 
@@ -119,3 +124,67 @@ def test_commands_agree_on_a_generated_host(tmp_path, invoke, seed):
         rpk("tune", "status", "--exit-code")
     rpk("tune", "revert")
     assert snapshot_tree(host.root) == before
+
+
+def boot(root, boot_id, cpus, nics):
+    """Replace the kernel's files with those of this hardware. Return the host and the IRQs of each NIC."""
+    for directory in ("proc", "sys"):
+        shutil.rmtree(root / directory, ignore_errors=True)
+    Path(f"{root}{STATE_FILE}").unlink(missing_ok=True)
+    host = Machine(str(root), cpus)
+    host.topology([1 << cpu for cpu in range(cpus)], [(1 << cpus) - 1], [(1 << cpus) - 1])
+    irqs = {name: [host.irq(f"PCI-MSIX {name}-TxRx-{queue}") for queue in range(2)] for name in nics}
+    for n, name in enumerate(nics):
+        host.nic(name, f"{PCI}/0000:00:0{n}.0", "igb", irqs=irqs[name], rx=2, tx=2)
+    host.finish().file("/proc/sys/kernel/random/boot_id", boot_id)
+    return host, irqs
+
+
+@pytest.mark.usefixtures("emulated_kernel")
+@pytest.mark.parametrize(
+    "seed", [*range(4), *(pytest.param(n, marks=pytest.mark.soak) for n in range(4, 40))]
+)
+def test_runs_keep_their_meaning_while_the_hardware_changes(tmp_path, invoke, seed):
+    rng, root = random.Random(seed), tmp_path / "host"
+    nics, cpu_sets = ["eth0", "eth1", "eth2"], {}
+
+    def tune(*args, statuses=(0,)):
+        done = invoke("redpanda", "tune", *args, "--root", str(root), "--format", "json")
+        assert done.status in statuses, (args, done.stderr)
+        return json.loads(done.stdout)
+
+    def affinities():
+        read = host.kernel().read
+        return {
+            name: union(parse_mask(read(f"/proc/irq/{n}/smp_affinity")) for n in irqs[name]) for name in nics
+        }
+
+    for generation in range(3):
+        cpus = rng.choice([8, 16])
+        smp = rng.choice([1, 3, cpus - 1, cpus])
+        nics[rng.randrange(3)] = renamed = f"ens{generation}"
+        host, irqs = boot(root, f"changed-{generation}", cpus, nics)
+        settings = {"tune_network": True, "allow_dedicated_interrupt_mode": True, "smp": smp}
+        host.file(CONFIG_FILE, json.dumps({"rpk": settings}))
+        for args in boot_commands(host):
+            tune(*args, statuses=(0, 1))
+        for named in ([renamed], *(rng.sample(nics, rng.randrange(3)) for _ in range(2))):
+            cpu_set = rng.choice(["", "", "0-3", "4-7", "2-7", "all"])
+            flags = {"--nic": ",".join(named), "--cpu-set": cpu_set, "--mode": rng.choice(["", "auto", "sq"])}
+            tune(rng.choice(["net", "all"]), "--persist", *(f"{k}={v}" for k, v in flags.items() if v))
+            for name in named or list(cpu_sets):
+                cpu_sets[name] = cpu_set or cpu_sets.get(name, "all")
+            for name, mask in affinities().items():
+                assert cpu_sets.get(name, "all") == "all" or not mask & ~parse_list(cpu_sets[name]), name
+
+        before = affinities(), state_of(host.kernel()).get("cpusets") or {}
+        host, irqs = boot(root, f"same-{generation}", cpus, nics)
+        for args in boot_commands(host):
+            tune(*args)
+        state = state_of(host.kernel())
+        assert (affinities(), state.get("cpusets") or {}) == before
+        tuned = tuned_settings(state)
+        used = without_undersized_cpuset(Run(), tuned, str(smp))
+        layout = tune("status", "--exit-code", statuses=(0 if used == tuned else 11,))["layout"]
+        assert layout["broker_cpus"] == (used.cpuset or f"0-{cpus - 1}")
+        assert layout["mode"] != "dedicated" or used == tuned

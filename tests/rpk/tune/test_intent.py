@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from rpk.tune import boot_unit, journal, persist, session
+from rpk.tune import boot_unit, journal, persist, session, summary
 from rpk.tune.parameters import CONFIG_FILE, INTENT_FILE, STATE_FILE
 from rpk.tune.tuners.table import TUNERS
+from tests.rpk.tune.runs import boot_commands
 from tests.support.fakes.kernel import snapshot_tree
 
 ENABLED = (
@@ -27,7 +28,7 @@ SWAPPINESS = "/proc/sys/vm/swappiness"
 
 @pytest.fixture
 def host(machine, invoke, emulated_kernel):
-    """A machine with `tune(*args)`, which returns the JSON output, `path(name)` and `reboot()`."""
+    """A machine with `tune(*args)`, which returns the JSON output, its `stderr`, `path(name)` and `reboot()`."""
     fake = machine("bonded_mlx5")
     fake.file(CONFIG_FILE, CONFIG)
     fake.path = lambda name: Path(fake.root + name)
@@ -37,6 +38,7 @@ def host(machine, invoke, emulated_kernel):
     def tune(*args, status=0):
         done = invoke("redpanda", "tune", *args, "--root", fake.root, "--format", "json")
         assert done.status == status, done.stderr
+        fake.stderr = done.stderr
         return json.loads(done.stdout or "null")
 
     def reboot():
@@ -290,3 +292,74 @@ def test_check_reports_what_permissions_hide_as_unknown(host, invoke, deny, path
         f"no permission to read {path}"
         in invoke("redpanda", "tune", "all", "--dry-run", "--root", host.root).stderr
     )
+
+
+def nic_cpus(host):
+    nodes = host.tune("status", "--exit-code")["layout"]["nodes"]
+    return {
+        each["device"]: each["cpus"] for node in nodes for each in node["interrupts"] if each["kind"] == "nic"
+    }
+
+
+@pytest.mark.parametrize("has_intent", [True, False])
+def test_each_nic_keeps_its_cpu_set_until_a_run_names_no_device(host, has_intent):
+    host.tune("net", "--mode", "sq", "--nic", "eth0", "--cpu-set", "0-3", "--persist")
+    host.tune("net", "--nic", "eth1", "--cpu-set", "4-7", "--persist")
+    assert host.tune("net", "--nic", "eth0,eth1")["changes"] == []
+    host.tune("all", "--persist")
+    if not has_intent:
+        host.path(INTENT_FILE).unlink()
+    host.reboot()
+    for args in boot_commands(host):
+        host.tune(*args)
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "0", "eth1": "4"}, ("sq", "1-3,5-7"))
+    host.tune("net", "--cpu-set", "2-5")
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "2", "eth1": "2"}, ("sq", "3-5"))
+
+
+def test_an_intent_without_device_cpu_sets_keeps_its_set_for_its_devices(host):
+    host.tune("net", "--nic", "eth0", "--mode", "sq")
+    host.tune("net", "--cpu-set", "1-3")
+    stored = json.loads(host.path(INTENT_FILE).read_text())
+    del stored["applied"]["device_cpu_sets"], stored["persisted"]["device_cpu_sets"]
+    host.file(INTENT_FILE, json.dumps(stored))
+    host.tune("net", "--nic", "eth1", "--cpu-set", "4-7")
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "1", "eth1": "4"}, ("sq", "2-3,5-7"))
+
+
+@pytest.mark.parametrize(
+    ("tuner", "flag", "absent", "present", "directory"),
+    [("net", "--nic", "eth0", "eth1", "net"), ("disk_nomerges", "--disks", "nvme0n1", "nvme1n1", "block")],
+)
+def test_an_absent_device_is_reported_until_devices_are_named(host, tuner, flag, absent, present, directory):
+    host.tune(tuner, flag, f"{absent},{present}", "--persist")
+    host.reboot()
+    host.path(f"/sys/class/{directory}/{absent}").unlink()
+    assert any(present in row["path"] for row in host.tune(*boot_commands(host)[0], status=1)["changes"])
+    host.tune(tuner, flag, present)  # as another command of the boot service would
+    host.tune(tuner, flag, "typo", "--persist", status=1)
+    assert problems(host) == {(tuner, "failed")}
+    host.tune(tuner, flag, present, "--persist")
+    assert f"forgets {absent}" in host.stderr
+    assert boot_commands(host) == [[tuner, flag, present]]
+    assert problems(host, 0) == set()
+
+
+def test_a_run_warns_about_lost_cpus_and_omitted_nics(host):
+    host.tune("net", "--nic", "eth1", "--cpu-set", "2-7")
+    assert "takes CPUs 0-1" in host.stderr and "eth0" not in host.stderr
+    host.tune("net")
+    assert "not tuning eth0" in host.stderr and "takes CPUs" not in host.stderr
+
+
+def test_the_automatic_layout_fits_the_shards_and_an_explicit_one_is_reported(host, invoke, monkeypatch):
+    settings = "  smp: 8\n  allow_dedicated_interrupt_mode: true\n  cores_per_dedicated_interrupt_core: 8"
+    host.file(CONFIG_FILE, CONFIG + settings)
+    host.tune("all")
+    assert layout(host) == ("mq", "0-7")
+    host.tune("net", "--mode", "sq")
+    assert "the shard count is 8" in host.stderr
+    assert problems(host) == {("net", "failed")}
+    monkeypatch.setattr(summary, "is_terminal", lambda stream: True)
+    text = invoke("redpanda", "tune", "status", "--root", host.root).stdout
+    assert text.index("net failed") < text.index("NUMA") < text.index("broker CPUs") < text.index("in-force")

@@ -1,0 +1,44 @@
+"""Finds the named devices that a host lacks, and decides when a run forgets them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from rpk.system.host import HostReader
+from rpk.tune.facts.block_device import device_of_name
+from rpk.tune.intent import Device, Intent, Selection
+
+
+def absent_devices(host: HostReader, selections: Iterable[Selection]) -> set[Device]:
+    """Return the named devices that do not exist. A directory that permissions hide may exist."""
+    absent: set[Device] = set()
+    for each in selections:
+        names = [name for name in each.nics if not host.exists(f"/sys/class/net/{name}")]
+        names += [name for name in each.disks if device_of_name(host, name) is None]
+        names += [path for path in each.directories if not (host.is_directory(path) or host.is_denied(path))]
+        absent.update(device for device in each.devices if device.name in names)
+    return absent
+
+
+def devices_to_forget(
+    host: HostReader, intent: Intent, given: Sequence[Selection], *, persist: bool
+) -> frozenset[Device]:
+    """Return the absent devices of each kind for which a run names existing ones.
+
+    The boot service repeats persisted selections. That forgets nothing, so a device that fails at boot is reported.
+    """
+    repeated = set() if persist else intent.persisted.devices
+    kinds = {
+        device.kind
+        for each in given
+        if each.names_devices and not absent_devices(host, [each])
+        for device in each.devices
+        if device not in repeated
+    }
+    stored = (*intent.applied.selections, *(intent.persisted.selections if persist else ()))
+    # A device that is only persisted was forgotten earlier in this boot.
+    return frozenset(
+        each
+        for each in absent_devices(host, stored)
+        if each.kind in kinds or each not in intent.applied.devices
+    )
