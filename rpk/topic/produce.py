@@ -223,6 +223,7 @@ def command(
             metavar="FORMAT",
             help="Input format: a layout, json, ndjson, kcat, value, csv or tsv.",
         ),
+        VERBATIM,
     ] = r"%v\n",
     output_format: Annotated[
         str,
