@@ -47,8 +47,13 @@ def check_limits(text: str, path: str) -> None:
 
     from engine.config import yaml_values
 
+    limits = yaml_values.Limits(VALUES_MAX, DEPTH_MAX, allows_tags=True)
     try:
-        yaml_values.load(text, yaml_values.Limits(VALUES_MAX, DEPTH_MAX, allows_tags=True))
+        try:
+            yaml_values.load(text, limits)
+        except yaml.scanner.ScannerError as error:
+            # The scanner reads ahead and may stop at its own depth limit, before any level was counted.
+            yaml_values.load(text[: error.problem_mark.index if error.problem_mark else 0], limits)
     except yaml_values.LimitExceeded as error:
         raise syntax_error(error, text, path, "") from error
     except (yaml.YAMLError, ValueError):
