@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -10,11 +11,12 @@ HOLD_S = 15.0
 """Longer than the default `--timeout`, so that the error of an unreachable cluster still parses."""
 HOLD_AFTER_OUTPUT_S = 1.0
 """A command that has produced output either fails at once or keeps running."""
+LAST_WRITE_S = 2.0
 COUNT_MAX = 100
 
 
 class HeldWarnings:
-    """The warnings of one command. They wait until `release` or a deadline; from then on, none is held.
+    """The warnings of one command. They wait until `release`, a deadline or a fatal signal; then none is held.
 
     lock: the reentrant lock that guards stderr. write: prints one warning, possibly from a timer thread.
     """
@@ -36,6 +38,8 @@ class HeldWarnings:
             self._texts.append(text)
             if self._is_holding and self._timer is None:
                 self._start_timer()
+            if self._is_holding:
+                _replace_handlers(signal.SIG_DFL, self._release_and_terminate)
             return self._is_holding
 
     def shorten(self) -> None:
@@ -53,6 +57,7 @@ class HeldWarnings:
         with self._lock, suppress(OSError):
             for text in self.take() if self._is_holding else ():
                 self._write(text)
+        _replace_handlers(self._release_and_terminate, signal.SIG_DFL)
 
     def take(self) -> list[str]:
         """Stop holding, and return the first `COUNT_MAX` warnings, printed or not."""
@@ -62,7 +67,25 @@ class HeldWarnings:
                 self._timer.cancel()
             return list(self._texts)
 
+    def _release_and_terminate(self, number: int, _frame: object) -> None:
+        signal.signal(number, signal.SIG_DFL)
+        try:
+            # A thread with a deadline, because a full stderr pipe must not keep the process alive.
+            writer = threading.Thread(target=self.release, daemon=True)
+            writer.start()
+            writer.join(LAST_WRITE_S)
+        finally:
+            signal.raise_signal(number)
+
     def _start_timer(self) -> None:
         self._timer = threading.Timer(self._hold_s, self.release)
         self._timer.daemon = True
         self._timer.start()
+
+
+def _replace_handlers(old: object, new: signal.Handlers | Callable[[int, object], None]) -> None:
+    """Replace one handler of the termination signals, so that nohup and a command's own handlers stay in effect."""
+    if threading.current_thread() is threading.main_thread():
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            if signal.getsignal(number) == old:
+                signal.signal(number, new)

@@ -2,6 +2,9 @@
 
 import io
 import json
+import signal
+import subprocess
+import sys
 
 import pytest
 
@@ -77,3 +80,27 @@ def test_none_is_lost_beyond_the_bound():
     for _ in range(held_warnings.COUNT_MAX):
         out.warning("careful")
     assert out.stderr.getvalue().count("careful") == held_warnings.COUNT_MAX + 1
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("number", "action", "status"),
+    [
+        ("SIGTERM", "SIG_DFL", -signal.SIGTERM),
+        ("SIGHUP", "SIG_DFL", -signal.SIGHUP),
+        ("SIGHUP", "SIG_IGN", 0),
+    ],
+)
+def test_a_signal_keeps_its_effect_and_loses_none(number, action, status):
+    program = f"""
+import signal
+from rpk.out.output import Output
+signal.signal(signal.{number}, signal.{action})
+out = Output(format="json", environment=dict())
+out.hold_warnings()
+out.warning("careful")
+signal.raise_signal(signal.{number})
+out.release_warnings()
+"""
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=60, check=False)
+    assert (result.returncode, result.stderr) == (status, b"warning: careful\n")
