@@ -25,7 +25,8 @@ def line_separated(values: Iterable[str]) -> list[str]:
 
 
 def _rows(value: str, delimiter: str = ",") -> Iterable[list[str]]:
-    lines = io.StringIO(value, newline="")
+    # cat passes on the byte order mark of a file.
+    lines = io.StringIO(value.removeprefix("\ufeff"), newline="")
     if '"' not in value:
         return (line.split(delimiter) for line in lines)
     import csv

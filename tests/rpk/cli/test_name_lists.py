@@ -10,6 +10,8 @@ from rpk.config.lists import comma_separated, line_separated
     [
         ("a\r\n\r\nb,c\r", ["a", "b", "c"], ["a", "b,c"]),
         ('"a\nb"\nc', ["a\nb", "c"], ["a\nb", "c"]),
+        ("\ufeffa\r\nb\r", ["a", "b"], ["a", "b"]),
+        ('\ufeff"a"\r\n"\ufeffb"', ["a", "\ufeffb"], ["a", "\ufeffb"]),
         ('"a"', ["a"], ['"a"']),
         ("\n", [], ["\n"]),
     ],
