@@ -204,6 +204,8 @@ class CsvReader:
 
     def _fitting_columns(self, lines: list[str], found: list[str], *, at_end: bool) -> list[str]:
         """Narrow the separators of the first row to the one that splits it into the given columns."""
+        if len(self._columns or ()) == 1:
+            return []  # exporters quote only their own separator, so the others are text
         fitting = [each for each in found if self._first_row(lines, each, at_end=at_end)]
         if "\t" in fitting:
             return ["\t"]
@@ -314,7 +316,8 @@ class CsvReader:
             raise self._error(f"several columns are named {repeated[0]!r}", _HEADER_HINT)
         if self._key_column is not None and self._key_column not in filter(None, names):
             raise self._error(
-                f"there is no column {self._key_column!r}", f"the header has {', '.join(names)[:500]}"
+                f"there is no column {self._key_column!r}",
+                f"the header has {', '.join(names)[:500]}; without a header, pass --columns",
             )
 
     def _error(self, problem: str, hint: str) -> InputError:

@@ -284,6 +284,11 @@ def test_columns_name_the_cells_of_every_row(start, separator, size):
     assert read(data, size, columns=["id", "note", "total"]) == (rows, None)
 
 
+@pytest.mark.parametrize("cell", ["a;b", "a|b", "a;", "a\tb"])
+def test_single_named_column_is_not_split(cell):
+    assert read(f"{cell}\nc\n".encode(), columns=["note"]) == ([{"note": cell}, {"note": "c"}], None)
+
+
 def test_columns_decide_the_separator():
     assert read(b"1|a,b,c\n", columns=["id", "tags"]) == ([{"id": "1", "tags": "a,b,c"}], None)
     assert "ambiguous" in read(b"1;2,50\n", columns=["id", "total"])[1]
