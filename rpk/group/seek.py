@@ -12,7 +12,7 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP
 from rpk.client.kafka.leaders import find_leaders, missing_partitions
 from rpk.client.kafka.model import EARLIEST, LATEST
-from rpk.config.lists import comma_separated
+from rpk.config.lists import comma_separated, line_separated
 from rpk.config.moments import POSITION_SYNONYMS, parse_time
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
@@ -111,10 +111,11 @@ def command(
             hint="for example: --to start, or else --to-offset orders/0=42",
         )
     timestamp = None if to is None else timestamp_of(to)
-    given = dict(map(_partition_offset, ",".join(to_offset).split(","))) if to_offset else {}
+    given = dict(map(_partition_offset, comma_separated(to_offset) or to_offset)) if to_offset else {}
+    lines = line_separated(topics or ())
     with connect(run) as client:
-        whole = comma_separated(each for each in topics or () if ":" not in each)
-        partitions = parse_partitions(client, [each for each in topics or () if ":" in each])
+        whole = comma_separated(each for each in lines if ":" not in each)
+        partitions = parse_partitions(client, [each for each in lines if ":" in each])
         names = list(dict.fromkeys([*whole, *(topic for topic, _ in partitions)]))
 
         def selected(offsets: dict[TopicPartition, int]) -> dict[TopicPartition, int]:
@@ -137,6 +138,8 @@ def command(
             _require_commits(group, committed, whole, partitions)
             shifted = selected({key: each.offset + shift_by for key, each in committed.items()})
             targets = _clamped(run, client, shifted, allow_unwritten=False)
+            _warn_of_empty_shifts(run, committed, targets)
+            client.renew(run.timeout_s())
         else:
             offsets = given or (
                 partition_offsets(to_file, commits=True)
@@ -166,12 +169,26 @@ def _require_commits(
     partitions: list[TopicPartition],
 ) -> None:
     """Raise NotFound for a named topic or partition that has no offset to shift."""
-    missing = sorted(set(topics) - {topic for topic, _ in committed})
+    missing = [f"topic {name}" for name in sorted(set(topics) - {topic for topic, _ in committed})]
     missing += [position(key) for key in partitions if key not in committed]
     if missing:
         raise NotFound(
             f"group {group} has no committed offset to shift for {', '.join(missing)}",
-            hint="set one with --to-offset TOPIC/PARTITION=OFFSET",
+            hint="--topics takes TOPIC or TOPIC:PARTITION; set a first offset with --to-offset TOPIC/PARTITION=OFFSET",
+        )
+
+
+def _warn_of_empty_shifts(
+    run: Run, committed: dict[TopicPartition, Committed], targets: dict[TopicPartition, int]
+) -> None:
+    """Warn of partitions whose consumers would resume at the same record as before."""
+    from rpk.group.empty_ranges import without_records  # only a shift needs the consumer
+
+    ranges = {key: range(*sorted((committed[key].offset, offset))) for key, offset in targets.items()}
+    if empty := sorted(without_records(run, ranges)):
+        run.out.warning(
+            f"the shift passes no record of {', '.join(map(position, empty))}, only transaction markers or "
+            "aborted or removed records; shift further, or name the next offset to consume with --to-offset"
         )
 
 

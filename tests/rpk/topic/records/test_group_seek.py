@@ -77,3 +77,25 @@ def test_shift_moves_the_selected_commits_within_their_partitions(rpk, new_topic
     assert f"no committed offset to shift for {topic}/2" in raised.value.stderr
     assert seek(rpk, topic, "--to", "end", "--topics", f"{topic}:0") == ([10], "")
     assert seek(rpk, topic, "--shift-by", "0") == ([10, 4], "")
+
+
+def test_shift_over_a_transaction_marker_warns(rpk, new_topic):
+    topic = new_topic()
+    for value in (b"good\n", b"bad\n"):
+        rpk.produce(topic, value, "--transactional-id", topic)
+    seek(rpk, topic, "--to-offset", f"{topic}/0=1")
+    offsets, warning = seek(rpk, topic, "--shift-by", "1")
+    assert offsets == [2]
+    assert f"passes no record of {topic}/0" in warning
+    assert "passes no record" in seek(rpk, topic, "--shift-by", "-1", "--dry-run")[1]
+    assert seek(rpk, topic, "--shift-by", "1") == ([3], "")
+
+
+def test_lists_of_partitions_split_at_line_breaks(rpk, new_topic):
+    topic = new_topic(3)
+    assert seek(rpk, topic, "--to-offset", f"{topic}/0=1\r\n{topic}/1=2\r")[0] == [1, 2]
+    assert seek(rpk, topic, "--to", "end", "--topics", f"{topic}:0,1\r\n{topic}:2\r")[0] == [0, 0, 0]
+    with pytest.raises(subprocess.CalledProcessError) as raised:
+        seek(rpk, topic, "--shift-by", "1", "--topics", f"{topic}/0")
+    assert f"no committed offset to shift for topic {topic}/0" in raised.value.stderr
+    assert "TOPIC:PARTITION" in raised.value.stderr
