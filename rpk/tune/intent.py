@@ -141,6 +141,9 @@ class Tuning:
         shared = self.cpu_set if placed - own.keys() else ""
         if not shared and set(own.values()) == {ALL}:
             own = {}
+        if placed <= own.keys() and set(own.values()) == {cpu_set}:
+            # The only set is the host's: later devices inherit it, and earlier releases read only this field.
+            return self.with_cpu_set(cpu_set, None)
         return replace(self, cpu_set=shared, device_cpu_sets=tuple(sorted(own.items())))
 
     def without_devices(self, devices: Collection[Device]) -> Tuning:

@@ -363,3 +363,10 @@ def test_the_automatic_layout_fits_the_shards_and_an_explicit_one_is_reported(ho
     monkeypatch.setattr(summary, "is_terminal", lambda stream: True)
     text = invoke("redpanda", "tune", "status", "--root", host.root).stdout
     assert text.index("net failed") < text.index("NUMA") < text.index("broker CPUs") < text.index("in-force")
+
+
+def test_the_only_cpu_set_is_inherited_and_stored_where_earlier_releases_read_it(host):
+    host.tune("net", "--nic", "eth0", "--cpu-set", "2-3", "--persist")
+    assert json.loads(host.path(INTENT_FILE).read_text())["persisted"]["cpu_set"] == "2-3"
+    host.tune("net", "--nic", "eth1")
+    assert nic_cpus(host) == {"eth0": "2-3", "eth1": "2-3"}
