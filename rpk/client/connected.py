@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from rpk.client.admin import AdminClient
+from rpk.client.admin import AdminClient, Json
 from rpk.client.members import Member
 from rpk.out.errors import NotFound
 
@@ -10,24 +10,36 @@ ANONYMOUS = "User:ANONYMOUS"
 Row = dict[str, object]
 
 
-def clients_of(client: AdminClient, member: Member) -> list[Row]:
-    """List a broker's clients of the last hour; empty if it lacks the route. `public` marks those that used
-    only unauthenticated routes.
-    """
+def client_report(client: AdminClient, member: Member) -> Json:
+    """Fetch a broker's report of its clients, which lists none if the broker lacks the route."""
     try:
-        response = client.security.clients(member.address)
+        return client.security.clients(member.address)
     except NotFound:
-        return []
+        return {"kafka": [], "admin": []}
+
+
+def user_of(principal: str | None) -> str | None:
+    """Return a principal's user name, or None if it is unauthenticated."""
+    return None if principal is None or principal == ANONYMOUS else principal.removeprefix("User:")
+
+
+def kafka_row(node_id: int, group: Json) -> Row:
+    """Convert a report's group of Kafka connections."""
+    return {
+        "node_id": node_id,
+        "host": group["host"],
+        "user": user_of(group["principal"]),
+        **{key: group[key] for key in ("tls", "client_id", "software", "connections")},
+    }
+
+
+def clients_of(client: AdminClient, member: Member) -> list[Row]:
+    """List a broker's clients of the last hour. `public` marks those that used only unauthenticated routes."""
+    response = client_report(client, member)
     kafka = [
         {
-            "node_id": member.node_id,
+            **kafka_row(member.node_id, each),
             "api": "kafka",
-            "host": each["host"],
-            "user": None if each["principal"] == ANONYMOUS else each["principal"].removeprefix("User:"),
-            "tls": each["tls"],
-            "client_id": each["client_id"],
-            "software": each["software"],
-            "connections": each["connections"],
             "seconds_ago": each["seconds_ago"],
             "public": False,
         }
