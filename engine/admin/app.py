@@ -36,6 +36,7 @@ from engine.http.audited import AuditMiddleware, RequestAudit
 from engine.http.body import BodyRefused
 from engine.http.fence import Fence
 from engine.http.large_bodies import LargeBodies, lifting_deadline
+from engine.http.paths import with_path
 from engine.metrics.scrapes import Scrapes
 from engine.tls.joins import BrokerJoins
 from engine.tls.listeners import BrokerTls
@@ -130,7 +131,7 @@ class _DeadlineMiddleware:
             return
         path = scope["path"]
         if len(path) > 1 and path.endswith("/"):
-            scope = {**scope, "path": path.rstrip("/") or "/"}
+            scope = with_path(scope, path.rstrip("/") or "/")
         started = False
         limit_s = DEPLOY_SECONDS_MAX if scope["path"].endswith("/transform/deploy") else REQUEST_SECONDS_MAX
 

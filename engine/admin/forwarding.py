@@ -10,6 +10,7 @@ from starlette.types import Receive, Scope
 
 from engine.controller.runtime import Controller
 from engine.http.fence import READ_METHODS, Forward, Need
+from engine.http.paths import with_path
 
 _REPAIRS = re.compile(r"/v1/(debug/faults(/.*)?|config/log_level/.*)")
 _DIAGNOSTICS = re.compile(
@@ -41,5 +42,5 @@ class Forwarder:
         if scope["path"].startswith("/v1/security/tls"):  # this broker's keys
             return None
         if scope["path"] == "/v1/maintenance":
-            scope = {**scope, "path": f"/v1/brokers/{self._controller.node_id}/maintenance"}
+            scope = with_path(scope, f"/v1/brokers/{self._controller.node_id}/maintenance")
         return await self._forward(scope, receive)

@@ -8,6 +8,8 @@ if TYPE_CHECKING:
 
 SLASH = "\0"
 """Placeholder for a slash inside a segment during routing."""
+COPIES = "engine.copies"
+"""Scope key of a list of the scope's copies, in which outer middleware finds the route and the user."""
 
 
 def decoded_segments(scope: "Scope") -> list[str]:
@@ -24,4 +26,12 @@ def decoded_segments(scope: "Scope") -> list[str]:
 
 def with_segments(scope: "Scope", segments: list[str]) -> "Scope":
     """Return a copy of the scope whose path consists of `segments`."""
-    return {**scope, "path": "/" + "/".join(segments), "raw_path": None}
+    return with_path({**scope, "raw_path": None}, "/" + "/".join(segments))
+
+
+def with_path(scope: "Scope", path: str) -> "Scope":
+    """Return a copy of the scope that is routed by `path`."""
+    copy = {**scope, "path": path}
+    if COPIES in scope:
+        scope[COPIES].append(copy)
+    return copy

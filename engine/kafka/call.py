@@ -10,7 +10,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from engine.kafka.connection import KafkaConnection
+    from engine.kafka.traffic import ConnectionTraffic
     from engine.net.output import Part
+    from engine.net.traffic import Usage
     from engine.security.session import Session
 
 
@@ -26,9 +28,14 @@ class Call(exchange.Exchange):
         "correlation_id",
         "frame",
         "services",
+        "traffic",
+        "usage",
     )
 
     connection: "KafkaConnection"
+    traffic: "ConnectionTraffic"
+    usage: "Usage"
+    """The request's row of the traffic table. The connection sets both before it calls a handler."""
 
     def __init__(self, connection: "KafkaConnection", frame: bytearray) -> None:
         """Raises `DecodeError` when `frame` does not start with a request header."""
@@ -78,4 +85,6 @@ class Call(exchange.Exchange):
         services = self.services
         metrics = services.metrics
         metrics.sent_bytes += body_bytes
+        usage = self.usage.live()
+        usage.response_bytes += body_bytes
         metrics.record_request(self.api_key, services.clock.monotonic() - self.arrived_s)

@@ -1,6 +1,7 @@
 cimport cython
 
 cimport engine.kafka.call as kafka_call
+cimport engine.kafka.traffic as kafka_traffic
 cimport engine.metrics.kafka as kafka_metrics
 cimport engine.net.connection as net_connection
 cimport engine.wire.message_codec as message_codec
@@ -23,6 +24,7 @@ cdef class KafkaConnection(net_connection.FrameConnection):
     cdef public long long stale_metadata_lookups
     cdef public long long stale_coordinator_lookups
     cdef public dict on_lost
+    cdef public kafka_traffic.ConnectionTraffic traffic
     cdef object _dispatch
     cdef int _api_key
     cdef int _api_version

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 # Import modules, not names: when compiled, their .pxd files bind the same names to C.
 import engine.kafka.call as kafka_call
+import engine.kafka.traffic as kafka_traffic
 import engine.net.connection as net_connection
 import engine.wire.message_codec as message_codec
 from engine.base.errors import InvariantError
@@ -76,6 +77,7 @@ class KafkaConnection(net_connection.FrameConnection):
         "stale_coordinator_lookups",
         "stale_metadata_lookups",
         "throttle_ms",
+        "traffic",
     )
 
     session: Session
@@ -87,6 +89,7 @@ class KafkaConnection(net_connection.FrameConnection):
     ) -> None:
         super().__init__(listener, shared, owner)
         self.services = services
+        self.traffic = kafka_traffic.ConnectionTraffic(shared.turns.traffic)
         self._counted_as_open = False
         self._dispatch: DispatchTable | None = None
         """The table in which `_api` was found; the audit log replaces it at run time."""
@@ -121,6 +124,7 @@ class KafkaConnection(net_connection.FrameConnection):
             tls=self.encrypted,
         )
         self.permissions = Permissions(self.services.authorizer, self.session)
+        self.traffic.identify(self.session)
         logins = self.services.logins
         if logins is not None and self.listener in logins.rules.listeners:
             self.login = Login(self, logins)
@@ -143,14 +147,12 @@ class KafkaConnection(net_connection.FrameConnection):
     def describe(self) -> str:
         return describe_client(self.session)
 
-    def describe_work(self) -> tuple[str, str]:
-        return _name(self._api_key), self.describe()
-
     def replace_session(self, session: Session) -> None:
         """Use `session` for requests that start from now on."""
         if session.principal != self.session.principal:
             self.permissions = Permissions(self.services.authorizer, session)
         self.session = session
+        self.traffic.identify(session)
 
     def require_login(self) -> None:
         """Serve only login requests from now on."""
@@ -209,6 +211,9 @@ class KafkaConnection(net_connection.FrameConnection):
             _report_unsupported_api(services.dispatch.find(call.api_key), call)
             self._reject(_unsupported_api_message(services.dispatch.find(call.api_key), call))
             return
+        call.traffic = self.traffic
+        call.usage = self.traffic.count_request(call.api_key, call.client_id, len(frame) + 4, call.arrived_s)
+        self.usage = call.usage
         self.expect(call)
         handler = self._serve_after_close if self.state is _PEER_CLOSED else self._hot_handler
         try:
@@ -357,7 +362,7 @@ class KafkaConnection(net_connection.FrameConnection):
         return LoopTime(self._serve_cold(api, call, request, context), self.turns.now, self._charge_step)
 
     def _charge_step(self, seconds: float) -> None:
-        self.turns.charge(seconds, self)
+        self.turns.charge(seconds, self.usage)
 
     async def _serve_cold(
         self, api: ColdApi, call: kafka_call.Call, request: "Message | None", context: RequestContext

@@ -4,6 +4,7 @@ cimport engine.net.exchange as net_exchange
 cimport engine.net.frames as net_frames
 cimport engine.net.output as net_output
 cimport engine.net.shared as net_shared
+cimport engine.net.traffic as net_traffic
 cimport engine.net.turns as net_turns
 
 cdef object _SERVING, _DRAINING, _PEER_CLOSED, _CLOSING, _CLOSED
@@ -37,6 +38,7 @@ cdef class FrameConnection:
     cdef public object close_reason
     cdef public bint encrypted
     cdef public net_turns.Turns turns
+    cdef public net_traffic.Usage usage
     cdef bint _in_callback
     cdef bint _resuming
     cdef bint _dirty

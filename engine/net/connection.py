@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from engine.net.limits import NetLimits
     from engine.net.output import Part
     from engine.net.shared import NetShared
+    from engine.net.traffic import Usage
 
 DIRECT_BYTES_MIN = 32 * 1024
 """If at least this much of a frame is missing, it is read directly into the frame's buffer. Less is cheaper to copy."""
@@ -95,6 +96,7 @@ class FrameConnection:
         "peer_port",
         "state",
         "turns",
+        "usage",
     )
 
     def __init__(self, listener: str, shared: "NetShared", owner: ConnectionOwner) -> None:
@@ -107,6 +109,8 @@ class FrameConnection:
         self.encrypted = False
         """Whether the connection uses TLS."""
         self.turns = shared.turns
+        self.usage: Usage | None = None
+        """The row of the traffic table that is charged for turns: that of the latest request."""
         self.last_tick = shared.tick
         """The value of `NetShared.tick` (seconds) when data was last received."""
         self._shared = shared
@@ -152,10 +156,6 @@ class FrameConnection:
     def describe(self) -> str:
         """Name the client, for messages."""
         return f"a client at {self.peer_host}"
-
-    def describe_work(self) -> tuple[str, str]:
-        """Return the names of the current API and of the client."""
-        return "client", self.describe()
 
     # Used by subclasses and exchanges.
 
@@ -513,7 +513,7 @@ class FrameConnection:
     def _run_step(self, step: "Callable[[], None]") -> None:
         began = self.turns.begin()
         step()
-        self.turns.end(began, self)
+        self.turns.end(began, self.usage)
 
     def _start_and_flush(self, frames: list[bytearray]) -> None:
         self._start(frames)
@@ -539,7 +539,7 @@ class FrameConnection:
                     break
         finally:
             self._in_callback = False
-        self.turns.end(began, self)
+        self.turns.end(began, self.usage)
         if started < count and not self._is_closing():
             self._backlog = frames[started:]
         if started and responses.ends_with_write():
@@ -617,7 +617,7 @@ class FrameConnection:
     def _send_in_turn(self) -> None:
         began = self.turns.begin()
         self._send(CROWDED_SEND_BYTES if self.turns.is_crowded() else _SEND_BYTES)
-        self.turns.end(began, self)
+        self.turns.end(began, self.usage)
 
     def _send(self, bytes_max: int) -> None:
         output, transport = self._output, self._transport

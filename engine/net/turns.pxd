@@ -1,6 +1,8 @@
 cimport cython
 
-cdef double _BUDGET_S, _TIME_SLICE_S, _SAMPLE_S
+cimport engine.net.traffic as net_traffic
+
+cdef double _BUDGET_S, _TIME_SLICE_S
 cdef Py_ssize_t _BATCH_CONNECTIONS_MAX, _CROWD
 
 
@@ -12,10 +14,9 @@ cdef class Turns:
     cdef object _loop
     cdef object _new
     cdef int _reads_until_batch
-    cdef dict _sampled_s
     cdef object _send_responses
     cdef double _spent_s
-    cdef double _unsampled_s
+    cdef public net_traffic.TrafficTable traffic
     cdef public object now
 
     cpdef bint admits(self, job) except -1
@@ -32,9 +33,9 @@ cdef class Turns:
     cpdef bint is_slice_over(self) except -1
 
     @cython.locals(now=double)
-    cpdef end(self, double began, client)
+    cpdef end(self, double began, net_traffic.Usage usage)
 
-    cpdef charge(self, double seconds, client=*)
+    cpdef charge(self, double seconds, net_traffic.Usage usage=*)
 
     cdef _schedule(self)
 

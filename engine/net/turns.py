@@ -4,10 +4,12 @@ Raft's messages and timers are not clients' work, so they run in every iteration
 """
 
 import asyncio
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Awaitable, Callable, Generator
 from typing import Any, Protocol
 
+# Import the module, not its names: when compiled, its .pxd binds the same names to C.
+import engine.net.traffic as net_traffic
 from engine.base.clock import Clock
 
 BUDGET_S = 0.003
@@ -22,11 +24,8 @@ _BATCH_CONNECTIONS_MAX = 32
 """Responses are sent after at most this many connections were served."""
 PROBE_INTERVAL_READS = 64
 """Under low load, one of this many reads starts a batch, to detect rising load."""
-SAMPLE_S = 0.005
-"""Each such amount of work is attributed to the client that completed it."""
-SAMPLED_MAX = 1_000
 # C numbers when compiled.
-_BUDGET_S, _TIME_SLICE_S, _CROWD, _SAMPLE_S = BUDGET_S, TIME_SLICE_S, CROWD, SAMPLE_S
+_BUDGET_S, _TIME_SLICE_S, _CROWD = BUDGET_S, TIME_SLICE_S, CROWD
 
 
 class Job(Protocol):
@@ -34,13 +33,6 @@ class Job(Protocol):
 
     def take_turn(self) -> None:
         """Work for about one time slice, and report the time with `Turns.end` or `Turns.charge`."""
-
-
-class Client(Protocol):
-    """A connection whose work is measured."""
-
-    def describe_work(self) -> tuple[str, str]:
-        """Return the names of the current API and of the client."""
 
 
 class Turns:
@@ -54,11 +46,10 @@ class Turns:
         "_loop",
         "_new",
         "_reads_until_batch",
-        "_sampled_s",
         "_send_responses",
         "_spent_s",
-        "_unsampled_s",
         "now",
+        "traffic",
     )
 
     def __init__(
@@ -75,8 +66,7 @@ class Turns:
         """The work since the queues were last served. Less than a time slice of it is from earlier iterations."""
         self._deadline = 0.0
         self._reads_until_batch = PROBE_INTERVAL_READS
-        self._unsampled_s = 0.0
-        self._sampled_s: dict[tuple[str, str], float] = {}
+        self.traffic = net_traffic.TrafficTable(clock.monotonic)
 
     def admits(self, job: Job) -> bool:
         """Return whether `job` may work now. Otherwise it must `enqueue` itself."""
@@ -117,38 +107,18 @@ class Turns:
     def is_slice_over(self) -> bool:
         return self.now() >= self._deadline
 
-    def end(self, began: float, client: Client) -> None:
+    def end(self, began: float, usage: net_traffic.Usage | None) -> None:
         now = self.now()
-        self.charge(now - began, client)
+        self.charge(now - began, usage)
 
-    def charge(self, seconds: float, client: Client | None = None) -> None:
-        """Count work against the budget, and attribute it to `client`."""
+    def charge(self, seconds: float, usage: net_traffic.Usage | None = None) -> None:
+        """Count work against the budget, and in the row `usage` of the traffic table."""
         self._spent_s += seconds
         if self._spent_s >= _TIME_SLICE_S:
             # Renew the budget, or it runs out in a later iteration and splits that one's Raft batch.
             self._schedule()
-        if client is None:
-            return
-        self._unsampled_s += seconds
-        if self._unsampled_s >= _SAMPLE_S:
-            key = client.describe_work()
-            if key in self._sampled_s or len(self._sampled_s) < SAMPLED_MAX:
-                self._sampled_s[key] = self._sampled_s.get(key, 0.0) + self._unsampled_s
-            self._unsampled_s = 0.0
-
-    def take_costliest(self) -> str:
-        """Describe the API that took the most time since the last call, with its costliest client; empty if none."""
-        sampled, self._sampled_s = self._sampled_s, {}
-        api_ms: Counter[str] = Counter()
-        for (api, _), seconds in sampled.items():
-            api_ms[api] += round(seconds * 1000)
-        if not api_ms:
-            return ""
-        costliest, total_ms = api_ms.most_common(1)[0]
-        seconds, client = max(
-            (seconds, client) for (api, client), seconds in sampled.items() if api == costliest
-        )
-        return f"{costliest} requests took {total_ms} ms, {round(seconds * 1000)} ms of them for {client}"
+        if usage is not None:
+            self.traffic.charge(usage, seconds)
 
     def _schedule(self) -> None:
         if not self._is_scheduled:

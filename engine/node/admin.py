@@ -27,6 +27,7 @@ from engine.base.line_writer import STDERR
 from engine.base.version import VERSION
 from engine.controller.tables.versions import VersionRange
 from engine.http.server import HttpServer
+from engine.http.traffic import counted
 from engine.metrics.sources import MetricsSources
 from engine.node.cluster import Cluster
 from engine.node.http_forwarding import ADMIN, HttpForwarder
@@ -154,7 +155,10 @@ def serve_admin(
         UserService(controller, kafka.logins.passwords, kafka.logins.tokens),
     )
     forwarder = HttpForwarder(ADMIN, controller.freshness, network, local.tls.rpc.listener, {})
-    server.serve_lazily(forwarder.serving(partial(_build_app, services, audit, cluster, forwarder)))
+    build = counted(
+        partial(_build_app, services, audit, cluster, forwarder), kafka.server.turns.traffic, "admin"
+    )
+    server.serve_lazily(forwarder.serving(build))
     return metrics
 
 

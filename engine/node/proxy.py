@@ -8,6 +8,7 @@ from engine.audit.http import HTTP_PROXY, HttpAudit
 from engine.audit.log import AuditLog
 from engine.client.client import Client
 from engine.http.server import HttpServer
+from engine.http.traffic import counted
 from engine.kafka.forwarding import Forwarder
 from engine.metrics.http import HttpMetrics
 from engine.metrics.sources import HttpSample
@@ -68,7 +69,8 @@ def serve_proxy(
         freshness,
         http_forwarder.forward,
     )
-    server.serve_lazily(http_forwarder.serving(proxy_app(service)))
+    build = counted(proxy_app(service), kafka.server.turns.traffic, "http_proxy")
+    server.serve_lazily(http_forwarder.serving(build))
     stops.push("HTTP Proxy", partial(server.stop, STOP_SECONDS_MAX))
     stops.push("HTTP consumers", consumers.close)
     stops.push("HTTP streams", streams.close)

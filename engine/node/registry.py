@@ -9,6 +9,7 @@ from engine.controller.runtime import Controller
 from engine.controller.tables.versions import REGISTRY_CONFIGS
 from engine.http.audited import RequestAudit
 from engine.http.server import HttpServer
+from engine.http.traffic import counted
 from engine.kafka.admission import AdmissionHook
 from engine.kafka.context import Services
 from engine.kafka.schema_ids import SchemaIdValidator
@@ -119,7 +120,8 @@ class ShardRegistry:
             forwarder.forward,
             lambda: SCHEMAS in controller.topics,
         )
-        server.serve_lazily(forwarder.serving(registry_app(service)))
+        build = counted(registry_app(service), kafka.server.turns.traffic, "schema_registry")
+        server.serve_lazily(forwarder.serving(build))
         return partial(self._sample, metrics)
 
     def _sample(self, metrics: HttpMetrics) -> SchemasSample:

@@ -235,7 +235,7 @@ class Shard:
                 HostMonitor(
                     self._memory.limit_bytes,
                     kafka.server.describe_connections,
-                    kafka.server.turns.take_costliest,
+                    kafka.server.turns.traffic.take_costliest,
                     lambda: {
                         kafka.server.describe_memory(): kafka.server.memory_bytes,
                         "the state of idempotent producers": producer_limit.sample().entries

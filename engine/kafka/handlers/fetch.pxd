@@ -34,6 +34,7 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     cdef int _min_bytes
     cdef list _partitions
     cdef bint _read_committed
+    cdef list _reads
     cdef wire_fetch.FetchRequest _request
     cdef list _requested
     cdef dict _served
@@ -94,6 +95,9 @@ cdef class _Fetch(delayed_fetch.DelayedFetch):
     )
 
     cdef _count_fetched(self, partition_module.Partition partition, long long size)
+
+    @cython.locals(call=kafka_call.Call, partition=partition_module.Partition)
+    cdef _count_traffic(self)
 
     @cython.locals(call=kafka_call.Call, responses="dict")
     cdef _send_response(self)

@@ -91,6 +91,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         "_partitions",
         "_read_bytes",
         "_read_committed",
+        "_reads",
         "_request",
         "_requested",
         "_served",
@@ -111,6 +112,8 @@ class _Fetch(delayed_fetch.DelayedFetch):
     """The request entry for each of `_partitions`."""
     _read_bytes: int
     """The size of the records of the last read."""
+    _reads: list[tuple[partition_module.Partition, int, int, int]]
+    """The first offset, next offset and size of those records, for each partition that has any."""
     _must_respond_now: bool
     """Whether the last read found something to report without waiting: an error, a diverging epoch, another replica."""
     _topics: dict[str | UUID, list[wire_fetch.FetchedPartition]]
@@ -326,6 +329,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
         self._partitions = []
         self._requested = []
         self._read_bytes = 0
+        self._reads = []
         self._must_respond_now = False
         self._loading = None
         if self._session is None:
@@ -553,6 +557,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
                 ]
             self._count_fetched(partition, size)
             partition.counters.fetched_records += next_offset - offset
+            self._reads.append((partition, offset, next_offset, size))
             if self._loads.loaded and next_offset < partition.log.recovery_offset:
                 self._loads.read_ahead(
                     self.call.connection, partition, offset, next_offset, max(limit, 1), self._isolation
@@ -643,6 +648,7 @@ class _Fetch(delayed_fetch.DelayedFetch):
             ]
         partition.counters.fetched_bytes += batches.bytes
         partition.counters.fetched_records += batches.next_offset - offset
+        self._reads.append((partition, offset, batches.next_offset, batches.bytes))
         return result
 
     def _redirect_to_replica(
@@ -670,7 +676,19 @@ class _Fetch(delayed_fetch.DelayedFetch):
         result.high_watermark = result.last_stable_offset = result.log_start_offset = -1
         return True
 
+    def _count_traffic(self) -> None:
+        call = self.call
+        # The request may have waited beyond the period in which it arrived.
+        call.usage = call.traffic.select(call.api_key, call.client_id, call.services.clock.monotonic())
+        call.connection.usage = call.usage
+        if not self._read_bytes:
+            call.usage.empty_fetch_count += 1
+        for partition, offset, next_offset, size in self._reads:
+            # Identified by `id`, so that the connection does not keep a deleted partition in memory.
+            call.traffic.count_read(id(partition), partition.log.start_offset, offset, next_offset, size)
+
     def _send_response(self) -> None:
+        self._count_traffic()
         call, session = self.call, self._session
         if session is None:
             responses, session_id = self._topics, NO_SESSION

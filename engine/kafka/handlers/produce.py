@@ -268,6 +268,7 @@ class _Produce:
             _refuse(response, refusal.code, refusal)
             record_conditions.batch_rejected(self.call, local_partition, refusal, self.transactional_id)
             return
+        self.call.traffic.count_batch(self.call.usage, appended.next_offset - appended.base_offset)
         response.base_offset = appended.base_offset
         response.log_append_time_ms = appended.append_time_ms
         response.log_start_offset = local_partition.log.start_offset

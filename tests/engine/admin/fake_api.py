@@ -12,7 +12,7 @@ from unittest.mock import AsyncMock
 from uuid import UUID
 
 from engine.admin import app as app_module
-from engine.admin.services.clients import ClientView, KafkaClients
+from engine.admin.services.clients import STATISTICS, ClientView, KafkaClients
 from engine.admin.services.internals import (
     ArchiveView,
     ControllerLogView,
@@ -240,7 +240,14 @@ class FakeBroker:
 
     async def connected(self):
         known = ClientView("", "User:alice", "SCRAM-SHA-256", True, "10.0.0.1", "app", "librdkafka 2")
-        return [(known, 2, 0), (known._replace(principal="User:ANONYMOUS", mechanism="", tls=False), 0, 7)]
+        recent = dict.fromkeys(STATISTICS, 0)
+        return [
+            (known, 2, 0, recent),
+            (known._replace(principal="User:ANONYMOUS", mechanism="", tls=False), 0, 7, recent),
+        ]
+
+    def traffic(self):
+        return {"window_seconds": 60.0, "rows": []}
 
     async def archive(self, topic, partition):
         return self.archived

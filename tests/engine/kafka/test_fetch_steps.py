@@ -29,7 +29,7 @@ def test_a_fetch_in_steps_returns_every_partition_and_misses_no_later_record(wit
         response = await request
         assert {index: values(each) for index, each in fetched(response).items()} == {0: [], **expected}
         assert not idle.waiters.fetches, "it may have got records between the steps, so it is read again"
-        assert engine.server.turns.take_costliest().startswith("FETCH requests took")
+        assert engine.server.turns.traffic.take_costliest().startswith("FETCH requests took")
 
     with_engine(scenario)
 

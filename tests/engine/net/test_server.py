@@ -718,6 +718,7 @@ def test_all_connections_share_one_time_budget_and_new_requests_go_first(run):
 
         rig.connection_type.frame_received = slow
         for connection, _ in greedy:
+            connection.usage = rig.shared.turns.traffic.row("kafka", "FETCH", "User:a", "greedy")
             receive(connection, framed(b"h" * 8) * 10)
         before = 0.0
         while len(rig.held) < 400:
@@ -729,8 +730,8 @@ def test_all_connections_share_one_time_budget_and_new_requests_go_first(run):
             await asyncio.sleep(0)
             assert other.has_responded or not is_asking
         assert await read_frame(reader) == b"request-1"
-        assert "for a client at 127.0.0.1" in rig.shared.turns.take_costliest()
-        assert not rig.shared.turns.take_costliest()
+        assert "for client 'greedy'" in rig.shared.turns.traffic.take_costliest()
+        assert not rig.shared.turns.traffic.take_costliest()
 
     run(scenario)
 

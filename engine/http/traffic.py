@@ -1,0 +1,89 @@
+"""ASGI middleware that counts requests in the shard's `TrafficTable`. The User-Agent header is the client ID."""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from engine.http.audited import USER
+from engine.http.paths import COPIES
+from engine.net.traffic import TrafficTable, Usage
+from engine.net.turns import LoopTime
+from engine.security.session import ANONYMOUS, Principal
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+
+def counted(build: "Callable[[], ASGIApp]", table: TrafficTable, service: str) -> "Callable[[], ASGIApp]":
+    """Wrap a factory for `HttpServer.serve_lazily`, so that its application's requests are counted."""
+
+    def build_counted() -> "ASGIApp":
+        app = build()
+
+        async def serve(scope: "Scope", receive: "Receive", send: "Send") -> None:
+            await _Request(table, service, scope, receive, send).serve(app)
+
+        return serve
+
+    return build_counted
+
+
+class _Request:
+    """One request. It is counted when it ends, and a stream also with each chunk."""
+
+    def __init__(
+        self, table: TrafficTable, service: str, scope: "Scope", receive: "Receive", send: "Send"
+    ) -> None:
+        self._table = table
+        self._service = service
+        self._scope = scope
+        self._receive = receive
+        self._send = send
+        self._copies: list[Scope] = []
+        self._received_bytes = self._sent_bytes = 0
+        self._seconds = 0.0
+
+    async def serve(self, app: "ASGIApp") -> None:
+        self._scope[COPIES] = self._copies
+        try:
+            await LoopTime(
+                app(self._scope, self._count_received, self._count_sent), self._table.now, self._count_step
+            )
+        finally:
+            self._flush().request_count += 1
+            self._copies.clear()  # they refer to this list
+
+    async def _count_received(self) -> "Message":
+        message = await self._receive()
+        self._received_bytes += len(message.get("body", b""))
+        return message
+
+    async def _count_sent(self, message: "Message") -> None:
+        self._sent_bytes += len(message.get("body", b""))
+        if message.get("more_body"):
+            self._flush()
+        await self._send(message)
+
+    def _count_step(self, seconds: float) -> None:
+        self._seconds += seconds
+
+    def _flush(self) -> Usage:
+        scope = self._copies[-1] if self._copies else self._scope
+        api, user = _route_name(scope), scope.get(USER)
+        agent = next((value for name, value in scope["headers"] if name == b"user-agent"), b"")
+        principal = ANONYMOUS if user is None else Principal("User", user)
+        usage = self._table.row(self._service, api, str(principal), agent.decode(errors="replace"))
+        usage.host = (scope.get("client") or ("",))[0]
+        usage.request_bytes += self._received_bytes
+        usage.response_bytes += self._sent_bytes
+        self._table.charge(usage, self._seconds)
+        self._received_bytes, self._sent_bytes, self._seconds = 0, 0, 0.0
+        return usage
+
+
+def _route_name(scope: "Scope") -> str:
+    """Return the method and path pattern. Older versions of Starlette record only the endpoint, not the route."""
+    endpoint, method = scope.get("endpoint"), scope["method"]
+    for route in () if endpoint is None else scope["router"].routes:
+        if route.endpoint is endpoint and method in route.methods and route.path_regex.match(scope["path"]):
+            return f"{method} {route.path_format}"
+    return "other"
