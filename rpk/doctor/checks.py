@@ -10,8 +10,10 @@ from rpk.client.admin import AdminClient
 from rpk.client.hosts import Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
+from rpk.client.members import Member, members
 from rpk.client.same_cluster import OtherCluster
 from rpk.client.stopped_cluster import mark_reported, taken_address
+from rpk.client.traffic import fetch_traffic
 from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
 from rpk.cluster.health.conditions import query_conditions
@@ -25,6 +27,7 @@ from rpk.doctor import client_side
 from rpk.doctor.broker_checks import BrokerChecks
 from rpk.doctor.probes import SLOW_BROKER_TIMEOUT_S, Probes, probe
 from rpk.doctor.topic_checks import topic_findings
+from rpk.doctor.traffic_checks import traffic_advice
 from rpk.out.errors import RpkError
 from rpk.out.fix import setting_fix
 from rpk.out.output import NOT_SHOWN
@@ -49,7 +52,7 @@ _ADMIN_CHECKS = "cluster health, the brokers' conditions, disks and clocks"
 
 
 class Clients(NamedTuple):
-    """A factory of clients, each with one address and its own deadline. `timeout_s` overrides the default deadlines."""
+    """A factory of clients, each with its own addresses and deadline. `timeout_s` overrides the default deadlines."""
 
     settings: Settings
     timeout_s: float | None = None
@@ -66,10 +69,14 @@ class Clients(NamedTuple):
 
     def admin(self, host: str, default_s: float = ADDRESS_TIMEOUT_S) -> AdminClient:
         """Create a client of one broker's Admin API."""
+        return self.admins([host], default_s)
+
+    def admins(self, hosts: Sequence[str], default_s: float = ADDRESS_TIMEOUT_S) -> AdminClient:
+        """Create a client of several brokers' Admin APIs."""
         deadline = start_deadline(default_s if self.timeout_s is None else self.timeout_s)
         tls = self.settings.admin_tls
         return AdminClient(
-            self.settings, deadline, addresses=[host], tls=tls, debug=self.debug, waiting=self.waiting
+            self.settings, deadline, addresses=list(hosts), tls=tls, debug=self.debug, waiting=self.waiting
         )
 
 
@@ -81,11 +88,13 @@ def diagnose(
     is_host_checked: bool = False,
     shards: bool = False,
     namer: PartitionNamer = name_partitions,
+    with_advice: bool = False,
 ) -> list[Finding]:
     """Check the settings, every broker, the cluster's health and `topics`; return one finding per cause, fatal first.
 
     local: the `rpk container` cluster that the settings refer to. is_host_checked: the caller checks this host's tuning.
     shards: report each shard of a host separately. namer: describes the cluster's lists of partitions.
+    with_advice: also return entries of severity ADVICE.
     """
     settings = clients.settings
     try:
@@ -101,7 +110,8 @@ def diagnose(
         overview["hosts"] = []
     brokers = BrokerChecks(probes, overview, local, uses_admin=uses_admin)
     admin_host = most_reliable_view(probes.views).address if overview else None
-    with ThreadPoolExecutor(1) as pool:
+    with ThreadPoolExecutor(2) as pool:
+        advice = pool.submit(_advice, clients, probes) if overview and with_advice else None
         pending = pool.submit(_kafka_findings, clients, probes, topics, admin_host, brokers.unavailable)
         from_admin = _admin_findings(clients, probes, overview, namer) if overview else []
         from_kafka = pending.result()
@@ -114,6 +124,7 @@ def diagnose(
         *brokers.findings(),
         *from_admin,
         *from_kafka,
+        *(advice.result() if advice else ()),
         *_skipped_admin_checks(probes, other, uses_admin=uses_admin),
         *_unchecked_hosts(probes, is_host_checked=is_host_checked),
     ]
@@ -192,6 +203,24 @@ def _admin_findings(clients: Clients, probes: Probes, overview: Json, namer: Par
         *_clocks(offsets_s, {view.address: view.node_id for view in probes.views}),
         *(Finding("conditions", NOT_CHECKED, each["check"], each["reason"]) for each in not_checked),
     ]
+
+
+def _advice(clients: Clients, probes: Probes) -> list[Finding]:
+    """Name wasteful clients on the brokers that show their traffic to this user."""
+    brokers = [Member(view.node_id, view.address) for view in probes.views if view.node_id is not None]
+    if not brokers:
+        return []
+    with clients.admins([each.address for each in brokers]) as client:
+        # Look for brokers that the settings omit, unless that would wait for a silent one again.
+        if len(probes.admins) == len(brokers) < len(probes.brokers):
+            try:
+                brokers = members(client, probe_down_brokers=False)
+            except RpkError as error:
+                client.debug(f"client traffic: {error.message}")
+        traffic = fetch_traffic(client, brokers)
+    for node, failure in traffic.errors.items():
+        clients.debug(f"client traffic of broker {node}: {failure.message}")
+    return traffic_advice(traffic.rows)
 
 
 def _skipped_admin_checks(

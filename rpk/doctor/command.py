@@ -16,6 +16,7 @@ from rpk.config.run import Run, current
 from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.history import explain_losses, history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
+from rpk.doctor.traffic_checks import ADVICE
 from rpk.out.colour import is_terminal
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
@@ -35,6 +36,7 @@ OUTPUT = {
     "ok": "boolean",
     "findings": "list of {area, severity, finding, evidence, fix, effects, other_fixes}; severity is fatal or warning, effects lists "
     "the problems that the finding causes, and other_fixes has their fixes",
+    "advice": "list with the fields of findings and the severity advice; wasteful clients. Does not affect ok",
     "not_checked": "list of {area, check, reason, fix}; checks that could not run. Does not affect ok",
     "history": "list of {kind, area, severity, subject, summary, cause, fix, since_ms, until_ms, node_ids, where, changes}; with --since. "
     "Severity is critical, warning or info, and changes is a list of {name, old, new}. Does not affect ok",
@@ -67,7 +69,8 @@ def command(
     that the brokers report, groups, transactions and clock skew. If a broker is configured on this host, also runs the checks of
     rpk redpanda check. Each cause is one finding, with its effects below it. Checks that could not run are listed.
 
-    Exits 10 on a fatal finding. Changes nothing unless --fix is given and confirmed.
+    Exits 10 on a fatal finding. Advice on wasteful clients never affects the exit status.
+    Changes nothing unless --fix is given and confirmed.
     """
     run = current()
     history, gaps = read_history(run, parse_duration(since, option_name="--since")) if since else ([], [])
@@ -75,6 +78,8 @@ def command(
     if fix and _apply_fixes(run, findings) and not run.options.dry_run:
         findings = _collect(run, root, topic or (), shards=shards)
     findings, not_checked = split_not_checked([*explain_losses(findings, history), *gaps])
+    advice = [each for each in findings if each.severity == ADVICE]
+    findings = [each for each in findings if each.severity != ADVICE]
     bad = [each for each in findings if strict or each.severity == FATAL]
     is_interactive = is_terminal(run.out.stdout) and run.out.format in ("text", "wide")
     render = _terminal_views if is_interactive else _views
@@ -84,8 +89,10 @@ def command(
             "findings": [each.as_data() for each in findings],
             "not_checked": [each.as_data() for each in not_checked],
             "history": history,
+            "advice": [each.as_data() for each in advice],
         },
         *(render(findings) if findings else [Text(_all_clear(not_checked))]),
+        *([Text(*_details(advice), title="ADVICE")] if advice else []),
         *([history_view(history)] if since else []),
         *_not_checked_views(not_checked),
     )
@@ -113,7 +120,9 @@ def _collect(run: Run, root: str, topics: Sequence[str], *, shards: bool) -> lis
             settings, timeout_s, run.debug, run.waiting, lambda: run.check_addresses(run, ADMIN)
         )
         local = find_local_cluster(run.environment, settings)
-        findings = diagnose(clients, topics, local, is_host_checked=on_host is not None, shards=shards)
+        findings = diagnose(
+            clients, topics, local, is_host_checked=on_host is not None, shards=shards, with_advice=True
+        )
     return ranked([*findings, *(on_host or ())])
 
 
@@ -168,11 +177,16 @@ def _all_clear(not_checked: Sequence[Finding]) -> str:
 
 def _views(findings: Sequence[Finding]) -> list[View]:
     """Render the findings as a table, followed by their evidence, effects and fixes."""
+    table = Table(COLUMNS, [each.as_data() for each in findings])
+    return [table, Text(*_details(findings), title="HOW TO FIX")]
+
+
+def _details(findings: Sequence[Finding]) -> list[str]:
     lines = []
     for each in findings:
         lines.append(f"{each.finding}{f': {each.evidence}' if each.evidence else ''}")
         lines += _effects_and_fixes(each)
-    return [Table(COLUMNS, [each.as_data() for each in findings]), Text(*lines, title="HOW TO FIX")]
+    return lines
 
 
 def _terminal_views(findings: Sequence[Finding]) -> list[View]:

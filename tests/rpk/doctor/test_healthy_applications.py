@@ -89,7 +89,8 @@ def test_repeated_runs_find_nothing(tmp_path):
             # The checks that an ordinary user may not make must not become findings either.
             for login in ({"RPK_USER": "app", "RPK_PASS": password}, {}):
                 report = local.rpk("doctor", "--format", "json", expected=None, **login)
-                findings += json.loads(report.stdout)["findings"]
+                document = json.loads(report.stdout)
+                findings += document["findings"] + document["advice"]
             runs += 1
         assert jvm.process.poll() is None, jvm.log()
     assert not findings, "\n".join(
