@@ -225,8 +225,7 @@ def traffic(call: Call, params: TrafficParams) -> Traffic:
 
 def _from_metrics(run: Run) -> Traffic:
     """Collect the counters of every broker that responds, and list the others as missing."""
-    run.check_addresses(run, ADMIN)
-    with admin.connect_to(run, _responding_addresses(run), run.timeout_s(POLL_S)) as client:
+    with connect_for_polling(run) as client:
         listed = members(client, probe_down_brokers=False)
         counters, errors = call_members(
             listed, lambda each: _counters(client.diagnostics.metrics(address=each.address))
@@ -234,6 +233,12 @@ def _from_metrics(run: Run) -> Traffic:
     if not counters:
         raise next(iter(errors.values()))
     return {"time": time.time(), "brokers": counters, "missing": list(errors)}
+
+
+def connect_for_polling(run: Run) -> admin.AdminClient:
+    """Connect to the Admin API addresses that respond, with the timeout of a poll."""
+    run.check_addresses(run, ADMIN)
+    return admin.connect_to(run, _responding_addresses(run), run.timeout_s(POLL_S))
 
 
 def _responding_addresses(run: Run) -> Sequence[str]:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from rpk.console.api import (
+    clients,
     groups,
     overview,
     produce,
@@ -28,6 +29,7 @@ QUERIES: Mapping[str, Callable[[Call, Any], Mapping[str, object]]] = {
     "brokers": overview.brokers,
     "broker.configs": overview.broker_configs,
     "traffic": overview.traffic,
+    "clients": clients.busiest,
     "findings": overview.findings,
     "moves": overview.moves,
     "topics": topics.names,

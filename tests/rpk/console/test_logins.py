@@ -59,6 +59,7 @@ def test_users_get_their_own_acls_and_console_stops_with_its_cluster(tmp_path):
                     log_in(alice, *wrong)
             log_in(alice, "alice", password)
             assert [each["name"] for each in alice.query("topics")["topics"]] == ["mine"]
+            assert "alice" in {each["user"] for each in alice.query("clients")["clients"]}
             assert alice.search(topic="mine")["records"][0]["value"]["text"] == "hello"
             with pytest.raises(Refused, match="TOPIC_AUTHORIZATION_FAILED"):
                 list(alice.events("records.export", topic="other", format="jsonl", places=[[0, "0"]]))
@@ -90,6 +91,13 @@ def test_users_get_their_own_acls_and_console_stops_with_its_cluster(tmp_path):
             owner.query("topics")
     finally:
         local.purge()
+
+
+def test_clients_are_hidden_from_those_whom_the_admin_api_refuses(console, environment):
+    assert console.query("clients")["clients"]
+    console.change("user.create", user="dave", password="of dave", mechanism="SCRAM-SHA-256")
+    with ConsoleProcess({**environment, "RPK_USER": "dave", "RPK_PASS": "wrong"}) as refused:
+        assert refused.query("clients") == {"clients": None, "missing": []}
 
 
 def test_a_login_grants_nothing_through_apis_that_do_not_authenticate(console, environment):

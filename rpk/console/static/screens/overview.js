@@ -10,6 +10,7 @@ import { href, route, setQuery, withQuery } from "../lib/route.js";
 import { features } from "../lib/store.js";
 import { pagedTable, table, useList } from "../lib/table.js";
 import { Badge, Dialog, Failure, Findings, Heading, link, loaded, Stats } from "../lib/ui.js";
+import { BusiestClients } from "./clients.js";
 
 const EVERY_MS = 5000;
 
@@ -71,7 +72,7 @@ function Brokers({ state }) {
     </div>
     <h2>${hosts ? "Hosts" : "Brokers"}</h2>
     ${hosts ? table("Hosts", HOST_COLUMNS, hosts) : table("Brokers", BROKER_COLUMNS, state.brokers)}
-    ${state.hosts && toggle} ${hasAdmin && html`<${Moves} />`}`;
+    ${state.hosts && toggle} ${hasAdmin && html`<${BusiestClients} /><${Moves} />`}`;
 }
 
 /** @param {{ broker: string }} props */
