@@ -1,7 +1,7 @@
 """ASGI middleware that counts requests in the shard's `TrafficTable`. The User-Agent header is the client ID."""
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, TypeVar
 
 from engine.http.audited import USER
 from engine.http.paths import COPIES
@@ -11,6 +11,10 @@ from engine.security.session import ANONYMOUS, Principal
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+T = TypeVar("T")
+_REQUEST = "engine.traffic"
+"""Scope key of the `_Request`."""
 
 
 def counted(build: "Callable[[], ASGIApp]", table: TrafficTable, service: str) -> "Callable[[], ASGIApp]":
@@ -25,6 +29,13 @@ def counted(build: "Callable[[], ASGIApp]", table: TrafficTable, service: str) -
         return serve
 
     return build_counted
+
+
+async def timed(scope: "Scope", work: Awaitable[T]) -> T:
+    """Await `work`, and charge its event loop time to the request. Each task of a request needs this once."""
+    request = scope.get(_REQUEST)
+    result: T = await (work if request is None else request.timed(work))
+    return result
 
 
 class _Request:
@@ -42,15 +53,18 @@ class _Request:
         self._received_bytes = self._sent_bytes = 0
         self._seconds = 0.0
 
+    def timed(self, work: Awaitable[object]) -> LoopTime:
+        return LoopTime(work, self._table.now, self._count_step)
+
     async def serve(self, app: "ASGIApp") -> None:
-        self._scope[COPIES] = self._copies
+        self._scope[COPIES], self._scope[_REQUEST] = self._copies, self
         try:
-            await LoopTime(
-                app(self._scope, self._count_received, self._count_sent), self._table.now, self._count_step
-            )
+            await self.timed(app(self._scope, self._count_received, self._count_sent))
         finally:
             self._flush().request_count += 1
-            self._copies.clear()  # they refer to this list
+            # Both would be reference cycles.
+            self._copies.clear()
+            del self._scope[_REQUEST]
 
     async def _count_received(self) -> "Message":
         message = await self._receive()
@@ -83,7 +97,8 @@ class _Request:
 def _route_name(scope: "Scope") -> str:
     """Return the method and path pattern. Older versions of Starlette record only the endpoint, not the route."""
     endpoint, method = scope.get("endpoint"), scope["method"]
-    for route in () if endpoint is None else scope["router"].routes:
+    routes = [scope["route"]] if "route" in scope else getattr(scope.get("router"), "routes", ())
+    for route in routes:
         if route.endpoint is endpoint and method in route.methods and route.path_regex.match(scope["path"]):
             return f"{method} {route.path_format}"
     return "other"

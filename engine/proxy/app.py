@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+from engine.http.traffic import timed
 from engine.proxy import conditions
 from engine.proxy.errors import (
     BAD_PARAMETER,
@@ -121,7 +122,7 @@ class _Application:
             response = await self._handle_with_errors(scope, receive, sender)
             if isinstance(response, Stream):
                 try:
-                    await while_connected(receive, sender.send_stream(response))
+                    await while_connected(receive, timed(scope, sender.send_stream(response)))
                 finally:
                     response.end()
                 return
@@ -197,9 +198,11 @@ class _Application:
                 raise ProxyError(refusal.status, refusal.message) from None
             client.login.check()  # reading the body may have taken a minute
             if scope["path"] in PUBLIC:
-                return await while_connected(receive, endpoint(request, body))
+                return await while_connected(receive, timed(scope, endpoint(request, body)))
             quotas = self._service.cluster.quotas
-            return await while_connected(receive, quotas.timed(client, partial(endpoint, request, body)))
+            return await while_connected(
+                receive, timed(scope, quotas.timed(client, partial(endpoint, request, body)))
+            )
 
     def _endpoint(self, scope: "Scope") -> "tuple[Endpoint, Mapping[str, object]]":
         from starlette.routing import Match
@@ -208,7 +211,7 @@ class _Application:
         for route in self._routes:
             match, route_scope = route.matches(scope)
             if match is Match.FULL:
-                return route.endpoint, route_scope
+                return route.endpoint, {**route_scope, "route": route}
             if match is Match.PARTIAL:
                 methods |= route.methods or set()
         if methods:

@@ -8,7 +8,7 @@ from starlette.routing import Route, Router
 
 from engine.http.audited import USER
 from engine.http.paths import with_path
-from engine.http.traffic import counted
+from engine.http.traffic import counted, timed
 from engine.net.traffic import TrafficTable
 
 
@@ -32,3 +32,20 @@ def test_paths_and_methods_of_clients_add_no_rows():
     assert {key[1]: usage.request_count for key, usage in rows.items()} == {"POST /ids/{id}": 2, "other": 2}
     usage = rows["admin", "POST /ids/{id}", "User:a", "curl"]
     assert (usage.request_bytes, usage.response_bytes) == (6, 12)
+
+
+def test_an_application_may_route_by_itself_and_work_in_another_task():
+    now = 0.0
+
+    async def work():
+        nonlocal now
+        now += 2
+
+    async def app(scope, _receive, _send):
+        scope.update(endpoint=work, route=Route("/topics", work))
+        await asyncio.create_task(timed(scope, work()))
+
+    table = TrafficTable(lambda: now)
+    serve = counted(lambda: app, table, "http_proxy")()
+    asyncio.run(serve({"method": "GET", "path": "/topics", "headers": []}, None, None))
+    assert [(key[1], usage.loop_seconds) for key, usage in table.recent(now)] == [("GET /topics", 2)]
