@@ -69,8 +69,8 @@ REDPANDA_COLUMNS = (
 """The columns of Redpanda's rpk. Those without a key show a dash, so that the others keep their positions."""
 BUSY_PERCENT = 1.0
 BUSY_REQUESTS_PER_MINUTE = 600
-DETAILS = ("software", "tls", "top_api")
-"""The columns that a narrow terminal leaves to --format wide, in this order."""
+DETAILS = ("software", "tls", "top_api", "connections")
+"""The columns that a narrow terminal leaves to --format wide, in this order, if the table then fits."""
 SORT_FIELDS = "loop_percent, request_count, produce_bytes, fetch_bytes or produce_batch_count"
 
 
@@ -186,11 +186,14 @@ def _table(run: Run, rows: list[Row]) -> Table:
     table = Table(COLUMNS, [_cells(row, str if out.format == "csv" else human_size) for row in rows])
     if is_terminal(out.stdout):
         width = terminal_width(out.stdout, out.environment)
-        for key in DETAILS:
-            if max(map(len, table.lines())) > width:
-                table.columns = [
-                    Column(each.header, key, wide=True) if each.key == key else each for each in table.columns
-                ]
+        for count in range(len(DETAILS) + 1):
+            hidden = DETAILS[:count]
+            columns = [
+                Column(each.header, each.key, wide=each.wide or each.key in hidden) for each in COLUMNS
+            ]
+            narrowed = Table(columns, table.rows)
+            if max(map(len, narrowed.lines())) <= width:
+                return narrowed
     return table
 
 

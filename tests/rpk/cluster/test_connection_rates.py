@@ -89,3 +89,16 @@ def test_client_ids_stay_text(listed):
     assert "=1+1" in text
     assert "\x1b" not in text
     assert ",'=1+1" in listed("--state=all", "--format=csv").stdout
+
+
+@pytest.mark.parametrize(
+    ("width", "hidden"),
+    [(200, []), (110, ["SOFTWARE"]), (80, ["TLS", "SOFTWARE", "CONNECTIONS", "TOP-API"]), (40, [])],
+)
+def test_a_terminal_hides_columns_only_if_the_table_then_fits(listed, monkeypatch, width, hidden):
+    headers = listed().stdout.splitlines()[0].split()
+    monkeypatch.setattr(connections_list, "is_terminal", lambda _: True)
+    monkeypatch.setattr(connections_list, "terminal_width", lambda *_: width)
+    shown = listed().stdout.split()
+    assert [each for each in headers if each not in shown] == hidden
+    assert set(headers) <= set(listed("--format=wide").stdout.split())
