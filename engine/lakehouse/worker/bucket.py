@@ -9,6 +9,7 @@ import threading
 from collections.abc import Coroutine, Sequence
 from functools import cache
 from io import BytesIO
+from pathlib import Path
 from types import TracebackType
 from typing import Any, TypeVar
 
@@ -75,6 +76,15 @@ class Bucket(FileIO):  # type: ignore[misc]  # the library's types are not looke
     async def _names(self, folder: str) -> list[str]:
         pages = self._store.list(folder, timeout_s=TIMEOUT_S)
         return [each.key.removeprefix(folder) async for page in pages for each in page]
+
+    def unfinished_files(self, location: str) -> list[Path]:
+        """List the files of unfinished writes under `location`, if the bucket is a directory.
+
+        The library writes ``NAME#NUMBER`` and renames it. It can neither list nor delete such a name.
+        """
+        folder = self._store.settings.folder
+        paths = () if folder is None else Path(folder, self.key(location)).rglob("*#*")
+        return [path for path in paths if path.name.partition("#")[2].isdecimal() and path.is_file()]
 
     def delete_all(self, locations: Sequence[str]) -> None:
         """Delete these objects. Raises `StoreError`."""

@@ -217,9 +217,12 @@ class FileCatalog(NoopCatalog):  # type: ignore[misc]  # the library's types are
         location = self.location(table.name())
         # Listed before the check, so that a slow drop does not find the files of a later table.
         files = [f"{location}/{name}" for name in self._bucket.names(location)]
+        unfinished = self._bucket.unfinished_files(location)
         current = self.load_table(table.name())
         if current.metadata != table.metadata:
             raise TableError("the table changed while it was being dropped")
+        for path in unfinished:
+            path.unlink(missing_ok=True)
         # The current metadata goes last: it tells the retry of an interrupted drop whose files these are.
         self._bucket.delete_all([each for each in files if each != current.metadata_location])
         self._bucket.delete(current.metadata_location)

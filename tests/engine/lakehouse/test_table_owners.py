@@ -37,6 +37,13 @@ def files(tmp_path):
     return [each for each in (tmp_path / "tables").rglob("*") if each.is_file()]
 
 
+def test_a_drop_deletes_the_file_of_an_interrupted_write(tmp_path, catalog):
+    write(TopicTable(catalog, "t", "a"), 3)
+    files(tmp_path)[0].with_name("rows.parquet#1").write_bytes(b"rows")
+    drop_table(catalog, "t", "a")
+    assert not files(tmp_path)
+
+
 def test_an_empty_table_is_dropped_only_with_its_creator(tmp_path, catalog):
     TopicTable(catalog, "t", "a")
     drop_table(catalog, "t", "b")
