@@ -69,7 +69,7 @@ REDPANDA_COLUMNS = (
 """The columns of Redpanda's rpk. Those without a key show a dash, so that the others keep their positions."""
 BUSY_PERCENT = 1.0
 BUSY_REQUESTS_PER_MINUTE = 600
-DETAILS = ("software", "tls", "top_api", "connections")
+DETAILS = ("software", "tls", "top_api", "connections", "loop_percent")
 """The columns that a narrow terminal leaves to --format wide, in this order, if the table then fits."""
 SORT_FIELDS = "loop_percent, request_count, produce_bytes, fetch_bytes or produce_batch_count"
 
