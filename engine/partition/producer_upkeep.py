@@ -9,6 +9,7 @@ from engine.partition.open_transactions import OpenTransactions
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
+    from engine.storage.log import Log
     from engine.storage.storage import Storage
 
 EVERY_ROUND = -(2**63)
@@ -23,7 +24,7 @@ class ProducerUpkeep:
     ) -> None:
         """`replica` looks up an open replica by topic and index."""
         self._logs = storage.logs
-        self._take_changed = storage.changes.subscribe()
+        self._backlog = storage.new_backlog()
         self._clock = clock
         self._replica = replica
         self._counts: dict[int, int] = {}
@@ -33,8 +34,13 @@ class ProducerUpkeep:
         self._open_transactions = OpenTransactions()
 
     def count(self, limit: int) -> int:
-        """Return the number of entries. Above `limit` all replicas are counted again, as eviction changes no log."""
-        self._note_changes()
+        """Return the number of entries. Up to half of `limit`, it may lack the changes that are still in the backlog.
+
+        Above `limit` all replicas are counted again, as eviction changes no log.
+        """
+        self._note_changes(self._backlog.take_round())
+        if 2 * self._total > limit:
+            self._note_changes(self._backlog.take_all())
         if self._total > limit:
             for log_id in tuple(self._counts):
                 self._recount(log_id)
@@ -45,7 +51,7 @@ class ProducerUpkeep:
 
         Producers with an open transaction never expire, so those that block consumers are reported.
         """
-        self._note_changes()
+        self._note_changes(self._backlog.take_all())
         due = self._last_uses.take_due(expiry_ms(self._clock) - older_than_ms)
         partitions = [partition for log_id in due if (partition := self._partition(log_id)) is not None]
         self._open_transactions.check(partitions, self._clock.monotonic())
@@ -71,7 +77,7 @@ class ProducerUpkeep:
         return self.expire(FOREVER_MS)
 
     def _has_idle(self, before_ms: int) -> bool:
-        self._note_changes()
+        self._note_changes(self._backlog.take_all())
         due = self._last_uses.take_due(before_ms)
         for log_id in due:
             self._last_uses.schedule(log_id, EVERY_ROUND)
@@ -81,8 +87,8 @@ class ProducerUpkeep:
             if partition is not None
         )
 
-    def _note_changes(self) -> None:
-        for log in self._take_changed():
+    def _note_changes(self, logs: "list[Log]") -> None:
+        for log in logs:
             self._recount(log.log_id)
             self._last_uses.schedule(log.log_id, EVERY_ROUND)
 

@@ -53,7 +53,7 @@ class StorageConfig:
     free_bytes_poll_ms: int = 1_000
     checkpoint_interval_ms: int = 10_000
     """How long dirty segments may go unsynced, which bounds what a restart after a crash has to scan. It is
-    extended while only a few of many logs are written.
+    extended while only a few of many logs are written, or many receive little.
     """
     compaction_in_process: bool = True
     """Compact in a child process (a thread would contend with the loop for the interpreter)."""

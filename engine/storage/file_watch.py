@@ -1,8 +1,8 @@
 """Detects files that were removed or replaced while the broker runs.
 
 Writes and syncs of an open file succeed after it was unlinked, so the write path cannot tell. A timer compares the paths with the
-open files instead: the write-ahead log in every round, the logs in slices. A round covers the logs that changed since
-the last one, and the next `IDLE_LOGS_PER_ROUND` of all logs. It takes one poll interval, and up to `INTERVALS_MAX` with
+open files instead: the write-ahead log in every round, the logs in slices. A round covers its share of the changed
+logs (`backlog`), and the next `IDLE_LOGS_PER_ROUND` of all logs. It takes one poll interval, and up to `INTERVALS_MAX` with
 many changed logs. The loop notes what it expects, a thread examines the files, and a finding counts only if the
 expectation still holds afterwards.
 """
@@ -12,8 +12,8 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from engine.base.agenda import ChangeFeed
 from engine.storage import layout
+from engine.storage.backlog import Backlog
 from engine.storage.context import StorageContext
 from engine.storage.disk import Disk, FileStatus
 from engine.storage.error_policy import Cause, cause_of
@@ -104,7 +104,7 @@ class FileWatch:
         self,
         context: StorageContext,
         logs: Mapping[int, Log],
-        changes: ChangeFeed[Log],
+        backlog: Backlog[Log],
         wal: Wal,
         scrubber: Scrubber,
         *,
@@ -121,7 +121,7 @@ class FileWatch:
         self.missing: dict[Log, str] = {}
         """Logs whose directory or active segment is gone or was replaced, with the reason; until they are deleted or reopened."""
         self._wal_missing = False
-        self._take_changed = changes.subscribe()
+        self._backlog = backlog
         self._unchecked: list[tuple[Log, int]] = []
         """The rest of this round: each log with the number of its visit, which selects the sealed segments."""
         self._round = 0
@@ -167,7 +167,7 @@ class FileWatch:
         if not self._unswept:
             self._sweep += 1
             self._unswept = list(self._logs.values())
-        visits = dict.fromkeys(self._take_changed(), self._round)
+        visits = dict.fromkeys(self._backlog.take_round(), self._round)
         visits |= dict.fromkeys(self._unswept[-IDLE_LOGS_PER_ROUND:], self._sweep)
         del self._unswept[-IDLE_LOGS_PER_ROUND:]
         self._unchecked = list(visits.items())

@@ -25,6 +25,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage import layout
 from engine.storage.background import Background
+from engine.storage.backlog import Backlog
 from engine.storage.cached_sync import CachedSync
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import write_clean_marker
@@ -72,7 +73,10 @@ _SYNC_THREADS = 16
 CHECKPOINT_ROWS_PER_DIRTY_LOG = 1_000
 CHECKPOINT_BYTES = 64 << 20
 CHECKPOINT_INTERVALS_MAX = 12
-"""Reaching any of these three makes a periodic checkpoint due; see `Storage._is_checkpoint_due`."""
+CHECKPOINT_SYNCS_PER_INTERVAL = 64
+CHECKPOINT_BYTES_PER_SYNC = 32 << 10
+CHECKPOINT_SYNC_INTERVALS_MAX = 3
+"""These decide when a periodic checkpoint is due; see `Storage._is_checkpoint_due`."""
 AGE_KEY = "age"
 CRASHES_KEY = "crashes"
 """Keys in the checkpoint, which older releases preserve."""
@@ -118,7 +122,7 @@ class Storage:
         self.changes: ChangeFeed[Log] = ChangeFeed()
         """Logs that were opened, written, rolled, shortened, configured, damaged or removed. Periodic jobs skip the others."""
         self._take_changed = self.changes.subscribe()
-        self._take_grown = self.changes.subscribe()
+        self._grown = self.new_backlog()
         self._unsynced: dict[Log, None] = {}
         """Logs that may have records after their recovery point."""
         self.space = Space(self.context)
@@ -141,7 +145,7 @@ class Storage:
         self.watch = FileWatch(
             self.context,
             self.logs,
-            self.changes,
+            self.new_backlog(),
             self.wal,
             self.scrubber,
             on_log=self._log_missing,
@@ -149,7 +153,7 @@ class Storage:
         )
         self.checkpointer.before_write = self._check_directory
         self.cached_sync = CachedSync(self.context, self._sync_failed)
-        self._write_behind = WriteBehind(self.context, self.tails, self.changes, self._sync_failed)
+        self._write_behind = WriteBehind(self.context, self.tails, self.new_backlog(), self._sync_failed)
         self._snapshots = SnapshotWriter(disk, background)
         self.start_moves = 0
         """How often the start offset of a log has changed."""
@@ -711,13 +715,17 @@ class Storage:
             if self.space.failure is not None:
                 raise StorageFailed(*self.space.failure.args)
 
+    def new_backlog(self) -> Backlog[Log]:
+        """Subscribe a job that runs every second to `changes`."""
+        return Backlog(self.changes.subscribe(), lambda: self.flushed_bytes)
+
     def _poll(self) -> None:
         self.space.poll()
-        self._write_behind.start()
+        self._write_behind.poll()
         self._snapshots.retry()
         self.context.background.poll()
         self._report_failures()
-        for log in self._take_grown():
+        for log in self._grown.take_round():
             if not log.deleted:
                 self.context.indexes.keep(log.active)
         if self.checkpointer.number >= self._removed_until and not self._moves:
@@ -746,8 +754,8 @@ class Storage:
     def _is_checkpoint_due(self) -> bool:
         """Return whether to checkpoint in this interval.
 
-        A checkpoint lists every log, so a little data in a few of very many logs waits for some intervals. That data
-        is as durable as any other, and a recovery scans it quickly.
+        A checkpoint lists every log and syncs every dirty one. So a little data waits for some intervals if it is in a few
+        of very many logs, or spread over many. That data is as durable as any other, and a recovery scans it quickly.
         """
         self._unsynced = {
             log: None
@@ -757,9 +765,16 @@ class Storage:
         if not self._unsynced:
             return False
         self._skipped_checkpoints += 1
+        dirty, written = len(self._unsynced), self.flushed_bytes - self._checkpointed_bytes
+        is_worth_rows = len(self.logs) <= dirty * CHECKPOINT_ROWS_PER_DIRTY_LOG
+        is_worth_syncs = (
+            dirty <= self._skipped_checkpoints * CHECKPOINT_SYNCS_PER_INTERVAL
+            or written >= dirty * CHECKPOINT_BYTES_PER_SYNC
+            or self._skipped_checkpoints >= CHECKPOINT_SYNC_INTERVALS_MAX
+        )
         return (
-            len(self.logs) <= len(self._unsynced) * CHECKPOINT_ROWS_PER_DIRTY_LOG
-            or self.flushed_bytes - self._checkpointed_bytes >= CHECKPOINT_BYTES
+            (is_worth_rows and is_worth_syncs)
+            or written >= CHECKPOINT_BYTES
             or self._skipped_checkpoints >= CHECKPOINT_INTERVALS_MAX
         )
 

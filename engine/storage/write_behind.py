@@ -1,6 +1,8 @@
-"""Background writes of the logs' tails to their segments: at each poll, and when half of their budget is used."""
+"""Background writes of the logs' tails to their segments: in turn at each poll, and all when half of their budget is used."""
 
-from engine.base.agenda import ChangeFeed
+from collections.abc import Callable
+
+from engine.storage.backlog import Backlog
 from engine.storage.context import StorageContext
 from engine.storage.disk import error_of
 from engine.storage.log import Log
@@ -11,12 +13,10 @@ from engine.storage.segment_sync import FailedSync, FailLog, fail_logs
 class WriteBehind:
     """The scheduler of tail writes. Loop thread only. The metadata thread writes, because it never waits for a sync."""
 
-    def __init__(
-        self, context: StorageContext, tails: Tails, changes: ChangeFeed[Log], fail: FailLog
-    ) -> None:
+    def __init__(self, context: StorageContext, tails: Tails, backlog: Backlog[Log], fail: FailLog) -> None:
         self._context = context
         self._tails = tails
-        self._take_changed = changes.subscribe()
+        self._backlog = backlog
         self._fail = fail
         self._is_running = False
 
@@ -27,10 +27,17 @@ class WriteBehind:
 
     def start(self) -> None:
         """Start writing every tail, unless a round is in progress. A log whose write fails is suspended or stopped."""
+        self._start(self._backlog.take_all)
+
+    def poll(self) -> None:
+        """Like `start`, for the tails whose turn has come."""
+        self._start(self._backlog.take_round)
+
+    def _start(self, take: Callable[[], list[Log]]) -> None:
         if self._is_running or self._context.closed:
             return
         # `log_faults` repeats a failed write for a suspended log, and recovery for a stopped one.
-        logs = [log for log in self._take_changed() if log.tail.has_unwritten]
+        logs = [log for log in take() if log.tail.has_unwritten]
         if logs:
             self._is_running = True
             self._context.background.spawn(lambda: self._run(logs))

@@ -60,6 +60,20 @@ def test_the_count_follows_an_eviction(with_local_broker):
     with_local_broker(scenario)
 
 
+def test_the_count_lags_only_far_below_the_limit(with_local_broker, monkeypatch):
+    monkeypatch.setattr("engine.storage.backlog.VISITS_MIN", 1)
+
+    async def scenario(broker):
+        header = {"producer_id": 1, "producer_epoch": 0, "base_sequence": 0}
+        for log_id in range(1, 6):
+            partition = await broker.partition(topic=f"t{log_id}", log_id=log_id)
+            batch = build_batch([(None, b"v")], timestamp_ms=broker.clock.wall_ms(), **header)
+            await committed(partition, partition.append(batch).next_offset)
+        assert [broker.manager.producers.count(4) for _ in range(3)] == [1, 2, 5]
+
+    with_local_broker(scenario)
+
+
 def test_producers_expire_only_after_a_confirmation(with_local_broker):
     async def scenario(broker):
         async def confirm():

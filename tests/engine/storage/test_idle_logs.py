@@ -14,11 +14,12 @@ from engine.model.topic_config import TopicConfig
 from engine.storage import file_watch
 from engine.storage.compaction_plan import CompactionSegment, dirty_ratio, due_ms
 from engine.storage.housekeeping import Housekeeper
-from engine.storage.storage import CHECKPOINT_INTERVALS_MAX
+from engine.storage.storage import CHECKPOINT_INTERVALS_MAX, CHECKPOINT_SYNC_INTERVALS_MAX
 from engine.wire.records import build_batch
 from tests.engine.storage.helpers import wait_durable
 from tests.engine.storage.housekeeping_helpers import START_MS, compacting, open_test_storage, put, records_of
 from tests.support.properties import examples
+from tests.support.waiting import until
 
 HOUR_MS = 3_600_000
 
@@ -168,7 +169,7 @@ async def test_the_file_watch_checks_written_logs_at_once_and_idle_ones_in_turn(
     await storage.close()
 
 
-async def test_checkpoints_are_rarer_while_few_of_many_logs_are_written(tmp_path, monkeypatch):
+async def test_checkpoints_are_rarer_while_many_logs_receive_little(tmp_path, monkeypatch):
     def intervals_until_checkpoint():
         requested.clear()
         for interval in range(1, 50):
@@ -193,6 +194,31 @@ async def test_checkpoints_are_rarer_while_few_of_many_logs_are_written(tmp_path
     assert intervals_until_checkpoint() == 1
     await write(logs[1], clock)
     assert intervals_until_checkpoint() == 1
+    monkeypatch.setattr("engine.storage.storage.CHECKPOINT_SYNCS_PER_INTERVAL", 1)
+    monkeypatch.setattr("engine.storage.storage.CHECKPOINT_BYTES_PER_SYNC", 100)
+    assert intervals_until_checkpoint() == 2
+    for log in logs:
+        await write(log, clock)
+    assert intervals_until_checkpoint() == CHECKPOINT_SYNC_INTERVALS_MAX
+    await write(logs[0], clock, bytes(600))
+    assert intervals_until_checkpoint() == 1
+    await storage.close()
+
+
+async def test_the_small_tails_of_many_logs_are_written_in_turn(tmp_path, monkeypatch):
+    async def unwritten_after_poll():
+        storage._poll_timer.cancel()
+        storage._poll()
+        await until(lambda: not storage._write_behind._is_running)
+        return sum(log.tail.has_unwritten for log in logs)
+
+    monkeypatch.setattr("engine.storage.backlog.VISITS_MIN", 2)
+    clock = ManualClock(START_MS)
+    storage = await open_test_storage(tmp_path, clock, free_bytes_poll_ms=HOUR_MS)
+    logs = [storage.create_log(at, TopicPartition("t", at), TopicConfig()) for at in range(6)]
+    for log in logs * 2:  # the first write creates the segment
+        await write(log, clock)
+    assert [await unwritten_after_poll() for _ in range(3)] == [4, 2, 0]
     await storage.close()
 
 
