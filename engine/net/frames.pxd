@@ -1,5 +1,6 @@
 cimport cython
 
+cimport engine.net.allocation as allocation
 cimport engine.wire.buffers as buffers
 
 

@@ -7,7 +7,8 @@ receive buffer, and the rest of a large one is received in place. `FrameConnecti
 
 from collections.abc import Callable
 
-# Import the module, not its names: when compiled, its .pxd binds the same calls to C.
+# Import modules, not names: when compiled, their .pxd files bind the same calls to C.
+import engine.net.allocation as allocation
 import engine.wire.buffers as buffers
 from engine.base.errors import OperatingError
 
@@ -59,7 +60,7 @@ class FrameSplitter:
         """The buffer of the incomplete frame, which may still have to grow; None between frames."""
         self._size = 0
         self.filled = 0
-        """Bytes of `frame` that have arrived."""
+        """Bytes of `frame` that have arrived. The rest is uninitialized, and must not be read."""
 
     def limit(self, limit_bytes: int, preallocated_bytes_max: int, admit: Callable[[int], bool]) -> None:
         """Set the size limit, the maximum allocation ahead of data, and the admission callback for later frames."""
@@ -114,7 +115,8 @@ class FrameSplitter:
             at = min(self._size - self.filled, end)
             if self.filled + at > len(self.frame):
                 self._grow(self.filled + at)
-            self.frame[self.filled : self.filled + at] = data[:at]
+            # Through a view: assignment to a slice of a bytearray first copies the source.
+            memoryview(self.frame)[self.filled : self.filled + at] = data[:at]
             self.tail_filled(at, out)
         while end - at >= 4:
             size = buffers.read_i32(data, at)
@@ -129,8 +131,8 @@ class FrameSplitter:
             else:
                 self.filled = end - body
                 self._size = size
-                frame = bytearray(max(min(size, self._preallocated_bytes_max), self.filled))
-                frame[: self.filled] = data[body:end]
+                frame = allocation.uninitialized(max(min(size, self._preallocated_bytes_max), self.filled))
+                memoryview(frame)[: self.filled] = data[body:end]
                 self.frame = frame
                 return end
         return at

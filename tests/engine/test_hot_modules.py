@@ -46,6 +46,7 @@ def test_compiled_classes_have_the_attributes_of_the_interpreted_ones(path):
 def test_every_declaration_is_compiled_and_every_compiled_module_declared():
     listed = re.findall(r'^    "(engine\.[\w.]+)",$', (ROOT / "setup.py").read_text(), re.MULTILINE)
     with_declarations = {".".join(path.relative_to(ROOT).with_suffix("").parts) for path in DECLARATIONS} - {
+        "engine.net.allocation",
         "engine.storage.cache_calls",
         "engine.storage.writer_calls",
         "engine.wire.buffers",

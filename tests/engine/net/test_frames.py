@@ -1,6 +1,7 @@
 """FrameSplitter yields the same frames for any chunking, and raises only `FrameError` for a bad length."""
 
 import struct
+import tracemalloc
 from unittest.mock import patch
 
 import pytest
@@ -71,6 +72,20 @@ def test_announcing_a_large_frame_takes_little_memory():
         del tail
         splitter.tail_filled(size, out)
     assert [len(frame) for frame in out] == [limit]
+
+
+def test_a_frame_is_assembled_without_temporary_copies():
+    stream, half = memoryview(framed([b"x" * LIMIT])), LIMIT // 2
+    splitter, out = FrameSplitter(lambda size: True, LIMIT), []
+    tracemalloc.start()
+    try:
+        splitter.cut(stream, half, out)
+        splitter.cut(stream[half:], len(stream) - half, out)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert out == [stream[4:]]
+    assert peak < 1.4 * LIMIT
 
 
 def test_new_size_limit_applies_to_the_next_frame():
