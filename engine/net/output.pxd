@@ -58,6 +58,12 @@ cdef class TransportOutput(Output):
     cpdef bint flush(self, long long bytes_max=*) except -1
 
     @cython.locals(size="Py_ssize_t")
-    cdef _join_following(self, first)
+    cdef _write_with_following(self, first)
+
+    @cython.locals(size="Py_ssize_t")
+    cdef _take_joined(self, Py_ssize_t bytes_max)
+
+    @cython.locals(size="long long")
+    cdef bint _next_fits(self, Py_ssize_t room) except -1
 
     cdef _take(self)

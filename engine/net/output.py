@@ -47,6 +47,8 @@ JOIN_BYTES_MAX = 32 * 1024
 ITERATION_BYTES_MAX = 2 * 1024 * 1024
 """Maximum number of bytes that one connection sends in a turn."""
 TRANSPORT_CHUNK_BYTES = 256 * 1024
+TRANSPORT_WRITE_BYTES_MAX = TRANSPORT_CHUNK_BYTES + JOIN_BYTES_MAX
+"""A chunk and the small parts around it. The TLS layer keeps a buffer as large as a connection's largest write."""
 
 _JOIN_BYTES_MAX = JOIN_BYTES_MAX  # a C number when compiled
 
@@ -318,27 +320,47 @@ class TransportOutput(Output):
         while self._queue and not self.blocked and not self._is_loading():
             if self.progress_bytes >= bytes_limit:
                 return True
-            data = self._take()
-            if self._queue and len(data) < JOIN_BYTES_MAX:
-                data = self._join_following(data)
-            self.progress_bytes += len(data)
-            self._transport.write(data)
+            data = self._take_joined(JOIN_BYTES_MAX)
+            if self._queue:
+                self._write_with_following(data)
+            else:
+                self.progress_bytes += len(data)
+                self._transport.write(data)
         return False
 
-    def _join_following(self, first: bytes | bytearray | memoryview) -> bytes | bytearray | memoryview:
-        """Concatenate `first` with the small parts after it, because each write costs a TLS record and a
-        system call.
-        """
-        queue = self._queue
-        joined = [first]
+    def _write_with_following(self, first: bytes | bytearray | memoryview) -> None:
+        """Write `first` and the parts after it together: each write costs a system call, and wakes the peer."""
+        vector = [first]
         size = len(first)
-        while queue and self._loading is None:
-            part = queue[0]
-            size += len(part) if isinstance(part, (bytes, bytearray, memoryview)) else part.length
-            if size > JOIN_BYTES_MAX:
-                break
-            joined.append(self._take())
+        while self._next_fits(TRANSPORT_WRITE_BYTES_MAX - size):
+            data = self._take_joined(min(JOIN_BYTES_MAX, TRANSPORT_WRITE_BYTES_MAX - size))
+            vector.append(data)
+            size += len(data)
+        self.progress_bytes += size
+        self._transport.writelines(vector)
+
+    def _take_joined(self, bytes_max: int) -> bytes | bytearray | memoryview:
+        """Like `_take`, but concatenate small parts up to `bytes_max`, because each buffer costs a TLS record."""
+        data = self._take()
+        size = len(data)
+        if not self._next_fits(bytes_max - size):
+            return data
+        joined = [data]
+        while self._next_fits(bytes_max - size):
+            data = self._take()
+            joined.append(data)
+            size += len(data)
         return b"".join(joined)
+
+    def _next_fits(self, room: int) -> bool:
+        """Return whether `_take` may be called, and would return at most `room` bytes."""
+        if not self._queue or self._loading is not None:
+            return False
+        part = self._queue[0]
+        size = (
+            len(part) if isinstance(part, (bytes, bytearray, memoryview)) else part.length - self._file_sent
+        )
+        return size <= room or room >= TRANSPORT_CHUNK_BYTES
 
     def _take(self) -> bytes | bytearray | memoryview:
         """Remove the first part from the queue, or the next chunk of a large one. An uncached file slice is empty."""

@@ -108,7 +108,7 @@ def test_a_response_pauses_while_its_evicted_records_are_loaded(with_engine, dis
                 output.flush()
 
             if tls:
-                output = TransportOutput(SimpleNamespace(write=ours.sendall), resume)
+                output = TransportOutput(SimpleNamespace(write=ours.sendall, writelines=ours.sendmsg), resume)
             else:
                 output = DirectOutput(asyncio.get_running_loop(), ours.fileno(), resume)
             output.write([b"head", *read.slices, b"tail"])
