@@ -41,16 +41,16 @@ def produce_body(
     }
 
 
-def fetch_body(topic: str, offset: int, max_bytes: int) -> dict[str, object]:
-    """Build the body of a sessionless consumer Fetch from partition 0."""
-    partition = {"partition": 0, "fetch_offset": offset, "partition_max_bytes": max_bytes}
+def fetch_body(topic: str, offset: int, max_bytes: int, partition: int = 0) -> dict[str, object]:
+    """Build the body of a sessionless consumer Fetch from one partition."""
+    wanted = {"partition": partition, "fetch_offset": offset, "partition_max_bytes": max_bytes}
     return {
         "replica_id": -1,
         "max_wait_ms": 500,
         "min_bytes": 1,
         "max_bytes": max_bytes,
         "session_epoch": -1,
-        "topics": [{"topic": topic, "partitions": [partition]}],
+        "topics": [{"topic": topic, "partitions": [wanted]}],
     }
 
 
@@ -63,9 +63,9 @@ def produce_frame(
     )
 
 
-def fetch_frame(topic: str, offset: int, max_bytes: int) -> bytes:
-    """Encode a Fetch request for partition 0."""
-    return encode(ApiKey.FETCH, VERSION, fetch_body(topic, offset, max_bytes))
+def fetch_frame(topic: str, offset: int, max_bytes: int, partition: int = 0) -> bytes:
+    """Encode a Fetch request for one partition."""
+    return encode(ApiKey.FETCH, VERSION, fetch_body(topic, offset, max_bytes, partition))
 
 
 def encode(key: ApiKey, version: int, body: Mapping[str, object]) -> bytes:

@@ -270,7 +270,7 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     assert "one broker" not in readme
     assert "| fsync | **500** | **70** | **3** | **3** |" in page
     assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in page.split("---")[-1][:80]
-    assert "0 / 0 / 6 in CPU" in page
+    assert f"0 / 0 / {len(PUBLISHED)} in CPU" in page
     assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 6
 
 
@@ -318,7 +318,7 @@ def test_an_unsteady_row_is_shown_but_not_counted():
     assert "| 1,000 batches/s | 1,000 batches/s | not compared |" in tables.summary(results)
     text = tables.comparison(results)
     assert "SASL (Kafka not steady: not compared) | fsync | 1,000 " in text
-    assert "5 / 0 / 0 in CPU" in text
+    assert f"{len(PUBLISHED) - 1} / 0 / 0 in CPU" in text
 
 
 def test_publishing_replaces_only_the_measured_cluster_size(root):

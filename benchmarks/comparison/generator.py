@@ -28,7 +28,7 @@ LOGIN_REQUESTS = 3
 class Sample:
     """The raw result of running a load for one measurement window."""
 
-    operations: int
+    operations: float
     seconds: float
     latencies: Sequence[float] = ()
     """Latencies in seconds."""

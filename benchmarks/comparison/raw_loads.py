@@ -1,8 +1,9 @@
 """Loads of prebuilt requests, sent by the generator. Each connects, then yields the function that runs a window."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
 
 from benchmarks import frames
 from benchmarks.comparison.generator import (
@@ -19,6 +20,10 @@ RunWindow = Callable[[float], Sample]
 
 MIB = 1 << 20
 BACKLOG_MIB = 64
+BULK_RECORDS, BULK_RECORD_BYTES = 256, 1000
+"""A batch of the bulk loads. With their headers, four fit in a fetch of 1 MiB."""
+BULK_BATCH_MIB = BULK_RECORDS * BULK_RECORD_BYTES / MIB
+BULK_FETCH_BATCHES = 4
 
 
 def produce_request(
@@ -34,6 +39,11 @@ def produce_request(
     )
 
 
+def _leader_port(topic: Topic, partition: int, *, tls: bool) -> int:
+    port = topic.leader_ports[partition]
+    return topic.cluster.tls_ports[port] if tls else port
+
+
 def _producer(
     topic: Topic,
     partitions: Sequence[int] = (0,),
@@ -46,22 +56,21 @@ def _producer(
 ) -> AbstractContextManager[Generator]:
     """Start a generator that produces to partitions with the same leader."""
     request = produce_request(topic.name, partitions, records=records, size=size, key=key)
-    port = topic.leader_ports[partitions[0]]
-    return generator([request], topic.cluster.tls_ports[port] if tls else port, tls=tls, **options)
+    return generator([request], _leader_port(topic, partitions[0], tls=tls), tls=tls, **options)
 
 
 def _fetcher(
-    topic: Topic, offsets: range, max_bytes: int, **options: int
+    topic: Topic, offsets: range, max_bytes: int, *, partition: int = 0, tls: bool = False, **options: int
 ) -> AbstractContextManager[Generator]:
     requests = [
         Request(
-            frame=frames.fetch_frame(topic.name, offset, max_bytes),
+            frame=frames.fetch_frame(topic.name, offset, max_bytes, partition),
             error_at=frames.fetch_error_at(topic.name),
             response_bytes_min=max_bytes * 3 // 4,  # a broker may stop at the last whole batch
         )
         for offset in offsets
     ]
-    return generator(requests, topic.leader_ports[0], **options)
+    return generator(requests, _leader_port(topic, partition, tls=tls), tls=tls, **options)
 
 
 def fill(topic: Topic, batches: int, *, partition: int = 0, records: int, size: int) -> None:
@@ -79,7 +88,19 @@ def produce(topic: Topic, **options: int) -> Iterator[RunWindow]:
 
 
 @contextmanager
-def keyed(topic: Topic, *, tls: bool = False) -> Iterator[RunWindow]:
+def _together(loads: Iterable[tuple[AbstractContextManager[Generator], float]]) -> Iterator[RunWindow]:
+    """Run generators as one load. Each comes with the number of operations in one of its requests."""
+    with ExitStack() as stack:
+        generators, weights = zip(*[(stack.enter_context(load), each) for load, each in loads], strict=True)
+
+        def run(seconds: float) -> Sample:
+            samples = zip(run_together(generators, seconds), weights, strict=True)
+            return combine([replace(each, operations=each.operations * weight) for each, weight in samples])
+
+        yield run
+
+
+def keyed(topic: Topic, *, tls: bool = False) -> AbstractContextManager[RunWindow]:
     """Send each broker requests with one small batch for every partition that it leads, as a producer with keys does.
 
     The operations are batches; the latencies are those of requests.
@@ -87,19 +108,28 @@ def keyed(topic: Topic, *, tls: bool = False) -> Iterator[RunWindow]:
     led: dict[int, list[int]] = {}
     for partition, port in enumerate(topic.leader_ports):
         led.setdefault(port, []).append(partition)
-    with ExitStack() as stack:
-        producers = [
-            stack.enter_context(_producer(topic, partitions, key=bytes(16), size=500, tls=tls, connections=2))
-            for partitions in led.values()
-        ]
+    return _together(
+        (_producer(topic, partitions, key=bytes(16), size=500, tls=tls, connections=2), len(partitions))
+        for partitions in led.values()
+    )
 
-        def run(seconds: float) -> Sample:
-            samples = zip(run_together(producers, seconds), led.values(), strict=True)
-            return combine(
-                [replace(each, operations=each.operations * len(partitions)) for each, partitions in samples]
-            )
 
-        yield run
+def bulk_produce(topic: Topic) -> AbstractContextManager[RunWindow]:
+    """Produce large batches to every partition, with TLS. The operations are MiB of record values."""
+    producer = partial(
+        _producer, topic, records=BULK_RECORDS, size=BULK_RECORD_BYTES, tls=True, connections=2
+    )
+    return _together((producer([partition]), BULK_BATCH_MIB) for partition in range(len(topic.leader_ports)))
+
+
+def bulk_consume(topic: Topic) -> AbstractContextManager[RunWindow]:
+    """Read a backlog of every partition in a cycle, with TLS. The operations are MiB of record values."""
+    partitions, batches = range(len(topic.leader_ports)), BACKLOG_MIB * BULK_FETCH_BATCHES
+    for partition in partitions:
+        fill(topic, batches, partition=partition, records=BULK_RECORDS, size=BULK_RECORD_BYTES)
+    offsets = range(0, batches * BULK_RECORDS, BULK_FETCH_BATCHES * BULK_RECORDS)
+    fetcher = partial(_fetcher, topic, offsets, MIB, tls=True, connections=2)
+    return _together((fetcher(partition=each), BULK_FETCH_BATCHES * BULK_BATCH_MIB) for each in partitions)
 
 
 @contextmanager

@@ -81,10 +81,9 @@ def _measure_cells(
             name, replicas = cell.facts["workload"], cell.facts["brokers"]
             with recording_failure(cell, side):
                 if side not in topics:
+                    config = {**WORKLOADS[name].topic_config, **TOPIC_CONFIGS[side]}
                     (topics[side],) = stack.enter_context(
-                        temporary_topics(
-                            cluster, 1, WORKLOADS[name].partitions, replicas, TOPIC_CONFIGS[side]
-                        )
+                        temporary_topics(cluster, 1, WORKLOADS[name].partitions, replicas, config)
                     )
                 window = stack.enter_context(_load(WORKLOADS[name], side, topics[side]))
                 if side == KAFKA:

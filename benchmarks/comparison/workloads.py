@@ -1,8 +1,8 @@
 """The cells of the comparison, in the order in which they run on a cluster."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 
 from benchmarks.comparison import client_loads, raw_loads
@@ -17,6 +17,7 @@ class Workload:
     title: str
     load: Callable[[Topic], AbstractContextManager[raw_loads.RunWindow]]
     partitions: int = 1
+    topic_config: Mapping[str, str] = field(default_factory=dict)
     has_fixed_rate: bool = False
     variant_of: str | None = None
     """The preceding cell, if the two share their topics and alternate their windows so that they can be compared."""
@@ -70,6 +71,21 @@ WORKLOADS = {
         variant_of="keyed",
         warm_up_shares=2,
     ),
+    "bulk_produce": Workload(
+        title="produce 1 MiB in batches of 256 KB with TLS and SASL",
+        load=raw_loads.bulk_produce,
+        partitions=3,
+        # Retention lets Kafka warm up for minutes without filling the disk.
+        topic_config={"segment.bytes": str(128 << 20), "retention.bytes": str(128 << 20)},
+        warm_up_shares=5,
+    ),
+    "bulk_consume": Workload(
+        title="consume 1 MiB from the page cache with TLS and SASL",
+        load=raw_loads.bulk_consume,
+        partitions=3,
+        warm_up_shares=3,
+        setup_seconds=15,
+    ),
     # A fixed rate warms a JVM slowly, so these follow the cells that have exercised the same code.
     "catch_up": Workload(
         title="catch-up read of 1 MiB from the page cache with a concurrent producer",
@@ -82,5 +98,5 @@ WORKLOADS = {
     ),
 }
 
-PUBLISHED = ("keyed_tls", "keyed", "tls", "paced", "catch_up", "commit")
+PUBLISHED = ("keyed_tls", "keyed", "bulk_produce", "bulk_consume", "tls", "paced", "catch_up", "commit")
 """The cells that a published run must have, in the order of the tables: the main uses, and some that Kafka wins."""

@@ -28,3 +28,15 @@ def test_keyed_counts_the_stored_batches_and_needs_the_password(start, monkeypat
         monkeypatch.setattr(generator, "PASSWORD", "wrong")
         with pytest.raises(RuntimeError, match=r"error code 58$"), raw_loads.keyed(topic, tls=True):
             pass
+
+
+@pytest.mark.parametrize("start", [clusters.bundled, clusters.apache])
+def test_bulk_loads_count_mebibytes_of_values(start):
+    with start(3) as cluster, temporary_topics(cluster, 1, 3, 3, {}) as (topic,):
+        with raw_loads.bulk_produce(topic) as window:
+            produced = window(0.2)
+        records = sum(end_offset(topic, partition) for partition in range(3))
+        assert produced.operations * 2**20 == records * 1000 > 0
+        with raw_loads.bulk_consume(topic) as window:
+            consumed = window(0.2)
+        assert consumed.operations * 2**20 == len(consumed.latencies) * 1024 * 1000 > 0
