@@ -18,6 +18,8 @@ _API_NAMES = {int(key): key.name for key in ApiKey}
 class Statistics:
     """A connection's requests in one period of the table."""
 
+    __slots__ = ("ends_s", "fetch_bytes", "produce_batch_count", "produce_bytes", "request_count")
+
     def __init__(self, ends_s: float) -> None:
         self.ends_s = ends_s
         self.request_count = self.produce_bytes = self.produce_batch_count = self.fetch_bytes = 0
@@ -25,6 +27,8 @@ class Statistics:
 
 class _Position:
     """What a connection was sent of one partition."""
+
+    __slots__ = ("highest_offset", "next_offset", "seek_offset")
 
     def __init__(self, offset: int) -> None:
         self.seek_offset = offset
@@ -35,6 +39,18 @@ class _Position:
 
 class ConnectionTraffic:
     """Caches the connection's rows, so that counting a request needs no lookup."""
+
+    __slots__ = (
+        "_api_key",
+        "_client_id",
+        "_positions",
+        "_rows",
+        "_session",
+        "_statistics",
+        "_table",
+        "_usage",
+        "periods",
+    )
 
     _session: "Session"
     _statistics: Statistics

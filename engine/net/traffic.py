@@ -25,6 +25,27 @@ Key = tuple[str, str, str | None, str | None]
 class Usage:
     """The counters of one row. The README defines them."""
 
+    __slots__ = (
+        "connection_count",
+        "empty_fetch_count",
+        "expires_s",
+        "fetch_bytes",
+        "first_s",
+        "host",
+        "loop_seconds",
+        "overflow",
+        "produce_batch_count",
+        "produce_bytes",
+        "record_count",
+        "refetch_bytes",
+        "reported_s",
+        "request_bytes",
+        "request_count",
+        "response_bytes",
+        "rewind_count",
+        "software",
+    )
+
     def __init__(self, first_s: float, expires_s: float) -> None:
         self.first_s = first_s
         self.expires_s = expires_s
@@ -69,6 +90,8 @@ class Usage:
 class _Rows:
     """The rows of one period, or of the whole window."""
 
+    __slots__ = ("clients", "ends_s", "overflow")
+
     def __init__(self, ends_s: float) -> None:
         self.ends_s = ends_s
         self.clients: dict[Key, Usage] = {}
@@ -98,6 +121,8 @@ class _Rows:
 
 class TrafficTable:
     """The traffic of the Kafka API and the HTTP APIs in the last `PERIODS` periods."""
+
+    __slots__ = ("_periods", "_started_s", "_unreported_s", "now")
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.now = now

@@ -17,8 +17,10 @@ def declared_attributes(text):
             current = classes.setdefault(found[1], set())
         elif line and not line.startswith((" ", "\t")):
             current = None
-        elif current is not None and (found := re.match(r"\s+cdef (?:public )?[\w. ]+ \*?(\w+)$", line)):
-            current.add(found[1])
+        elif current is not None and (
+            found := re.match(r"\s+cdef (?:public )?[\w. ]+ \*?(\w+(, \w+)*)$", line)
+        ):
+            current.update(found[1].split(", "))
     return classes
 
 
