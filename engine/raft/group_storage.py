@@ -158,19 +158,19 @@ class GroupStorage:
     async def raise_purged_offset(self, offset: int) -> bool:
         """Raise `purged_offset`, and return whether it is durable."""
         self._stored.purged_offset = max(self._stored.purged_offset, offset)
-        return await self._write_purged_offset(synced=None)
+        return await self._write_purged_offset()
 
     async def sync_cached_records(self) -> bool:
         """Sync the records that write caching has left in the page cache, and return whether that succeeded."""
-        if not self.log.cached_paths:
+        if not self.log.has_cached_records:
             return True
-        # Rewrite one key, because a put without changes marks the log as replaced.
-        return await self._write_purged_offset(synced=self.log) and self.log.failed is None
+        # Any put syncs them. Rewrite one key, because a put without changes marks the log as replaced.
+        return await self._write_purged_offset() and self.log.failed is None
 
-    async def _write_purged_offset(self, synced: "Log | None") -> bool:
+    async def _write_purged_offset(self) -> bool:
         done: asyncio.Future[StorageError | None] = self._loop.create_future()
         changes = {PURGED_KEY: encode_number(self._stored.purged_offset)}
-        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done), synced=synced)
+        self._storage.key_value.put(self.log.log_id, changes, partial(settle, done))
         return await done is None
 
     def note_write_caching(self) -> None:
@@ -218,7 +218,9 @@ class GroupStorage:
         if integrity is Integrity.UNTRUSTED:
             storage.lost.mark_incomplete(log)
             return
-        self._stored.verified_at = storage.crashes if log.config.write_caching or log.cached_paths else None
+        self._stored.verified_at = (
+            storage.crashes if log.config.write_caching or log.has_cached_records else None
+        )
         self.rewrite()
         storage.lost.mark_complete(log.log_id)
 
@@ -228,23 +230,13 @@ class GroupStorage:
         if self.busy:
             self._queue.append(partial(self.write_marks, marks))
             return
-        members = (
-            self._stored.last_configuration
-            if self.log.config.write_caching or self.log.cached_paths
-            else None
-        )
-        # A restart drops marks whose preceding data is missing, and must not undo a membership change or a trim.
-        # Nor may it undo a refill, whose records can be far older than `flush.ms`.
-        unchanged = (None,) if self.integrity is Integrity.LEARNING else (None, members)
-        needs_sync = members is not None and any(
-            mark.trim_offset or mark.configuration not in unchanged for mark in marks
-        )
+        # A restart drops marks whose preceding data is missing. The put syncs write-cached records, so a power cut
+        # undoes no membership change, trim or refill.
         self._stored.marks.extend(marks)
         self._storage.key_value.put(
             self.log.log_id,
             encode_marks(marks),
             partial(self._marks_done, self._records_lost, self.generation, marks[-1].ordinal + 1),
-            synced=self.log if needs_sync else None,
         )
 
     def write_batches(self, batches: Sequence[tuple[BatchHeader, Batch]]) -> None:
@@ -283,7 +275,7 @@ class GroupStorage:
             self._queue.append(partial(self.start_moved, view))
             return
         log = self.log
-        if (log.config.write_caching or log.cached_paths) and log.recovery_offset < view.start.offset:
+        if (log.config.write_caching or log.has_cached_records) and log.recovery_offset < view.start.offset:
             # A power cut could leave the log short of the stored start, without the owner's state for the
             # records in between. The marks are merged when the start next moves, or the group is opened.
             return
@@ -333,16 +325,15 @@ class GroupStorage:
         if self.busy:  # a truncation rewrites all records at its end, but may have done so already
             self._retry = self._loop.call_later(RETRY_S, self._retry_records)
         elif not self._closed and self.log.failed is None:
-            self.rewrite(synced=self.log)  # the failed write may have been a mark that needed this sync
+            self.rewrite()
 
-    def rewrite(self, synced: "Log | None" = None) -> None:
-        """Write all metadata of the group, after the write-cached records of `synced`."""
+    def rewrite(self) -> None:
+        """Write all metadata of the group."""
         marks = self._stored.start.marks + len(self._stored.marks)
         self._storage.key_value.replace(
             self.log.log_id,
             self._stored.records(),
             partial(self._rewritten, self._records_lost, self.generation, marks, self._hard_number),
-            synced=synced,
         )
 
     def _rewritten(

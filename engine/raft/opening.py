@@ -56,7 +56,7 @@ async def restore(
         log.drop_before(view.start.offset)
     if stored.purged_offset < 0:  # an earlier release may have purged whatever it compacted
         stored.purged_offset = log.cleaned_offset if log.cleaned_offset > log.local_start_offset else 0
-    if stored.verified_at == storage.crashes and not (log.config.write_caching or log.cached_paths):
+    if stored.verified_at == storage.crashes and not (log.config.write_caching or log.has_cached_records):
         stored.verified_at = None
     return stored, view
 

@@ -194,6 +194,9 @@ class Checkpointer:
         key_values = self._key_value.rows()
         lost_logs = dict(self.lost_logs)
         number = self.number + 1
+        if not self._wal.is_synced(self._context.flushed_lsn):
+            # Recovery takes a write-ahead log that ends before the floor, or a log's `FAILED_AT`, for lost.
+            await self._context.background.run(self._wal.sync)
         await self._context.background.run(
             lambda: write_checkpoint(
                 self._context.disk,

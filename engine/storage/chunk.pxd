@@ -20,6 +20,7 @@ cdef class Chunk:
     cdef public bint is_open
     cdef public bytes deferred
     cdef public bint direct
+    cdef public bint cached
 
     @cython.locals(payload=object)
     cpdef tuple entry(self)

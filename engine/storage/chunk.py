@@ -20,8 +20,6 @@ class FlushedLog(Protocol):
     syncs: SyncGuard
     directory_synced: bool
     """Whether the directory entries that lead to the log are durable."""
-    cached_paths: set[str]
-    """Files with bytes that were written under write caching and may not be synced."""
     tail: Any
     """The log's `LogTail`, untyped to avoid a circular import."""
 
@@ -42,6 +40,7 @@ class Chunk:
     __slots__ = (
         "base_offset",
         "buffers",
+        "cached",
         "deferred",
         "direct",
         "end_offset",
@@ -63,6 +62,8 @@ class Chunk:
         self.is_open = True
         self.deferred: bytes | None = None
         """A copy of the batches for the log's tail, if the flush writes only a frame and not the segment."""
+        self.cached = False
+        """Whether its flush may leave its frame unsynced."""
         self.direct = False
         """Whether its flush synced the segment instead of writing a frame."""
 

@@ -206,7 +206,7 @@ class Compactor:
         generation = log.generation
         inputs = {segment.base_offset: segment for segment in segments}
         job: dict[str, object] | None = self._job(log, segments, removes_below).to_json()
-        if log.cached_paths and log.recovery_offset < log.durable_offset:
+        if log.has_cached_records and log.recovery_offset < log.durable_offset:
             # The job acts on transaction markers beyond its segments, which a power cut must not take back.
             await self._checkpointer.run()
         try:

@@ -1,6 +1,6 @@
 """Rewriting of the pages that a failed sync dropped (ADR 65). Background thread only.
 
-The records come from the write-ahead log or, under write caching, from the page cache.
+The records come from the write-ahead log. Those without frames were synced before they were acknowledged.
 """
 
 from collections.abc import Mapping

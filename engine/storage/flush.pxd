@@ -8,6 +8,7 @@ cdef class FlushResult:
     cdef public list done
     cdef public list failures
     cdef public object lsn
+    cdef public bint may_cache
     cdef public object put_error
     cdef public list puts
     cdef public long long size
@@ -34,7 +35,7 @@ cdef class Flush:
     @cython.locals(began=double, chunk=chunk_room.Chunk)
     cpdef run(self, FlushResult result)
 
-    @cython.locals(cached=bint, direct=bint, segment=segment_room.Segment)
+    @cython.locals(direct=bint, segment=segment_room.Segment)
     cdef _write(self, chunk_room.Chunk chunk)
 
     cdef bint _goes_direct(self, chunk_room.Chunk chunk) except -1
@@ -43,7 +44,7 @@ cdef class Flush:
     cdef _write_segment(self, chunk_room.Chunk chunk)
 
     @cython.locals(entries=list, logged=list)
-    cdef _log_entries(self, list puts)
+    cdef _log_entries(self, FlushResult result)
 
 
 cdef list _in_order(list chunks, list done)

@@ -5,7 +5,7 @@ Small chunks go to the write-ahead log as frames, in one durable write. A large 
 is synced instead. All these syncs run concurrently, because the file system merges them into one journal
 commit.
 
-A flush runs on the flusher thread, or on the event loop if it needs no sync (see `flusher`).
+It runs on the flusher thread. Write caching skips only the sync of the frames.
 """
 
 import time
@@ -34,7 +34,7 @@ _UNSYNCED_MAX = 64
 class FlushResult:
     """The result of one flush, which is delivered to the event loop."""
 
-    __slots__ = ("done", "failures", "lsn", "put_error", "puts", "size", "took_s", "waited_s")
+    __slots__ = ("done", "failures", "lsn", "may_cache", "put_error", "puts", "size", "took_s", "waited_s")
 
     def __init__(self, puts: list[Put], waited_s: float) -> None:
         self.done: list[Chunk] = []
@@ -42,6 +42,8 @@ class FlushResult:
         self.lsn = 0
         self.size = 0
         self.puts = puts
+        self.may_cache = not puts
+        """Whether the frames may be left unsynced."""
         self.put_error: StorageError | None = None
         self.waited_s = waited_s
         """An upper bound on how long the flushed data waited for the flush to start."""
@@ -104,11 +106,9 @@ class Flush:
             self._write(chunk)
         if self._created:
             self._sync_created()
-        if puts:
-            puts = [put for put in puts if self._sync_before_put(put)]
         syncs = self._begin_syncs() if self._unsynced else None
         if self._logged or self._segment_markers or puts:
-            result.put_error = self._log_entries(puts)
+            result.put_error = self._log_entries(result)
         if syncs is not None:
             self._synced(syncs)
         if self._lost:
@@ -134,28 +134,23 @@ class Flush:
         if chunk.deferred:
             self._logged.append(chunk)
             return
-        cached = log.config.write_caching
-        direct = not cached and self._goes_direct(chunk)
+        direct = self._goes_direct(chunk)
         try:
+            if not segment.on_disk:
+                self._wal.sync()  # its predecessor may end with write-cached records
             file = self._write_segment(chunk)
-            if cached:
-                log.cached_paths.add(segment.path)
-            elif direct:
-                self._sync_cached(log, segment.path)
         except OSError as error:
             self._fail(log, error)
             return
         if not segment.on_disk:
             self._created[log] = segment
-            if direct or cached:
+            if direct:
                 self._segment_markers.append(
                     (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, b"")
                 )
         if direct:
             self._direct_count += 1
             self._unsynced[log] = (chunk, file)
-        elif cached:
-            self._done.append(chunk)
         else:
             self._logged.append(chunk)
 
@@ -164,7 +159,6 @@ class Flush:
         return (
             (chunk.size >= config.direct_write_bytes and self._direct_count < config.direct_logs_max)
             or chunk.size >= config.direct_always_bytes
-            or bool(chunk.log.cached_paths)
             or self._wal.is_bypassed
         )
 
@@ -183,30 +177,11 @@ class Flush:
             )
         return file
 
-    def _sync_cached(self, log: FlushedLog, path: str) -> None:
-        """Sync the log's write-cached files other than `path`. They have no frames, and must be durable
-        before later data is.
-        """
-        for cached in log.cached_paths - {path}:
-            try:
-                file = self._files.get(cached)
-            except FileNotFoundError:
-                continue  # deleted by retention
-            log.syncs.run(self._disk.sync, file.fd)
-        log.cached_paths.intersection_update((path,))
-
-    def _sync_before_put(self, put: Put) -> bool:
-        """Sync the write-cached records that must be durable before `put`, and return whether it may be written."""
-        log = put.synced
-        if log is not None and (error := error_of(partial(self._sync_cached, log, ""))) is not None:
-            put.error = write_error(log.partition, error)
-            self._fail(log, error)
-        return put.error is None
-
     # --- syncing
 
-    def _log_entries(self, puts: list[Put]) -> StorageError | None:
-        """Write the frames and `puts` to the write-ahead log. Return the error for the puts, or None."""
+    def _log_entries(self, result: FlushResult) -> StorageError | None:
+        """Write the frames and puts to the write-ahead log. Return the error for the puts, or None."""
+        puts = result.puts
         logged = [chunk for chunk in self._logged if chunk.log not in self._lost]
         entries = [chunk.entry() for chunk in logged] + self._segment_markers
         if puts:
@@ -214,7 +189,7 @@ class Flush:
         if not entries:
             return None
         try:
-            self._wal.write(entries)
+            self._wal.write(entries, may_cache=result.may_cache)
         except (OSError, StorageFull) as error:
             return self._log_own_entries(logged, puts, error)
         self._done += logged
@@ -256,18 +231,13 @@ class Flush:
         for (chunk, _), error in zip(self._unsynced.values(), syncs(), strict=True):
             if error is None:
                 chunk.direct = True
-                chunk.log.cached_paths.clear()
                 self._done.append(chunk)
             else:
                 self._fail(chunk.log, error)
         self._unsynced = {}
 
     def _sync_created(self) -> None:
-        """Sync the directories of new segments, each once, and fail the logs for which that fails.
-
-        This applies under write caching too, because later syncs are useless if the file's name does not
-        survive a power cut.
-        """
+        """Sync the directories of new segments, each once, and fail the logs for which that fails."""
         created, self._created = self._created, {}
         needed = {log: _directories(log) for log in created}
         paths = list(dict.fromkeys(path for directories in needed.values() for path in directories))

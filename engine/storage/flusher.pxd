@@ -19,9 +19,8 @@ cdef class Flusher:
     cdef object _on_flushed
     cdef log_tail.Tails _tails
     cdef object _thread
-    cdef public double _thread_only_until
     cdef double _waits_since
-    cdef wal_module.Wal _wal
+    cdef public wal_module.Wal wal
     cdef object _work
     cdef object _writer
     cdef public bint idle
@@ -33,11 +32,7 @@ cdef class Flusher:
 
     cpdef wake_soon(self)
 
-    @cython.locals(began=double, flushed=flush_room.FlushResult)
     cpdef _end_turn(self)
-
-    @cython.locals(chunk=chunk_room.Chunk, size="long long")
-    cpdef bint _can_flush_on_loop(self) except -1
 
     cdef _start_next(self)
 

@@ -1,11 +1,11 @@
 """Group commit: each flush takes what was appended during the previous one. The loop starts one at a time (ADR 70).
 
 - Usually a flush is one write to the active write-ahead file. The loop builds the frames, and `WalWriter` writes them.
-  For a `Disk` that must see the call, the flusher thread does.
-- A small flush under write caching only writes to the page cache, and runs on the loop, because a round trip to a
-  thread costs several times as much. If it blocks, the flusher thread takes such flushes for a while.
+  The flusher thread does for a `Disk` that must see the call, or to sync write-cached frames too.
 - Any other `Flush`, including the retry of a failed write, runs on the flusher thread. While large chunks keep
   arriving, that thread starts the next flush itself, because the disk would be idle until the loop does.
+
+Either kind leaves the sync of its frames to `cached_sync` if it has only records of logs with write caching.
 """
 
 import asyncio
@@ -34,15 +34,6 @@ DEFERRED_BYTES_MAX = 32 * KIB
 """From this size on, copying a chunk costs more than writing it to its segment at once."""
 LOOP_FRAME_BYTES_MAX = 2 * MIB
 """The most record bytes that the loop copies into the frames of one flush."""
-LOOP_BYTES_MAX = 128 * KIB
-LOOP_CHUNKS_MAX = 64
-"""The most that one flush on the loop writes."""
-LOOP_SLOW_S = 0.01
-"""A flush on the loop that takes longer has blocked."""
-LOOP_PAUSE_FACTOR = 100
-"""After a blocked flush, the thread takes over for this multiple of its duration, so a slow disk costs the
-loop 1 % of its time.
-"""
 _SYNCED = PlainWrite.SYNCED
 
 
@@ -66,9 +57,7 @@ class Flusher:
         "_on_flushed",
         "_tails",
         "_thread",
-        "_thread_only_until",
         "_waits_since",
-        "_wal",
         "_work",
         "_writer",
         "idle",
@@ -77,6 +66,7 @@ class Flusher:
         "queue",
         "shared",
         "wake_scheduled",
+        "wal",
     )
 
     def __init__(
@@ -96,7 +86,7 @@ class Flusher:
         self.idle = True
         """Whether no flush or job is in progress."""
         self.wake_scheduled = False
-        self._wal = wal
+        self.wal = wal
         self._tails = tails
         self._config = config
         self._deferred_bytes_max = min(DEFERRED_BYTES_MAX, config.direct_write_bytes)
@@ -111,8 +101,6 @@ class Flusher:
         """The frames that the loop has submitted, and the result if their write succeeds."""
         self._waits_since = 0.0
         """The earliest time (`time.perf_counter`) at which data for the next flush can have been queued."""
-        self._thread_only_until = 0.0
-        """No flush runs on the loop before this reading of `time.perf_counter`."""
         self._is_stopped = False
         self._writer: WalWriter | None = None
         self._work: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
@@ -157,35 +145,8 @@ class Flusher:
 
     def _end_turn(self) -> None:
         self.wake_scheduled = False
-        self._waits_since = began = time.perf_counter()
-        if began < self._thread_only_until or not self._can_flush_on_loop():
-            self._start_next()
-            return
-        try:
-            flushed = self._flush(self._take())
-        except Exception as error:  # noqa: BLE001  # as in `_serve`
-            self.idle = False
-            self._on_crash(error)
-            return
-        if flushed.took_s > LOOP_SLOW_S:
-            self._thread_only_until = began + flushed.took_s * LOOP_PAUSE_FACTOR
-        if self.queue:
-            self.wake_soon()
-        self._on_flushed(flushed)
-
-    def _can_flush_on_loop(self) -> bool:
-        """Return whether only small cached writes to the ends of open files are queued."""
-        if self.puts or self._jobs or self._is_stopped or len(self.queue) > LOOP_CHUNKS_MAX:
-            return False
-        size = 0
-        for chunk in self.queue:
-            log, segment = chunk.log, chunk.segment
-            if not log.config.write_caching or log.tail.has_unwritten:
-                return False
-            if not (segment.on_disk and self._tails.files.peek(segment.path)):
-                return False
-            size += chunk.size
-        return 0 < size <= LOOP_BYTES_MAX
+        self._waits_since = time.perf_counter()
+        self._start_next()
 
     def _start_next(self) -> None:
         self.idle = self._is_stopped or not (self.queue or self.puts or self._jobs or self._due_jobs)
@@ -211,10 +172,11 @@ class Flusher:
             return
         self._in_flight = write, result
         plain_write = self._tails.disk.plain_write()
-        if self._writer is None or plain_write is None:
+        if self._writer is None or plain_write is None or self.wal.needs_full_sync(write):
             self.hand_over(partial(self._write_on_thread, write))
         else:
-            self._writer.submit(write.handle, b"".join(write.buffers), write.position, plain_write is _SYNCED)
+            syncs = plain_write is _SYNCED and not write.is_cached
+            self._writer.submit(write.handle, b"".join(write.buffers), write.position, syncs)
 
     def _take(self) -> FlushResult:
         """Dequeue the puts, and chunks up to `flush_bytes_max` unless a job waits. Return the result if all succeed."""
@@ -229,6 +191,9 @@ class Flusher:
             if needed < available and chunk.size < self._deferred_bytes_max and self._can_defer(chunk):
                 chunk.deferred = b"".join(chunk.buffers)
                 available -= needed
+            if result.may_cache:
+                # A new segment's first frame is durable, so that recovery notices if its file disappears.
+                result.may_cache = chunk.cached = chunk.log.config.write_caching and chunk.segment.on_disk
             result.done.append(chunk)
             result.size += chunk.size
             if result.size >= bytes_max and not self._due_jobs:
@@ -244,7 +209,7 @@ class Flusher:
         log, segment = chunk.log, chunk.segment
         if not segment.is_active or not segment.on_disk or (self._blocked and log in self._blocked):
             return False
-        return not log.cached_paths and not log.config.write_caching and not self._wal.is_bypassed
+        return not self.wal.is_bypassed
 
     def _plan_write(self, result: FlushResult) -> WalWrite | None:
         """Return the one write that the flush consists of, or None if it needs other calls too."""
@@ -255,14 +220,12 @@ class Flusher:
             if chunk.deferred is None:
                 return None
             entries.append(chunk.entry())
-        for put in result.puts:
-            if put.synced is not None:
-                return None
-            entries.append(put.entry)
-        return self._wal.plan(entries)
+        if result.puts:
+            entries += [put.entry for put in result.puts]
+        return self.wal.plan(entries, result.may_cache)
 
     def _flush(self, result: FlushResult) -> FlushResult:
-        Flush(self._tails.disk, self._wal, self._tails.files, self._config, self._blocked).run(result)
+        Flush(self._tails.disk, self.wal, self._tails.files, self._config, self._blocked).run(result)
         return result
 
     # --- completing it ---
@@ -273,7 +236,7 @@ class Flusher:
         self._in_flight = None
         result.took_s = took_s
         if error is None:
-            result.lsn = self._wal.complete(write)
+            result.lsn = self.wal.complete(write)
             self._finish(result)
         else:
             self.hand_over(partial(self._retry_on_thread, result))
@@ -314,11 +277,11 @@ class Flusher:
 
     def _write_on_thread(self, write: WalWrite) -> None:
         began = time.perf_counter()
-        error = error_of(partial(self._tails.disk.write_durable, write.handle, write.buffers, write.position))
+        error = error_of(partial(self.wal.perform, write))
         self._loop.call_soon_threadsafe(self._written, error, time.perf_counter() - began)
 
     def _retry_on_thread(self, result: FlushResult) -> None:
-        self._wal.abandon()
+        self.wal.abandon()
         self._loop.call_soon_threadsafe(self._finish, self._flush(result))
 
     def _flush_on_thread(self, result: FlushResult) -> None:

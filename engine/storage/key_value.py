@@ -22,7 +22,6 @@ from engine.storage.errors import CorruptFile, StorageError
 from engine.storage.wal_frame import KEY_VALUE_BASE, Entry
 
 if TYPE_CHECKING:
-    from engine.storage.chunk import FlushedLog
     from engine.storage.disk import Buffer
 
 VALUE_BYTES_MAX = 1 << 20
@@ -40,24 +39,15 @@ if it is rejected.
 class Put:
     """One atomic change to a log's keys, queued for the flusher."""
 
-    __slots__ = ("changes", "done", "error", "log_id", "payload", "reset", "synced")
+    __slots__ = ("changes", "done", "log_id", "payload", "reset")
 
     def __init__(
-        self,
-        log_id: int,
-        changes: Mapping[int, bytes | None],
-        done: PutDone | None,
-        *,
-        reset: bool,
-        synced: "FlushedLog | None" = None,
+        self, log_id: int, changes: Mapping[int, bytes | None], done: PutDone | None, *, reset: bool
     ) -> None:
         self.log_id = log_id
         self.changes = changes
         self.reset = reset
         self.done = done
-        self.synced = synced
-        self.error: StorageError | None = None
-        """Set by the flusher if the log `synced` could not be synced. The put is then not written."""
         self.payload = encode_changes(changes, reset=reset)
 
     @property
@@ -184,31 +174,17 @@ class KeyValueStore:
         """Logs with at least one key."""
         return list(self._latest.logs)
 
-    def put(
-        self,
-        log_id: int,
-        changes: Mapping[int, bytes | None],
-        done: PutDone | None = None,
-        *,
-        synced: "FlushedLog | None" = None,
-    ) -> None:
+    def put(self, log_id: int, changes: Mapping[int, bytes | None], done: PutDone | None = None) -> None:
         """Set keys atomically; a value of None removes its key. `done` is called when the put is durable or
         has failed.
 
-        The write-cached records of the log `synced` are synced first.
+        Write-cached records that were flushed before it are then durable too.
         """
-        self._enqueue(Put(log_id, dict(changes), done, reset=False, synced=synced))
+        self._enqueue(Put(log_id, dict(changes), done, reset=False))
 
-    def replace(
-        self,
-        log_id: int,
-        keys: Mapping[int, bytes],
-        done: PutDone | None = None,
-        *,
-        synced: "FlushedLog | None" = None,
-    ) -> None:
-        """Atomically replace all of the log's keys with `keys`. `done` and `synced` are as for `put`."""
-        self._enqueue(Put(log_id, dict(keys), done, reset=True, synced=synced))
+    def replace(self, log_id: int, keys: Mapping[int, bytes], done: PutDone | None = None) -> None:
+        """Atomically replace all of the log's keys with `keys`. `done` is as for `put`."""
+        self._enqueue(Put(log_id, dict(keys), done, reset=True))
 
     def delete(self, log_id: int) -> None:
         """Forget all keys of a log that is deleted. Written even if there are none, so that a restart knows that the log was deleted and not lost."""
@@ -241,9 +217,8 @@ class KeyValueStore:
         failed = set()
         for put in puts:
             self._waiting.popleft()
-            put.error = put.error or error
             # A failed deletion is not retried, so it is applied anyway: the next checkpoint makes it durable.
-            if put.error is None or not put.changes:
+            if error is None or not put.changes:
                 self._durable.apply(put.log_id, put.changes, reset=put.reset)
                 self._rows.pop(put.log_id, None)
             else:
@@ -252,7 +227,7 @@ class KeyValueStore:
             self._roll_back(failed)
         for put in puts:
             if put.done is not None:
-                put.done(put.error)
+                put.done(error)
 
     def _roll_back(self, log_ids: set[int]) -> None:
         latest = self._latest

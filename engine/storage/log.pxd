@@ -21,7 +21,7 @@ cdef class Log:
     cdef public segment_room.Segment active
     cdef public list bases
     cdef public object bounds
-    cdef public set cached_paths
+    cdef public object cached_lsn
     cdef public long long cleaned_offset
     cdef public object config
     cdef public object context

@@ -146,7 +146,7 @@ class Log:
         "bases",
         "before_resume",
         "bounds",
-        "cached_paths",
+        "cached_lsn",
         "cleaned_offset",
         "config",
         "context",
@@ -230,7 +230,7 @@ class Log:
         self.end_offset = end_offset
         """The next offset to assign."""
         self.durable_offset = end_offset
-        """Records below this offset are synced or, under write caching, in the page cache."""
+        """Records below this offset are synced or, under write caching, in the write-ahead log's page cache."""
         self.durable_segment = self.active
         self.durable_position = self.active.size
         self.recovery_base = self.active.base_offset
@@ -281,8 +281,8 @@ class Log:
         """The size of the last snapshot that was taken."""
         self.tail = LogTail(context.tails, partition.topic)
         self._ahead_bytes = 0
-        self.cached_paths: set[str] = set()
-        """Files with bytes that were written under write caching and may not be synced. The flusher adds."""
+        self.cached_lsn = 0
+        """The LSN after this log's last write-cached frame."""
 
     def __repr__(self) -> str:
         return f"Log({self.partition}, id={self.log_id}, {self.start_offset}..{self.end_offset})"
@@ -464,9 +464,14 @@ class Log:
             self.context.snapshots.save(self.directory, snapshot, self.settled_offset)
 
     @property
+    def has_cached_records(self) -> bool:
+        """Whether a power cut may remove records below `durable_offset`."""
+        return not self._flusher.wal.is_synced(self.cached_lsn)
+
+    @property
     def settled_offset(self) -> int:
         """The offset below which neither a truncation nor a power cut removes records."""
-        settled = self.recovery_offset if self.cached_paths else self.durable_offset
+        settled = self.recovery_offset if self.has_cached_records else self.durable_offset
         return settled if self.delete_limit is None else min(settled, self.delete_limit)
 
     def reserve_ahead(self) -> bool:
@@ -956,7 +961,7 @@ def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) 
         if log.error is None or not (log.deleted or log.failed):
             log.flushed(chunk)
             advanced[log] = None
-            if log.cached_paths:
+            if chunk.cached and not chunk.direct:
                 wrote_cached(log, chunk.size)
     return advanced
 

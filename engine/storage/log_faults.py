@@ -189,6 +189,7 @@ class LogFaults:
         rewrites = {log.log_id: self._plan_rewrite(log) for log in logs}
         directory = f"{context.directory}/{layout.WAL_DIRECTORY}"
         try:
+            await context.background.run(self._wal.sync)  # a failed sync may have dropped cached frames too
             errors = await context.background.run(
                 partial(rewrite_logs, context.disk, context.files, directory, rewrites)
             )

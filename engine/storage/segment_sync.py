@@ -1,4 +1,4 @@
-"""Helpers for syncing segments and handling failed syncs, shared by write caching, checkpoints and recovery."""
+"""Helpers for syncing segments and handling failed syncs, shared by checkpoints, suspended logs and recovery."""
 
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -18,6 +18,9 @@ cdef class WalWrite:
     cdef public long long end
     cdef public object handle
     cdef public long long position
+    cdef public long long failed_syncs
+    cdef public bint is_cached
+    cdef public object lsn
 
 
 cdef class Wal:
@@ -32,14 +35,24 @@ cdef class Wal:
     cdef tuple _previous
     cdef list _spares
     cdef list _used
+    cdef list _unsynced
+    cdef object _syncing
+    cdef long long _failed_syncs
     cdef dict _closed
     cdef public object failed_below
     cdef public bint is_bypassed
     cdef public object lsn
     cdef public long long rotations
 
-    @cython.locals(file=WalFile, position="long long", end="long long", padding="long long")
-    cpdef WalWrite plan(self, list entries)
+    @cython.locals(file=WalFile, position="long long", end="long long", padding="long long", write=WalWrite)
+    cpdef WalWrite plan(self, list entries, bint may_cache)
+
+    @cython.locals(oldest=WalWrite)
+    cdef bint _can_cache(self, WalWrite write) except -1
+
+    cdef WalWrite _oldest_unsynced(self)
+
+    cpdef bint needs_full_sync(self, WalWrite write) except -1
 
     cpdef complete(self, WalWrite write)
 

@@ -2,6 +2,9 @@
 
 The flush in progress owns the active file: the loop calls `plan` and `complete`, or the flusher thread calls `write`.
 The background thread calls `prepare`, and `recycle` once a checkpoint has synced the segments.
+
+A cached write completes without a sync. Recovery stops at the first hole, so `sync` covers such writes before a durable
+write completes, before the next file is begun, and before a checkpoint names their LSNs (ADR 70).
 """
 
 import threading
@@ -26,6 +29,8 @@ from engine.storage.wal_frame import (
     lsn_of,
 )
 
+UNSYNCED_BYTES_MAX = 8 * MIB
+"""Cached writes stay in memory until they are synced. A write that would exceed this syncs them."""
 _ZEROS = bytes(MIB)
 _PAGE_BYTES = PAGESIZE  # a C number when compiled
 
@@ -46,13 +51,18 @@ class WalFile:
 class WalWrite:
     """The bytes to write at `position` of the active file. Its frames then end at `end`, before any padding."""
 
-    __slots__ = ("buffers", "end", "handle", "position")
+    __slots__ = ("buffers", "end", "failed_syncs", "handle", "is_cached", "lsn", "position")
 
-    def __init__(self, handle: int, buffers: list[Buffer], position: int, end: int) -> None:
-        self.handle = handle
+    def __init__(self, file: WalFile, buffers: list[Buffer], end: int, failed_syncs: int) -> None:
+        self.handle = file.handle
         self.buffers = buffers
-        self.position = position
+        self.position = file.end
         self.end = end
+        self.lsn = lsn_of(file.sequence, end)
+        self.is_cached = False
+        """Whether it completes without a sync. It then has one buffer, which it owns."""
+        self.failed_syncs = failed_syncs
+        """How many syncs had failed before it began. Any later one may have dropped its pages."""
 
 
 class Wal:
@@ -64,12 +74,15 @@ class Wal:
         "_config",
         "_directory",
         "_disk",
+        "_failed_syncs",
         "_lock",
         "_next_file",
         "_next_sequence",
         "_previous",
         "_spare_failed",
         "_spares",
+        "_syncing",
+        "_unsynced",
         "_used",
         "failed_below",
         "is_bypassed",
@@ -89,6 +102,11 @@ class Wal:
         """Set when a spare file could not be created; cleared by the next checkpoint."""
         self._closed: dict[str, range] = {}
         """The LSNs in each file that is out of use but not yet removed, by path."""
+        self._unsynced: list[WalWrite] = []
+        """The completed cached writes, all to one file. The flush in progress appends, and a sync removes."""
+        self._syncing = threading.Lock()
+        """Held to sync them, because only one of two concurrent syncs would get the error."""
+        self._failed_syncs = 0
         self.failed_below = 0
         """Frames of failed writes, which may have reached the disk, are below this LSN. Later frames are not."""
         self.is_bypassed = False
@@ -178,32 +196,32 @@ class Wal:
             raise
         return WalFile(path, handle, size)
 
-    def write(self, entries: list[Entry], *, use_reserve: bool = False) -> int:
-        """Write the entries durably with one system call, and return the LSN after them. Flusher thread only.
+    def write(self, entries: list[Entry], *, use_reserve: bool = False, may_cache: bool = False) -> int:
+        """Write the entries, durably unless `may_cache` is set, and return the LSN after them. Flusher thread only.
 
         If there is no space for a full-size file, a minimal one is created, from the reserve if `use_reserve`
         is set. A failed write is retried once under a new sequence number, which invalidates whatever it
         left. Raises `OSError` if the retry fails, or `StorageFull` if no file becomes free in time.
         """
         try:
-            return self._write(entries, use_reserve=use_reserve)
+            return self._write(entries, use_reserve=use_reserve, may_cache=may_cache)
         except OSError:
-            return self._write(entries, use_reserve=use_reserve)
+            return self._write(entries, use_reserve=use_reserve, may_cache=may_cache)
 
-    def _write(self, entries: list[Entry], *, use_reserve: bool) -> int:
-        write = self.plan(entries)
+    def _write(self, entries: list[Entry], *, use_reserve: bool, may_cache: bool) -> int:
+        write = self.plan(entries, may_cache)
         if write is None:
             self._rotate(_bytes_of(entries), use_reserve=use_reserve)
-            write = self.plan(entries)
+            write = self.plan(entries, may_cache)
             assert write is not None
         try:
-            self._disk.write_durable(write.handle, write.buffers, write.position)
+            self.perform(write)
         except OSError:
             self.abandon()
             raise
         return self.complete(write)
 
-    def plan(self, entries: list[Entry]) -> WalWrite | None:
+    def plan(self, entries: list[Entry], may_cache: bool) -> WalWrite | None:  # noqa: FBT001  # C has no keyword-only arguments
         """Return the write of the entries' frames, or None if they need another file. Then `complete` or `abandon` it."""
         file = self._active
         if file is None:
@@ -224,14 +242,72 @@ class Wal:
         if end + padding - position >= _PAGE_BYTES:
             # The write enters a new page. Unless it covers all of it, the kernel first reads an evicted page from the disk.
             buffers.append(_ZEROS[: min(padding, file.size - end)])
-        return WalWrite(file.handle, buffers, position, end)
+        write = WalWrite(file, buffers, end, self._failed_syncs)
+        if may_cache and self._can_cache(write):
+            write.is_cached, write.buffers = True, [b"".join(buffers)]
+        return write
+
+    def _can_cache(self, write: WalWrite) -> bool:
+        oldest = self._oldest_unsynced() or write
+        # Only a durable header invalidates the previous file's failed write, and a recycled file's old frames.
+        return (
+            write.position > 0
+            and oldest.failed_syncs == self._failed_syncs
+            and write.end - oldest.position <= UNSYNCED_BYTES_MAX
+        )
+
+    def _oldest_unsynced(self) -> WalWrite | None:
+        first = self._unsynced[:1]  # a sync may empty the list at any time
+        return first[0] if first else None
+
+    def is_synced(self, lsn: int) -> bool:
+        """Return whether the completed writes up to `lsn` survive a power cut."""
+        oldest = self._oldest_unsynced()
+        return oldest is None or lsn < oldest.lsn
+
+    def needs_full_sync(self, write: WalWrite) -> bool:
+        """Return whether the planned write must sync cached writes too, which only `perform` does."""
+        return not write.is_cached and bool(self._unsynced)
+
+    def perform(self, write: WalWrite) -> None:
+        """Make the planned write. Flusher thread only. Raises `OSError`."""
+        if write.is_cached:
+            self._disk.write(write.handle, write.buffers, write.position)
+        elif self.needs_full_sync(write):  # `write_durable` syncs only its own range
+            with self._syncing:
+                self._disk.write(write.handle, write.buffers, write.position)
+                self._sync_file(write.handle)
+        else:
+            self._disk.write_durable(write.handle, write.buffers, write.position)
 
     def complete(self, write: WalWrite) -> int:
-        """Record that the planned write is durable, and return the LSN after it."""
+        """Record that the planned write succeeded, and return the LSN after it."""
         assert self._active is not None
+        if write.is_cached:
+            self._unsynced.append(write)
         self._active.end = write.end
-        self.lsn = lsn_of(self._active.sequence, write.end)
+        self.lsn = write.lsn
         return self.lsn
+
+    def sync(self) -> None:
+        """Make every completed write durable. Any thread but the loop's. Raises `OSError`, and can then be repeated."""
+        with self._syncing:
+            if self._unsynced:
+                self._sync_file(self._unsynced[0].handle)
+
+    def _sync_file(self, handle: int) -> None:
+        writes = self._unsynced[:]
+        dropped = [write for write in writes if write.failed_syncs != self._failed_syncs]
+        if dropped:
+            # In place, because truncations invalidate frames by LSN. The padding would overwrite later frames.
+            frames = [write.buffers[0][: write.end - write.position] for write in dropped]
+            self._disk.write(handle, frames, dropped[0].position)
+        try:
+            self._disk.sync(handle)
+        except OSError:
+            self._failed_syncs += 1
+            raise
+        del self._unsynced[: len(writes)]
 
     def abandon(self) -> None:
         """Seal the active file after the planned write failed, because a part of it may be on the disk."""
@@ -249,6 +325,7 @@ class Wal:
 
     def _rotate(self, total: int, *, use_reserve: bool) -> None:
         self._seal()
+        self.sync()
         file = self._take_spare(total + FILE_HEADER_BYTES, use_reserve=use_reserve)
         with self._lock:
             file.sequence = self._next_sequence

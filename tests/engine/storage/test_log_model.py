@@ -189,7 +189,7 @@ def run_machine(disk_class):
             if settled or how == "clean":
                 self.settle()
             safe = self.log.durable_offset
-            if self.log.cached_paths and how == "power cut":
+            if self.log.has_cached_records and how == "power cut":
                 safe = self.log.recovery_offset
             if how == "clean":
                 self.wait(self.storage.close())

@@ -58,16 +58,10 @@ async def test_a_write_ahead_file_that_vanishes_during_a_rewrite_does_not_stop_t
 async def test_a_failure_in_the_last_step_of_a_resumption_does_not_block_the_log(shard, log):
     storage = shard.storage
 
-    def flush_a_failing_put():
-        log.cached_paths.add(log.active.path)
-        storage.context.files.clear()
-        shard.disk.inject(Fault(errno.EMFILE))
-        storage.key_value.put(99, {0: b"mark"}, synced=log)
-
     def unblock(_log):
         del storage.flusher.unblock
         storage.flusher.unblock(log)
-        flush_a_failing_put()
+        storage.fail(log, StorageSuspended("no descriptors again"))
 
     storage.flusher.unblock = unblock
     storage.fail(log, StorageSuspended("no descriptors"))

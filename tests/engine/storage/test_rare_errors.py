@@ -154,7 +154,7 @@ async def test_the_error_of_a_job_reaches_its_caller_and_the_flusher_continues(d
     await storage.close()
 
 
-@pytest.mark.parametrize("write_caching", [False, True], ids=["on the thread", "on the loop"])
+@pytest.mark.parametrize("write_caching", [False, True], ids=["synced", "cached"])
 async def test_a_bug_in_a_flush_stops_the_logs_and_the_shutdown_is_not_clean(
     disk, monkeypatch, write_caching
 ):

@@ -178,25 +178,6 @@ async def test_producer_snapshots_are_offered_at_open(tmp_path):
     await storage.close()
 
 
-async def test_write_caching_logs_are_durable_without_the_write_ahead_log(tmp_path):
-    storage = await open_storage(tmp_path)
-    log = storage.create_log(1, PARTITION, TopicConfig(write_caching=True))
-    append(log, b"a")
-    await wait_durable(log)  # only the first append writes a frame, to record that the log exists
-    before = storage.wal.lsn
-    append(log, b"a")
-    await wait_durable(log)
-    assert storage.wal.lsn == before
-    log.set_config(TopicConfig())
-    append(log, b"b")
-    await wait_durable(log)
-    assert log.active.synced_bytes == log.active.size
-    append(log, b"c")
-    await wait_durable(log)
-    assert storage.wal.lsn > before
-    await storage.close()
-
-
 async def test_empty_log_can_restart_at_a_later_offset(tmp_path):
     storage = await open_storage(tmp_path)
     log = storage.create_log(1, PARTITION, TopicConfig())

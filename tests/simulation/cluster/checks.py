@@ -150,24 +150,11 @@ class Checks:
                 history.failed_snapshots.remove(shard.node)
                 if log.snapshot is None or log.snapshot.offset < log.bases[0]:
                     history.sequences_lost_below = max(history.sequences_lost_below, log.bases[0])
-        # An only replica that lost write-cached records after a failed sync skips their offsets.
-        for log_id, end in storage.lost.ends.items():
-            history, log = self._history(log_id), storage.logs.get(log_id)
-            is_alone = history is not None and history.replica_sets == {(shard.node,)}
-            if is_alone and log is not None and history.lost_page_cache and not history.is_lossy:
-                model, skipped = history.model, range(log.end_offset, end)
-                model.drop([each for each in model.acknowledged if each.offset in skipped])
-                for entries in model.logs.values():
-                    entries[:] = [each for each in entries if each.offset not in skipped]
 
     def started(self, shard: Shard) -> None:
         for history in self._world.histories.values():
             partition = history.replica(shard)
-            # Elections also ignore a log that lost write-cached records to a failed sync.
-            is_ignored = shard.node in history.lost_logs or (
-                shard.node in history.lost_caches & self._world.faults.had_errors
-                and history.log_id in shard.storage.lost
-            )
+            is_ignored = shard.node in history.lost_logs
             for entry in history.dropped_on.pop(shard.node, ()):
                 if partition is not None and not is_ignored and _holds(partition, entry):
                     raise Violation(

@@ -1,6 +1,5 @@
-"""Failed system calls on a broker's disk, and the restarts that they justify (ADR 65)."""
+"""Failed system calls on a broker's disk (ADR 65)."""
 
-import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -12,8 +11,6 @@ from tests.engine.storage.faulty_disk import FaultyDisk
 if TYPE_CHECKING:
     from tests.simulation.cluster.shard import Shard
 
-HEALTH_POLL_S = 1.0
-
 
 class DiskErrors(FaultyDisk):
     """The disk as one process sees it. A fault ends with the process; the pages that it dropped stay lost."""
@@ -22,8 +19,6 @@ class DiskErrors(FaultyDisk):
         super().__init__(shard.disk)
         self._shard = shard
         self.has_failed = False
-        self.may_need_restart = False
-        """Whether an error evicted write-cached records, which cannot be rewritten."""
         self.may_be_unreadable = False
         """Whether a read failed or dropped pages were evicted, which looks like damage until it is repaired."""
 
@@ -47,10 +42,6 @@ class DiskErrors(FaultyDisk):
             if not self.disk.off:
                 _, path = self.failed_calls[-1]
                 world.trace(f"  {self._shard}: {call} of {path} fails with {fault}")
-                is_cached = "/kafka/" in path and any(each.was_caching for each in world.histories.values())
-                if not self.may_need_restart and fault.evicts and is_cached:
-                    self.may_need_restart = True
-                    world.spawn(self._restart_if_reported())
                 for history in world.histories.values():
                     if f"/{history.index}_{history.log_id}/" in path and path.endswith(".snapshot.new"):
                         history.failed_snapshots.add(self._shard.node)
@@ -58,13 +49,3 @@ class DiskErrors(FaultyDisk):
                 self.may_be_unreadable |= call == "read" or fault.evicts
                 world.faults.call_failed(self._shard, call, fault)
             raise
-
-    async def _restart_if_reported(self) -> None:
-        """Act as the operator, who learns of a failed log only from the broker's health report."""
-        shard = self._shard
-        while not self.disk.off:
-            if self._fault is None and shard.reports_failure():
-                shard.world.counts["restarts after disk errors"] += 1
-                shard.kill()
-                shard.start()
-            await asyncio.sleep(HEALTH_POLL_S)

@@ -77,13 +77,7 @@ async def _recover(world: "World", history: History) -> None:
         for node in history.founders & reported
         if (group := world.shards[node].cluster.groups.groups.get(history.log_id)) and group.store.is_added
     }
-    # Unlike after a power cut, a broker can tell that a failed sync has dropped write-cached records.
-    dropped = {
-        node
-        for node in history.lost_caches & world.faults.had_errors & reported
-        if history.log_id not in world.shards[node].cluster.gossip.report_of(node).unverified
-    }
-    lost = gone | late | dropped | (history.lost_logs & reported)
+    lost = gone | late | (history.lost_logs & reported)
     if history.metadata.forced and history.lost_page_cache:
         lost |= reported  # a crash interrupted the recovery, so the operator must repeat it
     impaired, voters = len(history.impaired() | late), min(map(len, history.replica_sets))

@@ -193,11 +193,7 @@ class SeededRun:
                 await faults.back_up(shard)
             await asyncio.sleep(draw.uniform(0.5, 2))
         faults.forget_refilled()
-        staying = [
-            shard
-            for shard in world.shards
-            if shard.host not in self._leaving_hosts and not shard.errors.may_need_restart
-        ]
+        staying = [shard for shard in world.shards if shard.host not in self._leaving_hosts]
         if not (complete := [shard for shard in staying if lost_majority.has_all_metadata(world, shard)]):
             return
         keeper = draw.choice(complete)

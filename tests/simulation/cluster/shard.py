@@ -58,13 +58,6 @@ class _Flusher(LoopFlusher):
         self._device = device
         self._woken_at = self._took_s = 0.0
 
-    def _end_turn(self) -> None:
-        self._thread_only_until = 0.0  # derived from real time, which must not affect a run
-        super()._end_turn()
-
-    def _can_flush_on_loop(self) -> bool:
-        return not self._device.is_stalled and super()._can_flush_on_loop()
-
     def hand_over(self, work) -> None:
         self._woken_at = self._loop.time()
         super().hand_over(partial(self._submit, partial(self._complete, work)))
@@ -286,7 +279,7 @@ class Shard:
 
     def _failed(self, error: Exception, *, is_starting: bool = False) -> None:
         """Exit if a disk error justifies it, and otherwise fail the run."""
-        if CURRENT.get().alive and (self.errors.may_need_restart or (is_starting and self.errors.has_failed)):
+        if CURRENT.get().alive and is_starting and self.errors.has_failed:
             self.world.trace(f"{self} exits: {error!r}")
             self.world.counts["exits after disk errors"] += 1
             self.kill()

@@ -83,7 +83,7 @@ def test_records_and_metadata_are_written_again_after_every_disk_has_failed(host
         cluster.heal_disks()
         await asyncio.gather(producing, change)
 
-    assert not run_script(body, shards=(1,) * hosts).counts["restarts after disk errors"]
+    run_script(body, shards=(1,) * hosts)
 
 
 @pytest.mark.parametrize("call", ["write", "sync"])

@@ -7,7 +7,6 @@ Compiled modules have no Python frames, so the rules name only functions of inte
 """
 
 import atexit
-import fcntl
 import functools
 import os
 import stat
@@ -87,23 +86,9 @@ class Under(NamedTuple):
         return any(frame.startswith(self.caller) for frame in call.frames)
 
 
-def _is_small_cached_write(call):
-    from engine.storage.flusher import LOOP_BYTES_MAX
-
-    if call.operation != "pwritev" or not call.path.removesuffix(" (deleted)").endswith(".log"):
-        return False
-    handle, buffers, _, *flags = call.arguments
-    syncs = any(flags) or fcntl.fcntl(handle, fcntl.F_GETFL) & os.O_DSYNC
-    return not syncs and sum(map(len, buffers)) <= LOOP_BYTES_MAX
-
-
 EXCEPTIONS = {
     "loading code": [Under("importlib."), Under("linecache:")],
     "applying the controller's log": [Under("engine.controller.applier:", READS)],
-    "a small write-cached flush": [
-        _is_small_cached_write,
-        Under("engine.storage.reserve:_shrink"),
-    ],
     "rebuilding producer state after a repair": [
         Under("engine.partition.recovery:restore_producers", READS),
         Under("engine.storage.snapshots:read_newest"),

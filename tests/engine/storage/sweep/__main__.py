@@ -23,15 +23,12 @@ def main(arguments):
     logging.disable()
     has_failed = False
     for name in arguments or OPERATIONS:
-        failures, count, stopped = defaultdict(list), 0, 0
+        failures, count = defaultdict(list), 0
         for point, error in sweep(name, FAULTS, seed):
-            count, stopped = count + 1, stopped + point.has_stopped_a_log
+            count += 1
             if error is not None:
                 failures[f"{type(error).__name__}: {error}"[:50]].append(str(point))
-        print(
-            f"{name}: {count} points, {stopped} stop a log; {time.process_time():.0f} s of CPU so far",
-            flush=True,
-        )
+        print(f"{name}: {count} points; {time.process_time():.0f} s of CPU so far", flush=True)
         for error, points in failures.items():
             has_failed = True
             print(f"  {len(points)} times {error}, first at {points[0]}")

@@ -78,6 +78,18 @@ async def cached_append(shard, _owner):
     await shard.write_some(2)
 
 
+@operation("cached", "plain")
+async def syncs_after_cached_frames(shard, cached, plain):
+    cached.partition.configure(replace(TOPICS["cached"], flush_ms=90, segment_bytes=100_000))
+    await shard.write_some()
+    yield
+    for owner, size in ((cached, 20), (plain, 20), (cached, 20), (cached, LARGE_BYTES), (cached, 20)):
+        owner.write(size=size)
+        await asyncio.sleep(0.01)
+    with reported_errors:
+        await shard.storage.checkpointer.run()
+
+
 @operation("cached")
 async def end_of_write_caching(shard, owner):
     owner.partition.configure(replace(TOPICS["cached"], flush_ms=60_000))

@@ -32,7 +32,6 @@ class Point:
         self.shard = Shard()
         self.restarts = {}
         self.stage = "running"
-        self.has_stopped_a_log = False
         self._not_healed = None
         """Raised last, so that it cannot hide a loss."""
 
@@ -69,7 +68,8 @@ class Point:
             await shard.write_some()
             await asyncio.sleep(1)  # retries fail too
         shard.disk.heal()
-        self.restarts["killed at once"] = shard.after_kill()
+        lost_frames = self.fault.evicts and any(path.endswith(".wal") for _, path in shard.disk.failed_calls)
+        self.restarts["killed at once"] = shard.after_kill(loses_cached=lost_frames)
         self.restarts["power cut at once"] = shard.after_power_cut()
         self.restarts["power cut at once, with all names"] = shard.after_power_cut(keeps_names=True)
         await asyncio.sleep(2)
@@ -103,20 +103,11 @@ class Point:
         await shard.write_some()
         try:
             for owner, before in acknowledged.items():
-                if owner.log.failed:
-                    self._check_stopped(owner)
-                else:
-                    assert owner.model.acknowledged > before, "writes do not resume"
-                    self._check_healed(owner)
+                assert not owner.log.failed, "the log needs a restart"
+                assert owner.model.acknowledged > before, "writes do not resume"
+                self._check_healed(owner)
         except AssertionError as error:
             self._not_healed = error
-
-    def _check_stopped(self, owner):
-        """Allow the only exception to healing: write-cached records whose pages were dropped and evicted."""
-        self.has_stopped_a_log = True
-        had_no_other_copy = self.fault.evicts and owner.model.synced_below is not None
-        assert had_no_other_copy, "the log needs a restart"
-        assert str(owner.log.partition) in [each.partition for each in self.shard.storage.failures()]
 
     def _check_healed(self, owner):
         log, model = owner.log, owner.model

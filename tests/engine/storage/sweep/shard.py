@@ -3,6 +3,7 @@
 import asyncio
 import pickle
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import PurePosixPath
 
 from engine.model.ids import TopicPartition
@@ -52,15 +53,18 @@ class Shard:
         self.owners = {}
         self.storage = None
 
-    def after_kill(self):
+    def after_kill(self, *, loses_cached=False):
         """Return a new shard with the same page cache. This one keeps running."""
         disk = self.disk.disk
-        models = {topic: model.after_crash() for topic, model in self.models.items()}
+        models = {
+            topic: model.after_crash() if loses_cached else replace(model)
+            for topic, model in self.models.items()
+        }
         return Shard(models, disk.directories, pickle.loads(pickle.dumps((disk.tree, disk.synced_tree))))
 
     def after_power_cut(self, *, keeps_names=False):
         """Return a new shard with only the synced data, and optionally the directory entries that were not synced."""
-        shard = self.after_kill()
+        shard = self.after_kill(loses_cached=True)
         disk = shard.disk.disk
         names = disk.tree if keeps_names else disk.synced_tree
         disk.tree, disk.synced_tree = dict(names), dict(names)
@@ -139,7 +143,7 @@ class Shard:
                 continue
             log = owner.log
             log.check_invariants()
-            assert log.log_id not in self.storage.lost or topic == "cached", "the log counts as lost"
+            assert log.log_id not in self.storage.lost, "the log counts as lost"
             model.check_hard_state(self.storage.key_value.items(log.log_id))
             if log.damage:
                 assert model.may_be_damaged, "the log is damaged"
