@@ -54,7 +54,6 @@ def damaged_topic(broker, kind):
     builder.close()
     batch = bytes(builder.buffer())
     with KafkaClient(Settings({"brokers": Value(broker.bootstrap, "test")}), Deadline(60)) as client:
-        # Write-cached batches are in the segment when they are acknowledged, and are never served from memory.
         topic = NewTopic(name, 1, configs={"write.caching": "true"})
         assert client.topics.create([topic])[0].error is None
         call_leaders(
