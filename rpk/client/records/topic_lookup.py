@@ -32,6 +32,10 @@ _WAITS_S = (0.05, 0.1, 0.25, 0.6, 1.0)
 """The timeout of each attempt. librdkafka reports a failed connection only between attempts, so the first
 ones are short.
 """
+_SCRAM_BACKOFF_MS = 100
+"""Until a connection is ready, librdkafka opens another after each half of its reconnect backoff. A SCRAM login takes
+longer than half of the usual one, mostly in key derivation, which every further connection would repeat.
+"""
 _DEADLINE_FRACTION = 0.25
 _ROUND_TRIPS_MIN = 3
 """A lookup takes the TCP handshake, ApiVersions and Metadata."""
@@ -57,6 +61,8 @@ class TopicLookup:
         """
         config = librdkafka_settings(self._run.settings)
         config |= {"allow.auto.create.topics": False, "error_cb": self._errors.append}
+        if config.get("sasl.mechanism", "").startswith("SCRAM-"):
+            config["reconnect.backoff.ms"] = _SCRAM_BACKOFF_MS
         try:
             producer = Producer(config)
             started_s = time.monotonic()
