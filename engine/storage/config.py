@@ -34,6 +34,8 @@ class StorageConfig:
     """A log with this much pending always bypasses the write-ahead log, because writing it twice costs more
     than a sync.
     """
+    direct_cached_bytes: int = 2 * MIB
+    """Replaces both sizes under write caching. It exceeds a usual batch, so only a backlog waits for a sync."""
     flush_bytes_max: int = 16 * MIB
     """The maximum size of one flush."""
     pending_bytes_max: int = 64 * MIB

@@ -156,6 +156,8 @@ class Flush:
 
     def _goes_direct(self, chunk: Chunk) -> bool:
         config = self._config
+        if chunk.cached:
+            return chunk.size >= config.direct_cached_bytes or self._wal.is_bypassed
         return (
             (chunk.size >= config.direct_write_bytes and self._direct_count < config.direct_logs_max)
             or chunk.size >= config.direct_always_bytes

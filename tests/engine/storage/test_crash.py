@@ -26,6 +26,7 @@ CONFIG = StorageConfig(
     wal_files_max=3,
     direct_write_bytes=600,
     direct_always_bytes=1200,
+    direct_cached_bytes=1200,
     compaction_in_process=False,
     free_bytes_poll_ms=1,
     checkpoint_interval_ms=0,

@@ -27,6 +27,7 @@ CONFIG = StorageConfig(
     wal_first_file_bytes=2048,
     wal_file_bytes=8192,
     direct_write_bytes=3000,
+    direct_cached_bytes=3000,
     index_interval_bytes=200,
     compaction_in_process=False,
     free_bytes_poll_ms=3_600_000,

@@ -96,6 +96,21 @@ async def test_only_a_power_cut_loses_an_unsynced_record(disk, kill_only, end):
         assert await survivors(disk, kill_only=kill_only) == [end]
 
 
+async def test_a_large_batch_is_acknowledged_before_its_sync(disk):
+    async with opened(disk) as (_, log):
+        await put(log, CONFIG.direct_always_bytes)
+        assert await survivors(disk) == [1]
+        assert await survivors(disk, kill_only=True) == [3]
+
+
+async def test_a_backlog_is_synced_in_its_segment_instead_of_written_twice(disk):
+    async with opened(disk) as (storage, log):
+        lsn = storage.wal.lsn
+        await put(log, CONFIG.direct_cached_bytes)
+        assert storage.wal.lsn == lsn
+        assert await survivors(disk) == [3]
+
+
 async def test_flush_bytes_bounds_the_bytes_of_each_log(disk):
     async with opened(disk, flush_bytes=1000) as (storage, log):
         await put(await create(storage, 2, caching()), 2000)
@@ -185,7 +200,7 @@ async def test_unsynced_frames_are_bounded(disk, monkeypatch):
         assert await survivors(disk) == [3]
 
 
-@pytest.mark.parametrize("size", [100, CONFIG.direct_write_bytes])
+@pytest.mark.parametrize("size", [100, CONFIG.direct_write_bytes, CONFIG.direct_cached_bytes])
 @pytest.mark.parametrize("segment_bytes", [400, 1 << 20])
 async def test_the_first_record_without_caching_syncs_the_earlier_ones(disk, size, segment_bytes):
     async with opened(disk) as (_, log):

@@ -26,6 +26,7 @@ CONFIG = StorageConfig(
     wal_file_bytes=4_000,
     wal_space_timeout_ms=0,  # the flusher runs on the loop
     direct_write_bytes=LARGE_BYTES + 70,
+    direct_cached_bytes=LARGE_BYTES + 70,
     open_files_max=2,
     checkpoint_interval_ms=3_600_000,
     compaction_in_process=False,
