@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.seeded import WEIGHTS, SeededRun, simulate
 from tests.support.seeds import chunks
 
@@ -80,6 +81,16 @@ def test_the_first_seeds_pass_and_draw_every_event():
         if missing and RAREST.issubset(SeededRun(seed).kinds):
             missing -= run([seed]).keys()
     assert missing == set()
+
+
+@pytest.mark.soak
+@pytest.mark.xfail(
+    raises=Violation,
+    strict=True,
+    reason="a leader deletes expired records and is replaced before its followers do; then retention is raised (ADR 66)",
+)
+def test_log_starts_agree_after_a_leader_change_during_retention():
+    simulate(33000174)
 
 
 def test_a_seed_determines_the_whole_trace():
