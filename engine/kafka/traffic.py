@@ -26,7 +26,7 @@ class Statistics:
 
 
 class _Position:
-    """What a connection was sent of one partition."""
+    """The offsets that a connection has fetched from one partition."""
 
     __slots__ = ("highest_offset", "next_offset", "seek_offset")
 

@@ -15,7 +15,7 @@ USER_OVERFLOW_ROWS_MAX = 128
 """Further overflow rows keep only the API."""
 NAME_CHARS_MAX = 128
 READMISSION_S = 1.0
-"""How long a connection counts in an overflow row before it asks for its own again. Limits the rate of evictions."""
+"""How long a connection counts in an overflow row before it gets its own again. Limits the rate of evictions."""
 REPORTED_S_MIN = 0.005
 
 Key = tuple[str, str, str | None, str | None]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Client(NamedTuple):
-    """`client_id` is untrusted text, and the User-Agent for HTTP. None stands for all that overflowed a table."""
+    """A client's identity. `client_id` is untrusted text: the User-Agent for HTTP, and None in an overflow row."""
 
     service: str
     user: str | None

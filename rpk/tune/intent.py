@@ -19,7 +19,7 @@ ALL = "all"
 
 
 class Device(NamedTuple):
-    """A NIC, disk or directory as a flag names it. An empty name stands for the default devices of its kind."""
+    """A NIC, disk or directory as a flag names it. An empty name means the default devices of its kind."""
 
     kind: str
     name: str

@@ -15,7 +15,7 @@ class Partitioner(NamedTuple):
     hash_name: str
     librdkafka_name: str
     hash: Callable[[bytes], int | None]
-    """The same hash, for records that bypass librdkafka. None means any partition."""
+    """Hashes the keys of records that bypass librdkafka. None means any partition."""
 
 
 def _murmur2(key: bytes) -> int:

@@ -40,7 +40,7 @@ class Tuner:
     severity: str = "warning"
     is_optional: bool = False
     device_kind: Literal["nic", "disk"] | None = None
-    """What the tuner applies to, which decides the flags that select its devices. None is the whole host."""
+    """The kind of device that the tuner changes, which determines its device flags. None is the whole host."""
     places_irqs: bool = False
     plan: Planner
 

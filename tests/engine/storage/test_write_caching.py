@@ -242,7 +242,7 @@ def test_a_write_in_flight_during_a_failed_sync_is_rewritten(disk):
     assert disk.handles[write.handle].synced.count(b"record") == 3
 
 
-async def test_a_failed_write_is_not_acknowledged_and_not_made_on_the_loop(disk, monkeypatch):
+async def test_a_failed_write_is_not_acknowledged_and_runs_off_the_loop(disk, monkeypatch):
     writers, failures = [], []
 
     def fail(*_):
