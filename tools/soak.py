@@ -1,7 +1,7 @@
 """`make soak`: run the long tests in named parts, and record which part passed at which commit.
 
-Without names, every part runs that has not passed at this commit. An interrupted part continues with its seed and
-its unfinished tests. A part that has ended starts again from the beginning, so a failure is never retried away.
+Without names, every part runs that has not passed at this commit, the oldest result first. An interrupted part continues
+with its seed and its unfinished tests. A part that has ended starts again from the beginning, so a failure is never retried away.
 """
 
 import argparse
@@ -18,8 +18,13 @@ from pathlib import Path
 
 import pytest
 
+from tools import soak_results
+from tools.soak_results import Row
+
 ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / "build" / "soak"
+TABLE = "tests/soak-results.md"
+NOTES_MAX = 3
 FRESH_EXAMPLES = "--hypothesis-profile=soak"
 
 
@@ -37,7 +42,9 @@ class Part:
 
 PARTS = {
     "simulation": Part(("tests/simulation",)),
-    "features": Part(("tests/simulation/features",), workers=0),
+    "cluster": Part(("tests/simulation/test_cluster.py",)),
+    "shards": Part(("tests/simulation/test_many_shards.py",), workers=0),
+    "features": Part(("tests/simulation/features",)),
     "engine": Part(("tests/engine",), workers=3, packages=("seaweedfs",)),
     "cli": Part(("tests/rpk",), workers=3, packages=("jq",)),
     "compatibility": Part(("tests/compatibility",)),
@@ -128,7 +135,7 @@ PARTS = {
 
 @dataclass
 class Run:
-    """The latest run of a part."""
+    """The latest run of a part in this checkout."""
 
     commit: str
     seed: int
@@ -146,12 +153,16 @@ def selection(part: Part) -> list[str]:
 
 
 def current_commit() -> str:
-    """Return the abbreviated commit, followed by a digest of the uncommitted changes if there are any."""
+    """Return the abbreviated commit, followed by a digest of the uncommitted changes if there are any.
+
+    Changes to the table of results are ignored, so that recording one result does not outdate the others.
+    """
 
     def git(*command: str) -> bytes:
-        return subprocess.run(["git", *command], cwd=ROOT, capture_output=True, check=False).stdout
+        paths = ["--", ".", f":!{TABLE}"]
+        return subprocess.run(["git", *command, *paths], cwd=ROOT, capture_output=True, check=False).stdout
 
-    commit = git("rev-parse", "--short=8", "HEAD").decode().strip() or "unknown"
+    commit = git("rev-list", "--max-count=1", "HEAD").decode()[:8] or "unknown"
     changes = git("status", "--porcelain") + git("diff", "HEAD")
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:4]}" if changes else commit
 
@@ -167,11 +178,41 @@ def save(name: str, run: Run) -> None:
     temporary.replace(RESULTS / f"{name}.json")
 
 
-def outcomes(name: str) -> Counter[str]:
-    """Count the outcomes that tests/support/journal.py has recorded for a part."""
+def journal(name: str) -> list[dict[str, str]]:
+    """Return the entries that tests/support/journal.py has recorded for a part."""
     path = RESULTS / f"{name}.jsonl"
     lines = path.read_text().splitlines() if path.exists() else []
-    return Counter(json.loads(line)["outcome"] for line in lines)
+    # A resumed run reports a skipped module again.
+    return list({entry["test"]: entry for entry in map(json.loads, lines)}.values())
+
+
+def outcomes(name: str) -> Counter[str]:
+    """Count the outcomes in a part's journal."""
+    return Counter(entry["outcome"] for entry in journal(name))
+
+
+def recorded() -> dict[str, Row]:
+    """Return the latest finished run of every part."""
+    return soak_results.read(ROOT / TABLE, PARTS)
+
+
+def describe(name: str, run: Run) -> Row:
+    """Return the table row of a run that ends now."""
+    entries = journal(name)
+    notes = sorted(entry["test"].split("::")[-1] for entry in entries if entry["outcome"] == "failed")
+    notes += sorted({entry["reason"] for entry in entries if "reason" in entry})
+    if len(notes) > NOTES_MAX:
+        notes[NOTES_MAX:] = [f"{len(notes) - NOTES_MAX} more"]
+    return Row(
+        part=name,
+        result=run.status,
+        commit=run.commit,
+        finished=time.strftime("%Y-%m-%d %H:%M", time.gmtime()),
+        seed=str(run.seed),
+        minutes=f"{run.seconds / 60:.1f}",
+        tests=", ".join(f"{count} {outcome}" for outcome, count in sorted(outcomes(name).items())),
+        notes="; ".join(notes),
+    )
 
 
 def begin(name: str, commit: str, seed: int | None) -> Run:
@@ -201,30 +242,36 @@ def run_part(name: str, run: Run) -> None:
         )
         counts = outcomes(name)
         if status in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED) and not counts["failed"]:
-            run.status = "passed" if counts["passed"] else "skipped"
+            run.status = "passed" if counts["passed"] and not counts["skipped"] else "incomplete"
         elif 0 <= status < 128 and status != pytest.ExitCode.INTERRUPTED:
             run.status = "failed"
     finally:
         run.seconds += time.monotonic() - started
         save(name, run)
+    if run.status != "interrupted":
+        soak_results.write(ROOT / TABLE, recorded() | {name: describe(name, run)})
+
+
+def latest() -> dict[str, Row]:
+    """Return the recorded results, with this checkout's interrupted runs in place of their predecessors."""
+    rows = recorded()
+    for name in PARTS:
+        if (run := load(name)) and (run.status, run.commit) == ("interrupted", current_commit()):
+            rows[name] = describe(name, run)._replace(finished="")
+    return rows
 
 
 def summary() -> str:
     """Return a table of the latest run of every part."""
-    rows = [("PART", "RESULT", "COMMIT", "SEED", "MINUTES", "TESTS")]
-    for name in PARTS:
-        if run := load(name):
-            tests = ", ".join(f"{count} {outcome}" for outcome, count in sorted(outcomes(name).items()))
-            rows.append((name, run.status, run.commit, str(run.seed), f"{run.seconds / 60:.1f}", tests))
-        else:
-            rows.append((name, "not run", "", "", "", ""))
+    rows = [tuple(map(str.upper, Row._fields)), *latest().values()]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "".join("  ".join(map(str.ljust, row, widths)).rstrip() + "\n" for row in rows)
 
 
-def has_passed(name: str, commit: str) -> bool:
-    run = load(name)
-    return run is not None and (run.commit, run.status) == (commit, "passed")
+def pending(commit: str) -> list[str]:
+    """Return the parts that have not passed at `commit`, the oldest result first."""
+    rows = sorted(latest().values(), key=lambda row: row.finished)
+    return [row.part for row in rows if (row.commit, row.result) != (commit, "passed")]
 
 
 def main(arguments: list[str]) -> int:
@@ -236,9 +283,11 @@ def main(arguments: list[str]) -> int:
     if unknown := [name for name in options.parts if name not in PARTS]:
         parser.error(f"no part is named {unknown[0]}; choose from {', '.join(PARTS)}")
     commit = current_commit()
-    names = (
-        [] if options.summary else options.parts or [name for name in PARTS if not has_passed(name, commit)]
-    )
+    try:
+        outdated = pending(commit)
+    except ValueError as error:
+        parser.exit(2, f"{error}\n")
+    names = [] if options.summary else options.parts or outdated
     try:
         for name in names:
             subprocess.run(["tests/support/install-peers.sh", *PARTS[name].packages], cwd=ROOT, check=True)
@@ -246,7 +295,7 @@ def main(arguments: list[str]) -> int:
     except KeyboardInterrupt:
         sys.stdout.write("interrupted; run the same command to continue\n")
     sys.stdout.write(summary())
-    return 0 if all(has_passed(name, commit) for name in names) else 1
+    return 0 if set(names).isdisjoint(pending(commit)) else 1
 
 
 if __name__ == "__main__":

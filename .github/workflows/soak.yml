@@ -20,6 +20,8 @@ jobs:
       matrix:
         part:
           - simulation
+          - cluster
+          - shards
           - features
           - engine
           - cli
@@ -53,4 +55,6 @@ jobs:
         if: always()
         with:
           name: soak-${{ matrix.part }}
-          path: build/soak
+          path: |
+            build/soak
+            tests/soak-results.md

@@ -26,7 +26,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 class Recorder:
-    """Appends one JSON line for each test after its teardown."""
+    """Appends one JSON line for each test after its teardown, and for each module that fails to load or is skipped."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -35,12 +35,22 @@ class Recorder:
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self._reports[report.nodeid].append(report)
         if report.when not in ("setup", "call"):  # the teardown, or the crash of a worker
-            reports = self._reports.pop(report.nodeid)
-            outcomes = {each.outcome for each in reports}
-            outcome = next(each for each in ("failed", "skipped", "passed") if each in outcomes)
-            seconds = round(sum(each.duration for each in reports), 2)
-            entry = {"test": report.nodeid, "outcome": outcome, "seconds": seconds}
-            if outcome == "failed":  # pytest prints it only at the end, and a resumed run not at all
-                entry["error"] = "\n".join(each.longreprtext for each in reports if each.failed)
-            with self._path.open("a") as file:
-                file.write(json.dumps(entry) + "\n")
+            self._record(self._reports.pop(report.nodeid))
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._record([report])
+
+    def _record(self, reports: list[pytest.TestReport] | list[pytest.CollectReport]) -> None:
+        seconds = round(sum(getattr(each, "duration", 0) for each in reports), 2)
+        entry = {"test": reports[0].nodeid, "outcome": "passed", "seconds": seconds}
+        skipped = next((each for each in reports if each.skipped), None)
+        if errors := [each.longreprtext for each in reports if each.failed]:
+            # pytest prints the error only at the end, and a resumed run not at all.
+            entry |= {"outcome": "failed", "error": "\n".join(errors)}
+        elif hasattr(skipped, "wasxfail"):
+            entry |= {"outcome": "xfailed"}
+        elif skipped:
+            entry |= {"outcome": "skipped", "reason": skipped.longrepr[2].removeprefix("Skipped: ")}
+        with self._path.open("a") as file:
+            file.write(json.dumps(entry) + "\n")
