@@ -122,9 +122,18 @@ def test_snapshot_keeps_every_acknowledged_record(crashed, target, rpk, recover)
     assert "write-ahead" not in rpk("cluster", "health").stdout
 
 
-def test_health_reports_a_removed_write_ahead_log(crashed, target, rpk, recover):
-    removed = shutil.ignore_patterns("wal", "checkpoint*")
-    shutil.copytree(crashed[0], target.data_directory, dirs_exist_ok=True, ignore=removed)
+def test_health_reports_a_removed_write_ahead_log(target, rpk, recover):
+    target.start()
+    rpk("topic", "create", "orders")
+    target.stop()  # otherwise the topic's creation may be in the write-ahead log only
+    target.start()
+    producer = Producer({"bootstrap.servers": target.bootstrap, "log_level": 0})
+    producer.produce("orders", b"value")
+    assert producer.flush(60) == 0
+    target.kill()
+    shutil.rmtree(target.data_directory / "wal")
+    for path in target.data_directory.glob("checkpoint*"):
+        path.unlink()
     assert "orders may lack" in recover("--snapshot").stderr
     target.start()
     assert "topic orders may have lost" in rpk("cluster", "health").stdout
