@@ -274,14 +274,25 @@ def test_out_of_order_sasl_messages_are_rejected(sasl_engine):
     sasl_engine(scenario)
 
 
-def test_pipelined_requests_wait_for_authentication(sasl_engine):
+@pytest.mark.parametrize(
+    ("password", "error"), [("secret", ErrorCode.NONE), ("wrong", ErrorCode.SASL_AUTHENTICATION_FAILED)]
+)
+def test_pipelined_requests_wait_for_authentication(sasl_engine, password, error):
     async def scenario(_engine, connect):
         client = await connect()
-        client.send(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": "PLAIN"})
-        client.send(ApiKey.SASL_AUTHENTICATE, 2, {"auth_bytes": plain("alice", "secret")})
-        client.send(ApiKey.METADATA, 12, {"topics": []})
-        for _ in range(3):
-            await client.receive()
+        sent = [
+            client.send(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": "PLAIN"}),
+            client.send(ApiKey.SASL_AUTHENTICATE, 2, {"auth_bytes": plain("alice", password)}),
+            client.send(ApiKey.METADATA, 12, {"topics": []}),
+        ]
+        for expected in ((sent[0], ErrorCode.NONE), (sent[1], error)):
+            correlation_id, response = await client.receive()
+            assert (correlation_id, response.error_code) == expected
+        if error:
+            assert await client.closed(), "the request after a failed login gets no response"
+        else:
+            correlation_id, metadata = await client.receive()
+            assert (correlation_id, len(metadata.brokers)) == (sent[2], 1)
 
     sasl_engine(scenario)
 

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -47,11 +48,22 @@ def test_worker_exits_when_its_parent_is_killed():
         time.sleep(0.01)
 
 
+def run_worker(parent):
+    """Run a worker on a connection without requests. Return its exit status, its stderr and whether it signaled readiness."""
+    broker, worker = socket.socketpair()
+    with broker:
+        broker.shutdown(socket.SHUT_WR)
+        with worker:
+            run = subprocess.run(
+                [sys.executable, "-m", "engine.storage.compaction_worker", str(parent), str(worker.fileno())],
+                pass_fds=[worker.fileno()],
+                capture_output=True,
+                timeout=60,
+                check=False,
+            )
+        return run.returncode, run.stderr, bool(broker.recv(1))
+
+
 def test_worker_does_not_start_without_its_parent():
-    run = subprocess.run(
-        [sys.executable, "-m", "engine.storage.compaction_worker", "1", "1"],
-        stdin=subprocess.DEVNULL,
-        timeout=60,
-        check=False,
-    )
-    assert run.returncode == 1
+    assert run_worker(os.getpid()) == (0, b"", True)
+    assert run_worker(os.getpid() + 1) == (1, b"", False)
