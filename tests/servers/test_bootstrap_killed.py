@@ -28,7 +28,8 @@ def test_bootstrap_resumes_after_a_kill_at_every_stage(lan, program, tmp_path):
                 break
         else:
             # An earlier run already completed this stage.
-            assert process.wait(60) == 0, stderr
+            process.communicate(timeout=60)
+            assert process.returncode == 0, stderr
             continue
         time.sleep(0.15 * (number + 1))
         os.killpg(process.pid, signal.SIGKILL)
