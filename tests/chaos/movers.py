@@ -4,6 +4,7 @@ Output must also keep partition order, because a partition's new owner waits for
 offsets to end.
 """
 
+import json
 import os
 import select
 import subprocess
@@ -32,9 +33,9 @@ class Worker(threading.Thread):
     of a killed process must have no effect.
     """
 
-    def __init__(self, bootstrap, name, source, sink):
+    def __init__(self, client, name, source, sink):
         super().__init__(daemon=True)
-        self.command = [sys.executable, "-m", "tests.chaos.movers", bootstrap, name, source, sink]
+        self.command = [sys.executable, "-m", "tests.chaos.movers", json.dumps(client), name, source, sink]
         self.ended = threading.Event()
         self.killed = 0
 
@@ -56,11 +57,11 @@ class Worker(threading.Thread):
                 return
 
 
-def work(bootstrap, name, source, sink):
+def work(client, name, source, sink):
     """Copy records in transactions until a fatal error, printing a character per iteration as a heartbeat."""
     producer = Producer(
         {
-            "bootstrap.servers": bootstrap,
+            **client,
             "transactional.id": name,
             "transaction.timeout.ms": 20_000,
             "log_level": 0,
@@ -68,7 +69,7 @@ def work(bootstrap, name, source, sink):
     )
     consumer = Consumer(
         {
-            "bootstrap.servers": bootstrap,
+            **client,
             "group.id": f"{source}-movers",
             "enable.auto.commit": False,
             "auto.offset.reset": "earliest",
@@ -118,11 +119,11 @@ def _retry(step):
                 raise
 
 
-def read(bootstrap, topic):
+def read(client, topic):
     """Return the numbers in `topic` up to its current end offsets. The topic may still be growing."""
     consumer = Consumer(
         {
-            "bootstrap.servers": bootstrap,
+            **client,
             "group.id": "reader",
             "isolation.level": "read_committed",
             "enable.partition.eof": True,
@@ -152,20 +153,28 @@ class CopyWorkload:
     """A producer of numbered records and the workers that copy them. Use it in a `with` block and call `finish`."""
 
     def __init__(
-        self, bootstrap, *, records_per_second=100.0, workers=2, source="moves-in", sink="moves-out"
+        self,
+        bootstrap,
+        *,
+        records_per_second=100.0,
+        workers=2,
+        source="moves-in",
+        sink="moves-out",
+        security=(),
     ):
-        self.bootstrap, self.source, self.sink = bootstrap, source, sink
+        client = {"bootstrap.servers": bootstrap, **dict(security)}
+        self.client, self.source, self.sink = client, source, sink
         self.sent = 0
         self.pause_s = 1 / records_per_second
         self._stopping = threading.Event()
-        admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
+        admin = AdminClient({**client, "log_level": 0})
         topics = [NewTopic(name, PARTITIONS, 3, config={"retention.ms": "-1"}) for name in (source, sink)]
         for future in admin.create_topics(topics).values():
             future.result(TIMEOUT_SECONDS)
-        self.workers = [Worker(bootstrap, f"mover-{at}", source, sink) for at in range(workers)]
+        self.workers = [Worker(client, f"mover-{at}", source, sink) for at in range(workers)]
         self._producer = Producer(
             {
-                "bootstrap.servers": bootstrap,
+                **client,
                 "enable.idempotence": True,
                 "message.timeout.ms": 0,
                 "log_level": 0,
@@ -198,14 +207,14 @@ class CopyWorkload:
         deadline, copied = time.monotonic() + seconds, []
         while len(copied) < self.sent and time.monotonic() < deadline:
             time.sleep(1)
-            before, copied = len(copied), read(self.bootstrap, self.sink)
+            before, copied = len(copied), read(self.client, self.sink)
             if len(copied) > before:  # the workers are still catching up
                 deadline = time.monotonic() + seconds
         for worker in self.workers:
             worker.ended.set()
         for worker in self.workers:
             worker.join(TIMEOUT_SECONDS)
-        return check_copies(self.sent, read(self.bootstrap, self.sink))
+        return check_copies(self.sent, read(self.client, self.sink))
 
 
 def check_copies(sent, copied):
@@ -237,4 +246,4 @@ def check_copies(sent, copied):
 if __name__ == "__main__":
     while True:
         with suppress(KafkaException):  # restart after an error, as applications do
-            work(*sys.argv[1:])
+            work(json.loads(sys.argv[1]), *sys.argv[2:])

@@ -1,15 +1,26 @@
 """Runs the command line of one rpk checkout, with its own home directory."""
 
+import io
 import json
 import os
 import subprocess
 import sys
+import tarfile
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.support.brokers.broker import ROOT
+from tests.support.data.archives import extract
 
 RELEASES = Path(__file__).with_name("releases")
+
+
+def check_out(commit: str, directory: Path) -> Path:
+    """Extract a commit's source into `directory`, and return that directory. Needs the git history."""
+    source = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True)
+    with tarfile.open(fileobj=io.BytesIO(source.stdout)) as archive:
+        extract(archive, directory)
+    return directory
 
 
 @dataclass(frozen=True)

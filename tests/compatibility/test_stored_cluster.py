@@ -1,6 +1,5 @@
 """The data directory and the bucket of each earlier release and cluster version are still read completely."""
 
-import io
 import json
 import shutil
 import subprocess
@@ -12,7 +11,7 @@ import pytest
 from confluent_kafka import Producer, ShareConsumer
 
 from tests.compatibility.cluster_versions import FORMATS
-from tests.compatibility.program import RELEASES, Program
+from tests.compatibility.program import RELEASES, Program, check_out
 from tests.compatibility.stored_broker import OBJECT_STORAGE, StoredBroker
 from tests.compatibility.stored_contents import (
     assert_contains,
@@ -29,7 +28,6 @@ from tests.compatibility.stored_writer import (
     visit,
     write,
 )
-from tests.support.brokers.broker import ROOT
 from tests.support.data.archives import extract
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
@@ -63,12 +61,7 @@ def test_a_new_cluster_is_restored_from_a_recorded_bucket(tmp_path, release):
 @pytest.mark.parametrize("version", FORMATS)
 def test_every_cluster_version_is_readable_and_writable_after_an_upgrade(tmp_path, version):
     """Needs the git history and a package index."""
-    source = subprocess.run(
-        ["git", "archive", FORMATS[version][0]], cwd=ROOT, stdout=subprocess.PIPE, check=True
-    )
-    with tarfile.open(fileobj=io.BytesIO(source.stdout)) as archive:
-        extract(archive, tmp_path / "checkout")
-    install_matching_typer(tmp_path / "checkout")
+    install_matching_typer(check_out(FORMATS[version][0], tmp_path / "checkout"))
     known = {name for number, (_, names) in FORMATS.items() if number <= version for name in names}
     features = [name for name in FEATURES if name in known]
     # Version 14 leaves no trace of a compaction since its last checkpoint: after a kill, that looks like damage.

@@ -15,6 +15,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
+SHARD_PORT_STRIDE = 10_000
+
 
 def create_topic(cluster: "ClusterProcesses", name: str, partitions: int, config: Mapping[str, str]) -> None:
     """Create a topic with three replicas, retrying because the controller leader may change on a loaded host."""
@@ -73,7 +75,11 @@ class ClusterProcesses:
         if self._shards > 1:
             # The second shard's ports lie above the range of `free_ports`, on an address that nothing else uses.
             address = f"127.0.2.{at + 1}"
-            arguments = (f"--smp={self._shards}", "--overprovisioned", "--shard-port-stride=10000")
+            arguments = (
+                f"--smp={self._shards}",
+                "--overprovisioned",
+                f"--shard-port-stride={SHARD_PORT_STRIDE}",
+            )
         return BrokerProcess(
             self._directory / f"node-{at}",
             cluster=self._cluster,
