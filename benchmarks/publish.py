@@ -22,6 +22,7 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
     """
     store = root / "benchmarks" / "published.jsonl"
     page, readme = root / "docs" / "benchmarks.md", root / "README.md"
+    reference = root / "docs" / "reference" / "benchmark-results.md"
     merged, texts = results.parse(store), {}
     for path in run_paths:
         measured = _read_run(path)
@@ -44,13 +45,16 @@ def publish(run_paths: Sequence[Path], root: Path) -> list[Path]:
     if compared:
         texts[page.with_name("latency.svg")] = latency_plot(compared)
         image = "\n\n![Latency by percentile at fixed rates](latency.svg)"
-        fill(page, "comparison", tables.comparison(compared) + image)
+        fill(page, "comparison", tables.medians(compared) + image)
+        fill(reference, "comparison", tables.comparison(compared))
     if compared or bad_day:
         fill(readme, "comparison", tables.summary(compared + bad_day))
     if bad_day:
-        fill(page, "bad day", f"{tables.bad_day(bad_day)}\n\n{tables.conditions(bad_day)}")
+        fill(page, "bad day", tables.bad_day(bad_day))
     if grown:
-        fill(root / "docs" / "reference" / "benchmark-results.md", "growth", tables.growth(grown))
+        fill(reference, "growth", tables.growth(grown))
+    if on_page := [result for result in merged if result not in grown]:
+        fill(page, "conditions", tables.conditions(on_page))
     for result in merged:
         if "tails" in result.facts:
             fill(page, "tails", tables.tails(result) + "\n\n![The worst latency of each second](tails.svg)")

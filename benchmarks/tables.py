@@ -1,5 +1,6 @@
 """Markdown tables of the published results."""
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -11,7 +12,7 @@ from benchmarks.growth import COSTS
 from benchmarks.results import BAD_DAY, Result
 
 P50, P99 = PERCENTILES[50], PERCENTILES[99]
-COLUMNS = {RATE: "operations/s", CPU: "broker CPU per operation, µs", P50: "p50, ms", P99: "p99, ms"}
+COLUMNS = {RATE: "operations/s", CPU: "CPU, µs", P50: "p50, ms", P99: "p99, ms"}
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
@@ -23,6 +24,14 @@ HEADLINES = (
     ("median write latency at 1,000 records/s, three brokers", "paced", 3, P50, "ms"),
 )
 """The README's rows from the comparison: title, workload, number of brokers, figure and unit."""
+FAULT_HEADLINES = {
+    "power_cut": "longest write after the controller loses power, one trial",
+    "hung_disk": "longest write while the controller's disk hangs, one trial",
+}
+FAULT_TIE_SHARE = 0.05
+"""A single trial has no range, so waits that differ by at most this share are a tie."""
+WAITS = {"confluent": "longest write", "raw": "broker's share"}
+REPLAY_FIGURES = {"write p50": (P50, "ms"), "write p99": (P99, "ms"), "replay": (RATE, "MiB/s")}
 BETTER = {WIN: "this broker", TIE: "tie", LOSS: "Kafka", None: "not compared"}
 
 
@@ -62,13 +71,29 @@ def verdict(result: Result, side: str, figure: str) -> str | None:
     return WIN if (low > kafka_high) == (figure == RATE) else LOSS
 
 
-def comparison(results: Sequence[Result]) -> str:
-    """Return a table for each cluster size, with its score and the conditions of its run."""
+def medians(results: Sequence[Result]) -> str:
+    """Return a table for each cluster size with the medians of both systems' defaults, and its score."""
     parts = []
     for brokers, group in by_size(results).items():
         rows = [
             [
-                "" if at else _title(result),
+                _title(result),
+                *(_median(result, side, figure) for figure in COLUMNS for side in (FSYNC, KAFKA)),
+            ]
+            for result in group
+        ]
+        header = [title for name in COLUMNS.values() for title in (name, "Kafka")]
+        parts += [_table([size_name(brokers), *header], rows), _score(group)]
+    return "\n\n".join(parts)
+
+
+def comparison(results: Sequence[Result]) -> str:
+    """Return a table for each cluster size with the medians and ranges of all sides."""
+    parts = []
+    for brokers, group in by_size(results).items():
+        rows = [
+            [
+                "" if at else f"`{result.facts['workload']}`" + (NOT_STEADY if _is_unsteady(result) else ""),
                 f"{side}, warmed for {result.facts.get('warm_up_seconds', 0):.0f} s"
                 if side == KAFKA
                 else side,
@@ -79,11 +104,7 @@ def comparison(results: Sequence[Result]) -> str:
                 each for each in TOPIC_CONFIGS if each != KAFKA_FSYNC or each in result.medians
             )
         ]
-        parts += [
-            _table([size_name(brokers), "side", *COLUMNS.values()], rows),
-            _score(group),
-            conditions(group),
-        ]
+        parts.append(_table([size_name(brokers), "side", *COLUMNS.values()], rows))
     return "\n\n".join(parts)
 
 
@@ -96,54 +117,53 @@ def summary(results: Sequence[Result]) -> str:
                 sides = [result.medians.get(side) for side in (FSYNC, KAFKA)]
                 values = [f"{number(each[figure])} {unit}" if each else "no result" for each in sides]
                 rows.append([title, *values, BETTER[verdict(result, FSYNC, figure)]])
-    rows += [_hung_disk_row(result) for result in results if result.facts.get("bad_day") == "hung_disk"]
+    rows += [_fault_row(result) for result in results if result.facts.get("bad_day") in FAULT_HEADLINES]
     run = results[0].run
     return _table([f"on {run['cores']} cores", "this broker", f"Apache Kafka {run['kafka']}", "better"], rows)
 
 
-def _hung_disk_row(result: Result) -> list[str]:
+def _fault_row(result: Result) -> list[str]:
     ours, kafka = (result.medians.get(side) for side in (FSYNC, KAFKA))
     waits = [_wait(each, "confluent") if each else "no result" for each in (ours, kafka)]
     outcome = None
     if ours and kafka:
         shorter = min(ours, kafka, key=lambda figures: figures["confluent s"])
         if not _is_lower_bound(shorter, "confluent"):
-            outcome = TIE if waits[0] == waits[1] else WIN if shorter is ours else LOSS
-    return ["longest write while the controller's disk hangs, one trial", *waits, BETTER[outcome]]
+            is_tie = math.isclose(ours["confluent s"], kafka["confluent s"], rel_tol=FAULT_TIE_SHARE)
+            outcome = TIE if is_tie else WIN if shorter is ours else LOSS
+    return [FAULT_HEADLINES[result.facts["bad_day"]], *waits, BETTER[outcome]]
 
 
 def bad_day(results: Sequence[Result]) -> str:
     """Return a table of the live latency during a replay, and the longest wait for a write during each fault."""
     rows, has_lower_bound = [], False
     for result in results:
-        title, sides = BAD_DAY[result.facts["bad_day"]], [result.medians.get(side) for side in (FSYNC, KAFKA)]
-        if result.facts["bad_day"] == "replay":
+        event, sides = result.facts["bad_day"], [result.medians.get(side) for side in (FSYNC, KAFKA)]
+        title, missing = BAD_DAY[event], ["no result", "not measured" if event == "restart" else "no result"]
+        if event == "replay":
             title += NOT_STEADY if _is_unsteady(result) else ""
-            rows.append(
-                [title, "live p50 / p99", *(_replay(each) if each else "no result" for each in sides)]
-            )
-        elif result.facts["bad_day"] == "restart":
-            title += f" with {result.facts['partitions']:,} partitions"
-            rows.append([title, "longest wait", _waits(sides[0]), "not measured"])
+            figures = {
+                name: [each and f"{number(each[figure])} {unit}" for each in sides]
+                for name, (figure, unit) in REPLAY_FIGURES.items()
+            }
         else:
-            title += f" for {result.facts['seconds']:g} s"
-            rows.append([title, "longest wait", *map(_waits, sides)])
-            has_lower_bound |= any(
-                _is_lower_bound(each, client) for each in sides if each for client in ("raw", "confluent")
+            title += (
+                f" with {result.facts['partitions']:,} partitions"
+                if event == "restart"
+                else f" for {result.facts['seconds']:g} s"
             )
-    return (
-        f"{_table(['on a bad day', 'writes', 'this broker', 'Kafka'], rows)}\n\n"
-        "A wait is **the broker's share / what a default librdkafka producer sees**, in a single trial."
-        + (' "Over" marks a write that still waited when the fault ended.' if has_lower_bound else "")
+            figures = {
+                name: [each and _wait(each, client) for each in sides] for client, name in WAITS.items()
+            }
+            has_lower_bound |= any(
+                _is_lower_bound(each, client) for each in sides if each for client in WAITS
+            )
+        for at, (name, values) in enumerate(figures.items()):
+            cells = [str(value or absent) for value, absent in zip(values, missing, strict=True)]
+            rows.append(["" if at else title, name, *cells])
+    return _table(["event", "figure", "this broker", "Kafka"], rows) + (
+        '\n\n"Over" marks a write that still waited when the fault ended.' if has_lower_bound else ""
     )
-
-
-def _replay(figures: Mapping[str, float]) -> str:
-    return f"{number(figures[P50])} / {number(figures[P99])} ms, replaying {number(figures[RATE])} MiB/s"
-
-
-def _waits(figures: Mapping[str, float] | None) -> str:
-    return f"{_wait(figures, 'raw')} / {_wait(figures, 'confluent')}" if figures else "no result"
 
 
 def _wait(figures: Mapping[str, float], client: str) -> str:
@@ -168,8 +188,7 @@ def tails(result: Result) -> str:
         ]
         for side, medians in result.medians.items()
     ]
-    table = _table(["ms", *(figure.removesuffix(" ms") for figure in figures)], rows)
-    return f"{table}\n\n{conditions([result])}"
+    return _table(["ms", *(figure.removesuffix(" ms") for figure in figures)], rows)
 
 
 def growth(results: Sequence[Result]) -> str:
@@ -193,26 +212,27 @@ def growth(results: Sequence[Result]) -> str:
 
 
 def conditions(results: Sequence[Result]) -> str:
-    """Describe each run that has a result in the tables, the latest first."""
-    runs: list[Mapping[str, Any]] = []
-    for result in results:
-        if result.run not in runs:
-            runs.append(result.run)
-    return "\n\n".join(map(_run_conditions, sorted(runs, key=lambda run: run["date"], reverse=True)))
+    """Describe each commit and machine that has a result in the tables, the latest first, with its commands."""
+    runs: dict[str, list[Mapping[str, Any]]] = {}
+    for result in sorted(results, key=lambda each: each.run["date"], reverse=True):
+        runs.setdefault(_environment(result.run), []).append(result.run)
+    parts = []
+    for environment, group in runs.items():
+        commands = dict.fromkeys(f'make bench ARGS="{" ".join(run["arguments"])}"\n' for run in group)
+        median, highest = (max(run[name] for run in group) for name in ("steal_median", "steal_max"))
+        parts.append(
+            f"{environment} CPU steal in a window: median at most {median:.1f} %, highest {highest:.1f} %.\n\n"
+            f"```sh\n{''.join(commands)}```"
+        )
+    return "\n\n".join(parts)
 
 
-def _run_conditions(run: Mapping[str, Any]) -> str:
+def _environment(run: Mapping[str, Any]) -> str:
     modules = "compiled modules" if run["is_compiled"] else "no compiled modules"
     return (
-        f"{_origin(run)}: {run['cores']} cores ({run['processor']}), {run['python']} with {modules}, "
-        f"Apache Kafka {run['kafka']}. "
-        f"CPU steal in a window: median {run['steal_median']:.1f} %, highest {run['steal_max']:.1f} %.\n\n"
-        f'```sh\nmake bench ARGS="{" ".join(run["arguments"])}"\n```'
+        f"`{run['commit']}`, {run['date']}: {run['cores']} cores ({run['processor']}), "
+        f"{run['python']} with {modules}, Apache Kafka {run['kafka']}."
     )
-
-
-def _origin(run: Mapping[str, Any]) -> str:
-    return f"`{run['commit']}`, {run['date']}"
 
 
 def _score(results: Sequence[Result]) -> str:
@@ -244,10 +264,14 @@ def _spread(result: Result, side: str, figure: str) -> str:
 
 
 def _value(result: Result, side: str, figure: str) -> str:
+    return ("≈" if verdict(result, side, figure) == TIE else "") + _median(result, side, figure)
+
+
+def _median(result: Result, side: str, figure: str) -> str:
     if side not in result.medians:
         return "no result"
     text = number(result.medians[side][figure])
-    return {LOSS: f"**{text}**", TIE: f"≈{text}"}.get(verdict(result, side, figure) or "", text) + (
+    return (f"**{text}**" if verdict(result, side, figure) == LOSS else text) + (
         "†" if figure == RATE and result.medians[side][CLIENT_CPU] >= BUSY_CLIENT_PERCENT else ""
     )
 

@@ -40,6 +40,8 @@ RUN = {
     "arguments": [],
 }
 MARKED = "before\n<!-- begin generated: comparison -->\nstale\n<!-- end generated: comparison -->\nafter\n"
+PAGE = MARKED + MARKED.replace("comparison", "conditions")
+REFERENCE = "docs/reference/benchmark-results.md"
 needs_compiler = pytest.mark.skipif(shutil.which("cc") is None, reason="no C compiler")
 
 
@@ -251,9 +253,10 @@ def root(tmp_path):
         KAFKA: [figures(latency=2)],
     }
     save(RUN, published_cells(sides), tmp_path / "run.json")
-    (tmp_path / "docs").mkdir()
+    (tmp_path / REFERENCE).parent.mkdir(parents=True)
+    (tmp_path / "docs" / "benchmarks.md").write_text(PAGE)
     (tmp_path / "benchmarks").mkdir()
-    for name in ("README.md", "docs/benchmarks.md"):
+    for name in ("README.md", REFERENCE):
         (tmp_path / name).write_text(MARKED)
     return tmp_path
 
@@ -262,13 +265,13 @@ def test_publishing_marks_losses_and_keeps_the_other_text(root):
     publish([root / "run.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
     row = "| write.caching | **990** (990-990) | ≈40 (30-900) | ≈2 (2-2) | ≈2 (2-2) |"
-    assert row in page
+    assert row in (root / REFERENCE).read_text()
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
     assert "three brokers | 500 batches/s | 1,000 batches/s | Kafka |" in readme
     assert "three brokers | 3 ms | 2 ms | Kafka |" in readme
     assert "one broker" not in readme
-    assert "| fsync | **500** | **70** | **3** | **3** |" in page
+    assert "SASL | **500** | 1,000 | **70** | 50 | **3** | 2 | **3** | 2 |" in page
     assert "|\n| produce keyed batches to 99 partitions with TLS and SASL |" in page.split("---")[-1][:80]
     assert f"0 / 0 / {len(PUBLISHED)} in CPU" in page
     assert len(ElementTree.parse(root / "docs" / "latency.svg").findall("{*}g/{*}polyline")) == 6
@@ -299,16 +302,17 @@ def test_the_summary_shows_ties_small_losses_and_failed_sides(latency, entry, be
     [
         ((2, 0), (74.9, 1), "2 s | over 74 s | this broker"),
         ((3, 0), (2, 0), "3 s | 2 s | Kafka"),
-        ((2.001, 0), (2, 0), "2 s | 2 s | tie"),
+        ((61.7, 0), (61.9, 0), "61.7 s | 61.9 s | tie"),
         ((70, 1), (74, 1), "over 70 s | over 74 s | not compared"),
     ],
 )
-def test_the_summary_compares_waits_unless_the_shorter_was_cut_off(ours, kafka, row):
+@pytest.mark.parametrize("fault", ["power_cut", "hung_disk"])
+def test_the_summary_compares_waits_unless_the_shorter_was_cut_off(fault, ours, kafka, row):
     sides = {
         side: [{"confluent s": seconds, "confluent cut off": cut_off}]
         for side, (seconds, cut_off) in {FSYNC: ours, KAFKA: kafka}.items()
     }
-    assert f"| {row} |" in tables.summary(summarize(RUN, [measured(sides, bad_day="hung_disk", seconds=75)]))
+    assert f"| {row} |" in tables.summary(summarize(RUN, [measured(sides, bad_day=fault, seconds=75)]))
 
 
 def test_an_unsteady_row_is_shown_but_not_counted():
@@ -316,8 +320,8 @@ def test_an_unsteady_row_is_shown_but_not_counted():
     cells[0].facts["steady"] = False
     results = summarize(RUN, cells)
     assert "| 1,000 batches/s | 1,000 batches/s | not compared |" in tables.summary(results)
-    text = tables.comparison(results)
-    assert "SASL (Kafka not steady: not compared) | fsync | 1,000 " in text
+    text = tables.medians(results)
+    assert "SASL (Kafka not steady: not compared) | 1,000 " in text
     assert f"{len(PUBLISHED) - 1} / 0 / 0 in CPU" in text
 
 
@@ -342,7 +346,8 @@ def test_the_end_of_a_fault_cuts_off_a_wait(acked, expected):
 def test_a_wait_that_was_cut_off_is_published_as_a_lower_bound():
     waits = {"raw s": 2.5, "raw cut off": 0, "confluent s": 74.9, "confluent cut off": 1}
     cell = measured({FSYNC: [waits]}, bad_day="hung_disk", seconds=75)
-    assert "| 2.5 s / over 74 s | no result |" in tables.bad_day(summarize(RUN, [cell]))
+    text = tables.bad_day(summarize(RUN, [cell]))
+    assert "| longest write | over 74 s | no result |\n|  | broker's share | 2.5 s | no result |" in text
 
 
 @pytest.mark.parametrize(
@@ -372,10 +377,10 @@ def test_publishing_tails_keeps_the_comparison(root, monkeypatch):
     monkeypatch.setattr("sys.argv", ["bench", "--cells", "tails", "--output", str(root / "tails.json")])
     assert bench.main() == 0
     page = root / "docs" / "benchmarks.md"
-    page.write_text(MARKED + MARKED.replace("comparison", "tails"))
+    page.write_text(PAGE + MARKED.replace("comparison", "tails"))
     publish([root / "run.json", root / "tails.json"], root)
     for text in (
-        "warmed for 5 s",
+        "| **500** | 1,000 |",
         "fsync (not steady: do not compare) | 40 |",
         "| this broker, fsync | 10 |",
         "| disk | 5 |",
@@ -405,4 +410,4 @@ def test_publishing_writes_nothing_if_a_marker_is_missing(root):
     (root / "README.md").write_text("no markers")
     with pytest.raises(ValueError, match="has no place for the comparison"):
         publish([root / "run.json"], root)
-    assert (root / "docs" / "benchmarks.md").read_text() == MARKED
+    assert (root / "docs" / "benchmarks.md").read_text() == PAGE
