@@ -6,6 +6,7 @@
 import asyncio
 import json
 import re
+import statistics
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -68,25 +69,29 @@ def is_accepted(row: ClusterProperty, value: str) -> bool:
 
 
 def cluster_properties() -> list[str]:
+    rows = CLUSTER_PROPERTIES.values()
+    usual_reason = statistics.mode(row.inert for row in rows if row.inert)
+
     def facts(row: ClusterProperty) -> dict[str, str | None]:
         notes = (row.units, row.nullable and "nullable", row.is_secret and "secret")
         return {
             "Type": ", ".join(filter(None, (row.kind, *notes))),
             "Default": code(json.dumps(row.default)),
             "Valid values": property_values(row),
-            "Restart required": "yes" if row.needs_restart else "no",
+            "Restart required": "yes" if row.needs_restart else None,
             "Aliases": code(*row.aliases),
-            "No effect": escape(row.inert or ""),
+            "No effect": None if row.inert == usual_reason else escape(row.inert or ""),
         }
 
-    rows = CLUSTER_PROPERTIES.values()
     return [
-        "Cluster properties apply to all brokers. The Admin API serves the same list at `/v1/cluster_config/schema`.",
+        "Cluster properties apply to all brokers, without a restart unless noted."
+        " The Admin API serves the same list at `/v1/cluster_config/schema`.",
         "```sh\nrpk cluster config get log_retention_ms\nrpk cluster config set log_retention_ms 86400000\n```",
         "## Properties",
         *(entry(row.name, row.description, facts(row)) for row in rows if row.inert is None),
         "## Accepted without effect",
-        "These properties are stored so that tools written for Redpanda can set them. They change nothing.",
+        "These properties are stored so that tools written for Redpanda can set them."
+        f" Unless noted, each has no effect because {usual_reason}.",
         *(entry(row.name, row.description, facts(row)) for row in rows if row.inert is not None),
     ]
 
