@@ -30,6 +30,7 @@ Until then an upgrade can be rolled back.
 | 22 | ACLs for the Schema Registry and its subjects | registry_acls |
 | 22 | the subject configs normalize, alias and compatibilityGroup | registry_configs |
 | 22 | every topic config of Apache Kafka 4.4, and placement.racks | kafka_topic_configs |
+| 23 | transforms that run before a write | on_write_transforms |
 | 23 | trims as entries of the Raft log | trim_marks |
 | 23 | liveness and gossip through one hub per host | host_hubs |
 | 24 | static members of streams groups | static_streams_members |

@@ -143,7 +143,7 @@ class Checks:
             history.trims.remove(trim)
 
     def recovered(self, shard: Shard, storage: Storage) -> None:
-        """Apply the limits that docs/disaster-recovery.md states for a restart after disk errors."""
+        """Apply the limits that docs/reference/recovery-limits.md states for a restart after disk errors."""
         for history in self._world.histories.values():
             log = storage.logs.get(history.log_id)
             if log is not None and shard.node in history.failed_snapshots:

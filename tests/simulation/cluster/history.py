@@ -115,7 +115,7 @@ class History:
             )
         return "; ".join(states)
 
-    # The limits of docs/disaster-recovery.md.
+    # The limits of docs/reference/recovery-limits.md.
 
     def lose_log(self, node: int) -> None:
         self.lost_logs.add(node)

@@ -1,6 +1,6 @@
 """What three brokers serve in every combination of states, and that all service returns when the faults end.
 
-docs/production-deployment.md has the short form of `NEEDS`. A failed test's output has the brokers' logs.
+docs/reference/deployment-details.md has the short form of `NEEDS`. A failed test's output has the brokers' logs.
 """
 
 import asyncio
