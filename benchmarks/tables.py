@@ -25,8 +25,8 @@ HEADLINES = (
 )
 """The README's rows from the comparison: title, workload, number of brokers, figure and unit."""
 FAULT_HEADLINES = {
-    "power_cut": "longest write after the controller loses power, one trial",
-    "hung_disk": "longest write while the controller's disk hangs, one trial",
+    "power_cut": "a default client's longest write after the controller loses power, one trial",
+    "hung_disk": "a default client's longest write while the controller's disk hangs, one trial",
 }
 FAULT_TIE_SHARE = 0.05
 """A single trial has no range, so waits that differ by at most this share are a tie."""
