@@ -21,6 +21,8 @@ from functools import cache
 from engine.wire.api_keys import ApiKey
 
 MECHANISM = b"SCRAM-SHA-256"
+STARTS_MAX = 200
+"""Handshakes to start before serving those in progress, which the broker closes if their client stalls."""
 
 
 @dataclass
@@ -52,7 +54,10 @@ def login_storm(
                 sock.fileno(), selectors.EVENT_WRITE, _login(sock, context, sockets, user, password)
             )
         while selector.get_map() and (left_s := began + timeout_s - time.monotonic()) > 0:
-            for key, _ in selector.select(left_s):
+            ready = [key for key, _ in selector.select(left_s)]
+            in_progress = [key for key in ready if key.events == selectors.EVENT_READ]
+            connected = [key for key in ready if key.events == selectors.EVENT_WRITE]
+            for key in in_progress + connected[:STARTS_MAX]:
                 try:
                     next(key.data)
                 except StopIteration:
