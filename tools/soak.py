@@ -52,7 +52,9 @@ PARTS = {
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "recovery": Part(("tests/chaos/recovery",), workers=0),
     "large-data": Part(("tests/chaos/large_data",), workers=0),
-    "clients": Part(("tests/interop",), packages=("libssl-dev", "seaweedfs")),
+    "clients": Part(
+        ("tests/interop",), packages=("libssl-dev", "seaweedfs", "cargo", "libstd-rust-dev-wasm32", "lld")
+    ),
     "deployed": Part(("tests/interop/deployed",), workers=3),
     "ecosystem": Part(
         (
