@@ -176,9 +176,18 @@ class Acceptor:
     def _accepted(self) -> asyncio.BaseProtocol:
         if not DESCRIPTORS.admit(self._priority):
             return _RefusingProtocol()
-        if self._closed or self._tls.accepts_tls:
-            return _DetachingProtocol(self._detect_protocol)
-        return self._factory()
+        return _PendingProtocol(self._hand_over)
+
+    def _hand_over(self, transport: asyncio.Transport) -> None:
+        """Pass a new connection on before any data is read. The listener may have closed since it was accepted."""
+        if self._closed:
+            transport.abort()
+        elif self._tls.accepts_tls:
+            self._detect_protocol(_detach(transport))
+        else:
+            protocol = self._factory()
+            transport.set_protocol(protocol)
+            protocol.connection_made(transport)
 
     def _detect_protocol(self, sock: socket.socket) -> None:
         """Peek at a connection's first byte and serve it as TLS or plaintext, or wait for that byte."""
@@ -343,19 +352,22 @@ class _RefusingProtocol(asyncio.Protocol):
         cast("asyncio.Transport", transport).abort()
 
 
-class _DetachingProtocol(asyncio.Protocol):
-    """A temporary protocol that detaches a new socket from the event loop before any data is read."""
+class _PendingProtocol(asyncio.Protocol):
+    """A temporary protocol that reports a new connection's transport."""
 
-    def __init__(self, detect_protocol: Callable[[socket.socket], None]) -> None:
-        self._detect_protocol = detect_protocol
+    def __init__(self, on_connected: Callable[[asyncio.Transport], None]) -> None:
+        self._on_connected = on_connected
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Duplicate the socket and abort the transport, which leaves the connection open."""
-        sock: socket.socket = transport.get_extra_info("socket")
-        duplicate = socket.socket(fileno=os.dup(sock.fileno()))
-        duplicate.settimeout(0)
-        cast("asyncio.Transport", transport).abort()
-        self._detect_protocol(duplicate)
+        self._on_connected(cast("asyncio.Transport", transport))
+
+
+def _detach(transport: asyncio.Transport) -> socket.socket:
+    """Duplicate a transport's socket and abort the transport, which leaves the connection open."""
+    duplicate = socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno()))
+    duplicate.settimeout(0)
+    transport.abort()
+    return duplicate
 
 
 def system_reason(error: OSError) -> str:

@@ -319,3 +319,23 @@ def test_close_releases_a_connection_at_each_step_of_its_setup(run, iterations):
                 assert await asyncio.get_running_loop().sock_recv(client, 1) == b""
 
     run(scenario)
+
+
+@pytest.mark.parametrize("iterations", range(8))
+def test_no_plaintext_connection_is_handed_over_after_close(run, iterations, monkeypatch):
+    transports = []
+    monkeypatch.setattr(Echo, "connection_made", lambda _self, transport: transports.append(transport))
+
+    async def scenario(rig):
+        await rig.start(TlsMode.PLAINTEXT_ONLY)
+        with socket.create_connection(rig.address):
+            for _ in range(iterations):
+                await asyncio.sleep(0)
+            rig.acceptor.close()
+            while transports:
+                transports.pop().abort()
+            for _ in range(8):
+                await asyncio.sleep(0)
+            assert transports == []
+
+    run(scenario)
