@@ -102,4 +102,6 @@ def test_transactions_stay_exactly_once_through_an_upgrade_with_a_rollback(tmp_p
             assert load.finish() == {}
             assert check_copies(load.sent, read(load.client, load.source)) == {}
         assert set(topics) <= set(cluster.rpk("topic list").split())
-    assert [host.log_path for host in cluster.hosts if "Traceback" in host.log_path.read_text()] == []
+    # The previous release logs a traceback of its own if it stops with a pending write-cached sync.
+    frame = f'File "{ROOT / "engine"}'
+    assert [host.log_path for host in cluster.hosts if frame in host.log_path.read_text()] == []
