@@ -533,6 +533,22 @@ DEPOSED_LEADERS = {
 }
 """A leader is isolated right after a transfer, and its successor commits before it steps down."""
 
+SPLIT_VOTES = {
+    **_INTACT_DISKS_AND_LINKS,
+    "node_count": 5,
+    "voter_count": 5,
+    "has_equal_timeouts": True,
+    "crash": 0.05,
+    "repeat": 0.5,
+    "change": 0.0,
+    "early_change": 0.0,
+    "load": 0.02,
+    "drop": 0.0,
+    "slow": 0.0,
+    "stall": 0.0,
+}
+"""Several nodes campaign at once, and duplicates of their pre-votes arrive during the election."""
+
 MUTATIONS = [
     Mutation("vote_twice", "one vote per term (3.4)", _vote_twice),
     Mutation(
@@ -550,7 +566,12 @@ MUTATIONS = [
     Mutation("prevote_for_any_log", "a pre-vote needs an up-to-date log (9.6)", _prevote_for_any_log),
     Mutation("compare_logs_by_end_only", "the last term decides first (3.6.1)", _compare_logs_by_end_only),
     Mutation("elected_by_one", "a majority elects (3.4)", _candidate_without_own_majority),
-    Mutation("votes_of_any_term", "votes count for their term (3.4)", _count_votes_of_any_term),
+    Mutation(
+        "votes_of_any_term",
+        "votes count for their term (3.4)",
+        _count_votes_of_any_term,
+        fault_settings=SPLIT_VOTES,
+    ),
     Mutation("commit_old_terms", "only this term's entries are counted (3.6.2)", _commit_old_terms),
     Mutation(
         "acknowledge_before_durable", "acknowledged entries are durable (3.8)", _acknowledge_before_durable
@@ -625,7 +646,7 @@ MUTATIONS = [
         "commit_notice_beyond_what_matches",
         "commit ≤ what matched (3.5)",
         _notice_commits_unmatched_entries,
-        fault_settings={"commit_notice_share": 1.0},
+        fault_settings={**DEPOSED_LEADERS, "commit_notice_share": 1.0},
     ),
     Mutation(
         "campaign_with_lost_tail",
