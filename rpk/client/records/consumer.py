@@ -56,6 +56,7 @@ BATCH = 2000
 BALANCERS = ("cooperative-sticky", "range", "roundrobin")
 _OUTAGE_MAX_S = 10.0
 _REQUEST_S = 3.0
+_BOOTSTRAP_S = 1.0
 T = TypeVar("T")
 
 
@@ -102,6 +103,7 @@ class RecordConsumer:
         self._corruption_errors: dict[TopicPartition, RpkError] = {}
         self._starts: dict[TopicPartition, int] = {}
         self._rebalanced = False
+        self._bootstrapped = False
         self._outage_s = outage_s
         self.batch_records = BATCH
         self.gaps: list[tuple[TopicPartition, range]] = []
@@ -194,12 +196,23 @@ class RecordConsumer:
     ) -> T:
         return retry(attempt, action, deadline, between=between, debug=self._debug, waiting=self._waiting)
 
+    def _bootstrap(self, partitions: list[TopicPartition], deadline: Deadline) -> None:
+        """Wait for the first metadata, on which librdkafka closes its bootstrap connection.
+
+        If that drops the leader lookup of `offsets_for_times`, librdkafka repeats it only after about 0.6 s.
+        """
+        if partitions and not self._bootstrapped:
+            self._bootstrapped = True
+            with suppress(self._exception):  # listing the offsets reports the cause
+                self._consumer.list_topics(partitions[0][0], timeout=deadline.remaining_s(_BOOTSTRAP_S))
+
     def _offsets_at(
         self, partitions: list[TopicPartition], timestamp_ms: int, deadline: Deadline
     ) -> dict[TopicPartition, int]:
         requested = [self._topic_partition(topic, partition, timestamp_ms) for topic, partition in partitions]
         try:
             with self._waiting("the offsets of the partitions"):
+                self._bootstrap(partitions, deadline)
                 listed = self._consumer.offsets_for_times(
                     requested, timeout=deadline.request_timeout_s(_REQUEST_S)
                 )

@@ -3,6 +3,7 @@
 import json
 import socket
 import time
+from unittest.mock import Mock
 
 import pytest
 from confluent_kafka import KafkaError, KafkaException
@@ -286,6 +287,15 @@ class FlakyConsumer:
 def test_offset_lookup_is_retried_after_a_leader_election(consumer):
     consumer._consumer = FlakyConsumer(NOT_LEADER, KafkaError._UNKNOWN_PARTITION)
     assert consumer.offsets_at([("orders", 0)], -1) == {("orders", 0): 7}
+
+
+@pytest.mark.parametrize("failure", [None, KafkaException(KafkaError(KafkaError._TIMED_OUT))])
+def test_only_the_first_offset_lookup_waits_for_metadata(consumer, failure):
+    consumer._consumer = library = Mock(wraps=FlakyConsumer())
+    library.list_topics.side_effect = failure
+    for timestamp in (-2, -1):
+        assert consumer.offsets_at([("orders", 0)], timestamp) == {("orders", 0): 7}
+    assert [name for name, *_ in library.method_calls] == ["list_topics", *["offsets_for_times"] * 2]
 
 
 def test_offset_commit_is_retried_after_coordinator_errors(consumer):
