@@ -137,8 +137,9 @@ def run(cluster, *, transforms, partitions, kills):
         assert [
             list(dict.fromkeys(each)) for each in all_values(cluster.bootstrap, topic, partitions)
         ] == expected
+    client.produce("load", [b"wake"])  # idle workers stop after a minute, which the comparison may take
+    client.wait(lambda: worker_processes(*cluster.brokers)[0], "a worker runs")
     workers, fork_servers = worker_processes(*cluster.brokers)
-    assert workers
     cluster.stop()  # with SIGKILL
     client.wait(lambda: not any(map(is_running, workers | fork_servers)), "no process outlives its broker")
 
