@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.seeded import WEIGHTS, SeededRun, simulate
 from tests.support.seeds import chunks
 
@@ -84,13 +83,9 @@ def test_the_first_seeds_pass_and_draw_every_event():
 
 
 @pytest.mark.soak
-@pytest.mark.xfail(
-    raises=Violation,
-    strict=True,
-    reason="a leader deletes expired records and is replaced before its followers do; then retention is raised (ADR 66)",
-)
-def test_log_starts_agree_after_a_leader_change_during_retention():
-    simulate(33000174)
+@pytest.mark.parametrize("seed", [33000174, 12539485], ids=["raised retention", "larger segments"])
+def test_log_starts_agree_once_a_leader_that_was_replaced_during_retention_leads_again(seed):
+    assert simulate(seed).counts["expired ahead of the leader"]
 
 
 def test_a_seed_determines_the_whole_trace():

@@ -147,13 +147,28 @@ class FinalChecks:
     async def _check_replicas(self) -> None:
         history, checks = self._history, self._world.checks
         await self._until(self.has_converged, "no convergence")
-        await self._until(self._starts_agree, "replicas differ")
+        await self._await_equal_starts()
         checks.check_leader(history, history.replica(history.leaders()[0]), is_last=True)
         for shard in self._voters():
             checks.check_replica(history, shard, is_current=True)
         log = committed(history, history.replica(history.leaders()[0]))
         replicas = {f"{history} on {shard}": history.replica(shard) for shard in self._voters()}
         compare_replicas(replicas, history.cleanup.compaction.offset(log))
+
+    async def _await_equal_starts(self) -> None:
+        """Wait for one log start. A former leader that expired more than its successor must lead again (ADR 66)."""
+        history, loop = self._history, self._world.loop
+        deadline = loop.time() + EXPIRY_S
+        await self._until(
+            lambda: self._starts_agree() or (loop.time() > deadline and self.has_converged()),
+            "no convergence",
+        )
+        starts = {shard: history.replica(shard).log_start_offset for shard in self._voters()}
+        ahead = max(starts, key=starts.get)
+        if starts[ahead] > max(starts[history.leaders()[0]], history.requested_trim):
+            self._world.counts["expired ahead of the leader"] += 1
+            await self._until(partial(self._transfer_to, ahead), f"cannot lead: {ahead}")
+        await self._until(self._starts_agree, "replicas differ")
 
     def _starts_agree(self) -> bool:
         starts = (self._history.replica(shard).log_start_offset for shard in self._voters())
