@@ -89,18 +89,15 @@ def test_errors_report_their_problem_and_offset(body, problem, message):
         "(if (i32.gt_u (local.get $size) (i32.const 60000)) (then (unreachable)))",  # before it reads, as SDKs do
     ],
 )
-async def test_only_the_record_too_large_for_the_module_fails(batch):
+def test_only_the_record_too_large_for_the_module_fails(batch):
     values = [b"a", b"b", b"x" * 100_000, b"c", b"x" * 70_000]
-    runner = await Runner.start(code(module(batch=batch)), Limits())
-    data = bytes(build_batch([(None, value) for value in values]))
-    result = await runner.run(data, 0, leave_out=("in/0", "is skipped"))
-    assert [each.offset for each in result.left_out] == [2, 4]
+    result = transform(module(batch=batch), values, limits=Limits(), leave_out=("in/0", "is skipped"))
+    assert [each.offset for each in result.left_out] == [12, 14]
     assert [each[2] for each in written(result)] == [b"a", b"b", b"c"]
-    assert (result.failure, result.next_offset) == (None, 5)
-    result = await runner.run(data, 0)
-    assert (result.failure.offset, result.next_offset) == (2, 2)
+    assert (result.failure, result.next_offset) == (None, 15)
+    result = transform(module(batch=batch), values, limits=Limits())
+    assert (result.failure.offset, result.next_offset) == (12, 12)
     assert [each[2] for each in written(result)] == [b"a", b"b"]
-    await runner.stop()
 
 
 @pytest.mark.parametrize(
