@@ -61,4 +61,5 @@ def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, sou
     )
     # A deprecation inside an old library is no failure of ours.
     warnings = ("-W", "default") if end == "lowest" else ()
-    environment.run("python", "-m", "pytest", "-q", "--tb=short", *warnings, *TESTS, cwd=source)
+    brief = ("-q", "--tb=short", "--disable-warnings", "-rfE")  # a failure shows only the end of the output
+    environment.run("python", "-m", "pytest", *brief, *warnings, *TESTS, cwd=source)
