@@ -44,6 +44,18 @@ def test_idle_messages_per_shard_do_not_grow_with_the_shards(count):
     assert idle_messages_per_shard(count) <= idle_messages_per_shard(2)
 
 
+@schedule(shards=(2, 1, 1), seeds=[0])
+async def test_a_hub_without_other_shards_does_not_gossip_for_each_controller_record(cluster):
+    await cluster.create_topic((0,))
+    await asyncio.sleep(4)
+    lone = next(each.cluster for each in cluster.world.shards[1:3] if not each.cluster.controller.leading)
+    before, records = lone.gossip.metrics.sent, 20
+    for index in range(records):
+        assert await cluster.admin.set_config("retention.ms", 600_000 + index)
+        await asyncio.sleep(0.02)
+    assert lone.gossip.metrics.sent - before < records
+
+
 async def quiet_partition(cluster, replicas):
     await cluster.create_topic(replicas)
     await cluster.settle()

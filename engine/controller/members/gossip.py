@@ -480,7 +480,8 @@ class Gossip:
 
     def _forward_soon(self) -> None:
         self._changes += 1
-        if self._links is not None and self._links.is_hub:
+        # A hub without other shards, as every joining shard is until it registers, has nothing to forward.
+        if self._links is not None and self._links.is_hub and self._links.local:
             self._wake_soon()
 
     def _with_forwarded(
