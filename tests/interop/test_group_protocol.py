@@ -118,7 +118,7 @@ class Client:
         protocols = fields.pop("protocols", {"range": self.topic})
         body = {
             "group_id": self.group(group),
-            "session_timeout_ms": 10_000,
+            "session_timeout_ms": 45_000,  # members send no heartbeats between the steps
             "rebalance_timeout_ms": 10_000,
             "member_id": self.members.get(member_name, ""),
             "protocol_type": "consumer",
