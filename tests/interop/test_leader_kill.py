@@ -24,6 +24,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.chaos.history import read_all, refresh_leaders
 from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.waiting import wait_until
 
 PARTITIONS = 3
 ROLES = ("produce", "consume")
@@ -175,12 +176,15 @@ class ClientProcesses:
             assert time.monotonic() < deadline, f"{description} did not arrive in time: {self.diagnostics()}"
             time.sleep(0.1)
 
-    def finish(self) -> None:
-        """Stop producing, wait for every record to be consumed, and assert that both processes exit cleanly."""
+    def drain(self) -> None:
+        """Assert that the producer exits cleanly, and wait for every record to be consumed."""
         self._ended.set()
         self._feeder.join(30)
         assert self._producer.wait(150) == 0, self.diagnostics()
         self._wait_for({f"{self.topic}-{number}".encode() for number in range(self.sent)}, "the last records")
+
+    def stop_consumer(self) -> None:
+        """Assert that the consumer exits cleanly on SIGTERM."""
         self._member.send_signal(signal.SIGTERM)
         assert self._member.wait(30) == 0, self.diagnostics()
 
@@ -261,7 +265,11 @@ def test_client_loses_no_records_when_leader_and_coordinator_are_killed(cluster,
         clients.wait_for_new(AFTER)
     cluster.brokers[at].start()
     cluster.wait_healthy(at=at)
-    clients.finish()
+    clients.drain()
+    if clients.client == SLOW_COORDINATOR_FAILOVER_CLIENT:
+        # The coordinator may be moving back. kafkajs repeats a rejected commit after it rejoins, but not on close.
+        wait_until(lambda: sum(committed(cluster, clients.topic).values()) >= clients.sent, "the last commit")
+    clients.stop_consumer()
 
     everything = [f"{clients.topic}-{number}".encode() for number in range(clients.sent)]
     log = read_all(cluster.bootstrap, clients.topic, PARTITIONS)
