@@ -4,16 +4,20 @@ import itertools
 import json
 
 import pytest
+from kafka.protocol.consumer import FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse
+from kafka.protocol.metadata import FindCoordinatorRequest
 from kafka.record import MemoryRecordsBuilder
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.leaders import call_leaders
+from rpk.client.kafka.model import EARLIEST
 from rpk.client.kafka.topics import NewTopic
 from rpk.client.records import batch_consumer, stall_watch
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import TransientError
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.fakes.kafka import FakeBroker
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
@@ -45,14 +49,18 @@ def rpk(invoke, broker, monkeypatch):
     return invoke
 
 
-def damaged_topic(broker, kind):
-    """A topic with three batches of two records, the second one damaged on disk."""
-    name = f"{kind}-{next(_numbers)}"
+def two_records():
     builder = MemoryRecordsBuilder(2, 0, 1000)
     for _ in range(2):
         builder.append(timestamp=None, key=None, value=b"payload")
     builder.close()
-    batch = bytes(builder.buffer())
+    return bytes(builder.buffer())
+
+
+def damaged_topic(broker, kind):
+    """A topic with three batches of two records, the second one damaged on disk."""
+    name = f"{kind}-{next(_numbers)}"
+    batch = two_records()
     with KafkaClient(Settings({"brokers": Value(broker.bootstrap, "test")}), Deadline(60)) as client:
         topic = NewTopic(name, 1, configs={"write.caching": "true"})
         assert client.topics.create([topic])[0].error is None
@@ -119,20 +127,30 @@ def test_other_readers_fail_too(rpk, broker, kind, line):
     assert f"{topic}/0 are damaged at offset 2" in error["message"]
 
 
-def test_persistent_storage_error_fails_consume(rpk, broker, monkeypatch):
-    """librdkafka retries storage errors silently, so the probe must detect them. Only the probe gets one here."""
-    topic = damaged_topic(broker, "long-batch")
-    parse = batch_consumer.BatchConsumer._parse_partition
+def test_persistent_storage_error_fails_consume(rpk, monkeypatch):
+    """librdkafka retries storage errors silently, so the probe must detect them."""
 
-    def fail_at_the_damage(consumer, *given):
-        part = parse(consumer, *given)
-        return part._replace(error=56, data=b"") if consumer._next_offsets[part.key] == 2 else part
+    def list_offsets(request):
+        offset = 0 if request.topics[0].partitions[0].timestamp == EARLIEST else 6
+        topic = ListOffsetsResponse.ListOffsetsTopicResponse
+        partition = topic.ListOffsetsPartitionResponse(offset=offset)
+        return ListOffsetsResponse(topics=[topic(name="t", partitions=[partition])])
 
-    monkeypatch.setattr(batch_consumer.BatchConsumer, "_parse_partition", fail_at_the_damage)
+    def fetch(request):
+        is_readable = request.topics[0].partitions[0].fetch_offset == 0
+        fields = {"records": two_records()} if is_readable else {"error_code": 56, "records": b""}
+        topic = FetchResponse.FetchableTopicResponse
+        partition = topic.PartitionData(high_watermark=6, last_stable_offset=6, **fields)
+        return FetchResponse(responses=[topic(topic="t", partitions=[partition])])
+
     monkeypatch.setattr(batch_consumer, "STUCK_MAX_S", 0.1)
-    result = rpk("topic", "consume", topic, "-o", ":end", "-f", "%o,")
-    assert (result.status, result.stdout) == (3, "0,1,")
-    assert f"{topic}/0 cannot be read at offset 2" in result.stderr
+    handlers = {ListOffsetsRequest: list_offsets, FetchRequest: fetch}
+    versions = {FetchRequest: 11, FindCoordinatorRequest: None}
+    with FakeBroker(topics=("t",), handlers=handlers, versions=versions) as failing:
+        monkeypatch.setenv("RPK_BROKERS", failing.address)
+        result = rpk("topic", "consume", "t", "-o", ":end", "-f", "%o,")
+    assert (result.status, result.stdout) == (3, "0,1,"), result.stderr
+    assert "t/0 cannot be read at offset 2" in result.stderr
     assert "KAFKA_STORAGE_ERROR" in result.stderr
 
 
