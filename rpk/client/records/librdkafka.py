@@ -21,10 +21,13 @@ delays partitions that are assigned a moment later.
 """
 CORRUPT_MESSAGE = 2
 CORRUPT_BATCH = "CORRUPT_MESSAGE"
-# librdkafka's own codes: topic or partition unknown; transport, all brokers down, timed out.
+# librdkafka's own codes: topic or partition unknown.
 _UNKNOWN = frozenset((-188, -190))
 _MESSAGE_TIMED_OUT = -192
-_TRANSIENT = frozenset((-195, -187, -185, -192, -193))
+_TRANSIENT = frozenset((-195, -187, -185, -192, -166, -193, -137))
+"""Transport failure, all brokers down, three timeouts, failed name resolution, and a broker handle that
+librdkafka discarded with requests in flight, as it can after losing its last connection.
+"""
 FATAL = -150
 """librdkafka's code for a record that it refuses after a fatal error. Only the next poll reports the cause."""
 FATAL_CAUSE_S = 1.0

@@ -21,8 +21,8 @@ class DelayingRelay:
 
     def __init__(self, broker: str, delay_s: float, *, bytes_per_s: float = math.inf) -> None:
         self._bytes_per_s = bytes_per_s
-        self.lost_response_to: int | None = None
-        """An API key. Its next request reaches the broker, and the connection then breaks."""
+        self.responses_to_lose: Counter[int] = Counter()
+        """By API key, how many of the next requests reach the broker and then break their connection."""
         self._host, _, port = broker.rpartition(":")
         self._port, self._delay_s = int(port), delay_s
         self.requests: Counter[int] = Counter()
@@ -59,8 +59,8 @@ class DelayingRelay:
                 if api_key in _ADDRESS_APIS:
                     to_rewrite.add(correlation_id)
                 await asyncio.sleep(len(frame) / self._bytes_per_s)
-                if api_key == self.lost_response_to:
-                    self.lost_response_to = None
+                if self.responses_to_lose[api_key]:
+                    self.responses_to_lose[api_key] -= 1
                     to_lose.add(correlation_id)
                 to_broker.write(frame)
                 await to_broker.drain()

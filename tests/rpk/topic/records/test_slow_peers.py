@@ -35,7 +35,7 @@ def test_pacing_fills_the_link_without_a_long_queue(bytes_per_s):
 def test_a_retry_that_may_duplicate_is_reported(rpk, new_topic, acks, stored):
     topic = new_topic()
     with DelayingRelay(rpk.brokers, 0) as relay:
-        relay.lost_response_to = PRODUCE
+        relay.responses_to_lose[PRODUCE] = 1
         _, errors = rpk("produce", topic, "--acks", acks, "-X", f"brokers={relay.bootstrap}", stdin=b"a\n")
     assert (len(rpk.items(topic)), "may be duplicates" in errors) == (stored, stored > 1)
 
