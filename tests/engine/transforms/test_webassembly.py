@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from engine.transforms.compiled import compiled
 from engine.transforms.runner import Limits, Problem, Runner, TransformError
 from engine.wire.records import build_batch
-from tests.support.brokers.transforming import code, transform, written
+from tests.support.brokers.transforming import code, merged, run_all, transform, written
 from tests.support.data.wasm_modules import IDENTITY, TO_OTHER, module
 from tests.support.properties import examples
 
@@ -89,15 +89,18 @@ def test_errors_report_their_problem_and_offset(body, problem, message):
         "(if (i32.gt_u (local.get $size) (i32.const 60000)) (then (unreachable)))",  # before it reads, as SDKs do
     ],
 )
-def test_only_the_record_too_large_for_the_module_fails(batch):
+async def test_only_the_record_too_large_for_the_module_fails(batch):
     values = [b"a", b"b", b"x" * 100_000, b"c", b"x" * 70_000]
-    result = transform(module(batch=batch), values, limits=Limits(), leave_out=("in/0", "is skipped"))
-    assert [each.offset for each in result.left_out] == [12, 14]
+    runner = await Runner.start(code(module(batch=batch)), Limits())
+    data = bytes(build_batch([(None, value) for value in values]))
+    result = merged(await run_all(runner, data, 0, len(values), leave_out=("in/0", "is skipped")))
+    assert [each.offset for each in result.left_out] == [2, 4]
     assert [each[2] for each in written(result)] == [b"a", b"b", b"c"]
-    assert (result.failure, result.next_offset) == (None, 15)
-    result = transform(module(batch=batch), values, limits=Limits())
-    assert (result.failure.offset, result.next_offset) == (12, 12)
+    assert (result.failure, result.next_offset) == (None, 5)
+    result = merged(await run_all(runner, data, 0, len(values)))
+    assert (result.failure.offset, result.next_offset) == (2, 2)
     assert [each[2] for each in written(result)] == [b"a", b"b"]
+    await runner.stop()
 
 
 @pytest.mark.parametrize(

@@ -58,6 +58,16 @@ async def run_all(
             return results
 
 
+def merged(results: Sequence[Result]) -> Result:
+    """Combine consecutive partial results into one."""
+    return msgspec.structs.replace(
+        results[-1],
+        outputs=[output for result in results for output in result.outputs],
+        logs=[line for result in results for line in result.logs],
+        left_out=[failure for result in results for failure in result.left_out],
+    )
+
+
 def transform(
     source: str | bytes,
     records: Iterable[Any],
@@ -78,12 +88,7 @@ def transform(
             results = await run_all(runner, batch, end=FIRST_OFFSET + len(stored), leave_out=leave_out)
         finally:
             await runner.stop()
-        return msgspec.structs.replace(
-            results[-1],
-            outputs=[output for result in results for output in result.outputs],
-            logs=[line for result in results for line in result.logs],
-            left_out=[failure for result in results for failure in result.left_out],
-        )
+        return merged(results)
 
     return asyncio.run(run())
 
