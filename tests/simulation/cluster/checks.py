@@ -73,6 +73,8 @@ class Checks:
         if partition.leads and self._high_watermarks.get(partition) != partition.high_watermark:
             end = self._high_watermarks[partition] = partition.high_watermark
             history.model.committed.update(history.model.prefix(partition.leader_epoch, end))
+        if partition.leads or (partition.group is not None and partition.group.leader == shard.node):
+            history.highest_leader_start = max(history.highest_leader_start, partition.log.start_offset)
         if (start := partition.log.start_offset) > history.highest_start:
             history.highest_start = start
             logs = history.model.logs.values()

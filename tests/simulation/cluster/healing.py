@@ -166,6 +166,10 @@ class FinalChecks:
         starts = {shard: history.replica(shard).log_start_offset for shard in self._voters()}
         ahead = max(starts, key=starts.get)
         if starts[ahead] > max(starts[history.leaders()[0]], history.requested_trim):
+            if starts[ahead] > history.highest_leader_start:
+                raise Violation(
+                    f"log start: {history} on {ahead} starts at {starts[ahead]}, as no leader did"
+                )
             self._world.counts["expired ahead of the leader"] += 1
             await self._until(partial(self._transfer_to, ahead), f"cannot lead: {ahead}")
         await self._until(self._starts_agree, "replicas differ")

@@ -35,6 +35,8 @@ class History:
         self.cleanup = Cleanup(world.clock.wall_ms)
         self.highest_start = 0
         """The highest log start offset that any replica has had."""
+        self.highest_leader_start = 0
+        """The highest log start offset that a replica has had while it was the elected leader."""
         self.was_compacted = self.was_caching = False
         self.lost_logs: set[int] = set()
         """Nodes that lost files of this log and are not refilled yet."""
