@@ -580,7 +580,7 @@ class RaftCore(Replica):
             and not self.needs_refill
         ):
             # An unverified replica might be unable to win, and would leave the group without a leader. One that has
-            # not caught up since its start might lack synced entries, which only the current leader can detect.
+            # not caught up might lack synced entries, which only the current leader can detect.
             self._votes = election.start_election(self, transfer=True)
 
     def _on_leader_message(self, leader: NodeId) -> None:

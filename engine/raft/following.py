@@ -75,11 +75,8 @@ def receive(replica: Replica, request: AppendRequest) -> None:
 
 def _learn_commit(replica: Replica, commit: Position) -> None:
     """Adopt the leader's committed position, as far as this log is known to match."""
-    if replica.matched >= commit:
-        replica.has_caught_up = True
-        replica.advance_commit(commit)
-    else:
-        replica.advance_commit(replica.matched)
+    replica.has_caught_up = replica.matched >= commit
+    replica.advance_commit(commit if replica.has_caught_up else replica.matched)
 
 
 def _receive_run(replica: Replica, position: Position, run: Run) -> bool:

@@ -86,7 +86,7 @@ class Replica:
         self.matched = self.commit
         """Follower: the log is known to match the leader's up to here."""
         self.has_caught_up = False
-        """Whether this log has matched a leader's up to its committed position since the start of the process."""
+        """Whether this log matched the leader's up to the committed position in its latest append or heartbeat."""
         self.last_contact_tick: int | None = None
         """Tick of the last message from this term's leader, or None."""
         self.is_quiet = False

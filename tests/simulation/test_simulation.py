@@ -20,6 +20,7 @@ REGRESSION_SEEDS = {
     9144075: "a truncation removes a corrupt batch, whose offset then lies inside a new one",
     9146630: "a crash undoes a refill that was not yet durable",
     9148877: "a disk is about to lose synced data while a third replica campaigns",
+    15315855: "a delayed append makes a replica that lost synced data seem current before a leadership transfer",
 }
 SOAK_SEEDS = 5_000
 SOAK_CHUNK = 250
