@@ -82,7 +82,13 @@ class GroupSession(ConsumeSession):
         self._rebalanced_s = self._committed_s = self._others_advanced_s = time.monotonic()
         self._others_checked_s = 0.0
         source.batch_records = 1
-        source.subscribe(sorted({topic for topic, _ in partitions}), self._on_assign, self._on_revoke)
+        source.subscribe(
+            sorted({topic for topic, _ in partitions}),
+            self._on_assign,
+            self._on_revoke,
+            cancelled=selection.cancelled,
+            timed_out=lambda: time.monotonic() >= self.end_s,
+        )
 
     def acknowledge(self, records: Sequence[RecordView]) -> None:
         """Mark the next records of the current batch as completely written, so that they may be committed."""

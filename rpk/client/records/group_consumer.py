@@ -15,6 +15,7 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records.consumer import Message, RecordConsumer, records_deleted
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
+from rpk.client.retries import retry
 from rpk.config.run import Run
 from rpk.out.errors import OperationFailed, RpkError, TransientError, result_or_raise
 
@@ -69,17 +70,26 @@ class GroupConsumer(RecordConsumer):
         topics: list[str],
         on_assign: Callable[[dict[TopicPartition, int]], None],
         on_revoke: Callable[[list[TopicPartition]], None],
+        *,
+        cancelled: Callable[[], bool] = lambda: False,
+        timed_out: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Join the group. `fetch` calls `on_assign` with the start offsets (negative: not known yet) and `on_revoke`."""
+        """Join the group. `fetch` calls `on_assign` with the start offsets (negative: not known yet) and `on_revoke`.
+
+        Fetching those offsets is not retried once the read is `cancelled` or has `timed_out`.
+        """
+
+        def should_retry(error: RpkError) -> bool:
+            return error.retryable and not (cancelled() or timed_out())
 
         def assigned(consumer: Any, items: list[Any]) -> None:  # noqa: ANN401 - librdkafka's Consumer
             if self._closing:
                 return
             self._rebalanced = True
             try:
-                starts = self._start_offsets([(item.topic, item.partition) for item in items])
+                starts = self._start_offsets([(item.topic, item.partition) for item in items], should_retry)
             except RpkError as error:
-                self._failure = error
+                self._failure = None if cancelled() else error
                 return
             if paused := self._paused & starts.keys():
                 consumer.resume([self._topic_partition(*key) for key in paused])
@@ -148,12 +158,19 @@ class GroupConsumer(RecordConsumer):
                 raise library_error(item.error, operation, self._required_acls(item.topic))
         return {(item.topic, item.partition): item.offset for item in items if item.offset >= 0}
 
-    def _start_offsets(self, keys: list[TopicPartition]) -> dict[TopicPartition, int]:
+    def _start_offsets(
+        self, keys: list[TopicPartition], should_retry: Callable[[RpkError], bool]
+    ) -> dict[TopicPartition, int]:
         """Resolve the start offsets here, because librdkafka would reset an invalid one without reporting it."""
         if not keys:
             return {}
-        committed = self._retry(
-            lambda: self.committed_offsets(keys), "fetching offsets", Deadline(SESSION_TIMEOUT_S)
+        committed = retry(
+            lambda: self.committed_offsets(keys),
+            "fetching offsets",
+            Deadline(SESSION_TIMEOUT_S),
+            should_retry=should_retry,
+            debug=self._debug,
+            waiting=self._waiting,
         )
         self.committed |= committed
         to_end = self.starts_at_end

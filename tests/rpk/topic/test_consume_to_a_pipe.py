@@ -54,7 +54,7 @@ class Member:
     def find_read_replicas(self, keys):
         pass
 
-    def subscribe(self, topics, on_assign, on_revoke):
+    def subscribe(self, topics, on_assign, on_revoke, **_):
         self.on_assign, self.on_revoke = on_assign, on_revoke
 
     def finish(self, keys):
