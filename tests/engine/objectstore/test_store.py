@@ -3,6 +3,7 @@
 import asyncio
 import re
 import time
+from contextlib import closing, suppress
 from math import inf
 
 import pytest
@@ -99,13 +100,16 @@ def test_rejected_part_raises_store_error():
     begun = b"<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
 
     async def answer(reader, writer):
-        head = await reader.readuntil(b"\r\n\r\n")
-        length = re.search(rb"content-length: (\d+)", head, re.IGNORECASE)
-        await reader.readexactly(int(length[1]) if length else 0)
-        status, body = (b"403 No", b"") if head.startswith(b"PUT") else (b"200 OK", begun)
-        writer.write(b"HTTP/1.1 %b\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % (status, len(body)))
-        writer.write(body)
-        writer.close()
+        # After the first rejection, the library abandons the other parts in flight.
+        with closing(writer), suppress(asyncio.IncompleteReadError, ConnectionError):
+            head = await reader.readuntil(b"\r\n\r\n")
+            length = re.search(rb"content-length: (\d+)", head, re.IGNORECASE)
+            await reader.readexactly(int(length[1]) if length else 0)
+            status, body = (b"403 No", b"") if head.startswith(b"PUT") else (b"200 OK", begun)
+            writer.write(
+                b"HTTP/1.1 %b\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % (status, len(body))
+            )
+            writer.write(body)
 
     async def parts():
         while True:
