@@ -52,16 +52,18 @@ def call(main, args):
         return end.code or 0
 
 
-def run(main, lines, stdin):
+def run(main, lines, stdin, merged):
     """Run command lines in one child process; return each exit status and the combined output."""
     with contextlib.ExitStack() as stack:
         *streams, statuses = (stack.enter_context(tempfile.TemporaryFile(buffering=0)) for _ in range(4))
-        streams[0].write(stdin.encode())
+        streams[0].write(stdin.encode(errors="surrogateescape"))
         streams[0].seek(0)
         if (child := os.fork()) == 0:
             try:
                 for number, stream in enumerate(streams):
                     os.dup2(stream.fileno(), number)
+                if merged:
+                    os.dup2(1, 2)
                 sys.stdin, sys.stdout = os.fdopen(0, closefd=False), os.fdopen(1, "w", closefd=False)
                 signal.alarm(COMMAND_SECONDS_MAX)
                 for args in lines:
@@ -127,7 +129,7 @@ def serve(checkout):
         if "module" in request:
             response = public_names(checkout, request["module"])
         else:
-            response = run(main, request["lines"], request["stdin"])
+            response = run(main, request["lines"], request["stdin"], request["merged"])
         print(json.dumps(response), flush=True)
 
 

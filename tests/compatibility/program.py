@@ -6,10 +6,12 @@ import os
 import subprocess
 import sys
 import tarfile
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.support.brokers.broker import ROOT
+from tests.support.cache import locked
 from tests.support.data.archives import extract
 
 RELEASES = Path(__file__).with_name("releases")
@@ -21,6 +23,18 @@ def check_out(commit: str, directory: Path) -> Path:
     with tarfile.open(fileobj=io.BytesIO(source.stdout)) as archive:
         extract(archive, directory)
     return directory
+
+
+def released_source(commit: str) -> Path:
+    """Return a commit's source with its bytecode, from the tests' cache. Do not change it."""
+    with locked(f"release-{commit}") as cache:
+        source = cache / f"release-{commit}"
+        if not source.exists():
+            partial = check_out(commit, Path(tempfile.mkdtemp(dir=cache)))
+            argv = [sys.executable, "-m", "compileall", "-qq", partial / "engine", partial / "rpk"]
+            subprocess.run(argv, check=True)
+            partial.rename(source)
+    return source
 
 
 @dataclass(frozen=True)
@@ -66,14 +80,15 @@ class Program:
         print(json.dumps(request), file=self._adapter.stdin, flush=True)
         return json.loads(self._adapter.stdout.readline())
 
-    def _run(self, lines, stdin=""):
-        response = self._call_adapter(lines=lines, stdin=stdin)
+    def _run(self, lines, stdin="", merged=False):
+        response = self._call_adapter(lines=lines, stdin=stdin, merged=merged)
         finished = len(response["statuses"])
         assert finished == len(lines), f"rpk {lines[finished]} crashed or hung: {response['stderr'][-2000:]}"
         return response
 
-    def run(self, *args: str, stdin: str = "") -> Result:
-        response = self._run([args], stdin)
+    def run(self, *args: str, stdin: str = "", merged: bool = False) -> Result:
+        """Run a command. With `merged`, stderr goes to stdout, as after `2>&1`."""
+        response = self._run([args], stdin, merged)
         return Result(response["statuses"][0], response["stdout"], response["stderr"])
 
     def json(self, *args: str):
