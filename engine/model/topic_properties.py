@@ -47,6 +47,38 @@ class EarlierMinimum:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Rules:
+    """What happens to a config in operations that do not name it."""
+
+    on_replace: Literal["reset", "keep", "tiering"] = "reset"
+    """In an AlterConfigs request that omits it.
+
+    "reset": it returns to its default, as in Apache Kafka.
+    "keep": it stays, even if the request gives it a null value.
+    "tiering": it stays, unless it would override one of the request's tiered storage switches.
+    """
+    on_copy: Literal["if_set", "pin", "never"] = "if_set"
+    """Whether the new topic of `rpk topic copy` inherits it.
+
+    "if_set": if the source topic sets it.
+    "pin": in another cluster, even if it is the source's default, since the default there may retain less.
+    "never": it describes the source topic's place in its cluster, so a migration does not compare it either.
+    """
+    on_migration: Literal["report", "own_default", "follow", "lifetime"] = "report"
+    """If the source cluster's default differs from the imported topic's value.
+
+    "report": the difference is reported.
+    "own_default": likewise, except between built-in defaults: ours differs from Apache Kafka's on purpose, and
+    loses no record and rejects no client.
+    "follow": the topic gets the source's value, which decides what records it accepts and keeps.
+    "lifetime": likewise, and a lower value deletes records; a negative one is unlimited.
+    """
+
+
+_ORDINARY = Rules()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TopicProperty:
     """The definition of a topic config."""
 
@@ -65,6 +97,8 @@ class TopicProperty:
     documentation: str
     since: int
     """The cluster version that introduced the name. Earlier releases cannot open a topic that has it."""
+    rules: Rules
+    """Has no default, so that they are decided for every new config."""
     earlier_minimum: EarlierMinimum | None = None
     effect: Effect = "honoured"
     """How the config is used.
@@ -92,6 +126,7 @@ def _property(
     documentation: str,
     *,
     since: int,
+    rules: Rules,
     earlier_minimum: EarlierMinimum | None = None,
     default: ConfigValue | None = None,
     cluster_default: str | None = None,
@@ -106,6 +141,7 @@ def _property(
         validate=validate,
         documentation=documentation if inert is None else f"{documentation}{WITHOUT_EFFECT}{inert}.",
         since=since,
+        rules=rules,
         earlier_minimum=earlier_minimum,
         effect=effect,
         inert=inert,
@@ -148,6 +184,7 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 boolean,
                 f"Whether to reject records whose {side} lacks the ID of a schema registered under its subject.",
                 since=14,
+                rules=_ORDINARY,
                 default=False,
             )
         )
@@ -158,6 +195,7 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 _SUBJECT_STRATEGY,
                 f"The subject name strategy for validating record {side}s.",
                 since=14,
+                rules=_ORDINARY,
                 default="TopicNameStrategy",
             )
         )
@@ -172,6 +210,7 @@ _TABLE: list[TopicProperty] = [
         "The compression codec of the topic's record batches. The value producer retains the producer's"
         " codec.",
         since=14,
+        rules=_ORDINARY,
         default="producer",
         cluster_default="log_compression_type",
     ),
@@ -182,6 +221,7 @@ _TABLE: list[TopicProperty] = [
         "The retention policy for log segments: delete removes segments past the retention limits, and"
         " compact retains the latest record for each key. Both can be set.",
         since=14,
+        rules=Rules(on_copy="pin"),
         default=("delete",),
         cluster_default="log_cleanup_policy",
     ),
@@ -192,6 +232,7 @@ _TABLE: list[TopicProperty] = [
         "The size at which a log segment is rolled, clamped by log_segment_size_min and"
         " log_segment_size_max.",
         since=14,
+        rules=Rules(on_migration="own_default"),
         default=128 * MEBIBYTE,
         cluster_default="log_segment_size",
     ),
@@ -201,6 +242,7 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The time for which records are retained before they can be deleted. If -1, there is no time limit.",
         since=14,
+        rules=Rules(on_copy="pin", on_migration="lifetime"),
         default=7 * DAY_MS,
         cluster_default="log_retention_ms",
     ),
@@ -211,6 +253,7 @@ _TABLE: list[TopicProperty] = [
         "The size of a partition above which its oldest segments can be deleted. If -1, there is no"
         " size limit.",
         since=14,
+        rules=Rules(on_copy="pin", on_migration="lifetime"),
         earlier_minimum=EarlierMinimum(before_version=22, value=-1),
         default=-1,
         cluster_default="retention_bytes",
@@ -221,6 +264,7 @@ _TABLE: list[TopicProperty] = [
         one_of("CreateTime", "LogAppendTime"),
         "Whether record timestamps are set by the producer (CreateTime) or the broker (LogAppendTime).",
         since=14,
+        rules=Rules(on_copy="pin"),
         default="CreateTime",
         cluster_default="log_message_timestamp_type",
     ),
@@ -230,6 +274,7 @@ _TABLE: list[TopicProperty] = [
         integer(0, INT_MAX),
         "The maximum size of a record batch, after compression.",
         since=14,
+        rules=Rules(on_copy="pin"),
         default=BATCH_BYTES_DEFAULT,
         cluster_default="kafka_batch_max_bytes",
     ),
@@ -239,6 +284,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether to acknowledge writes once they are in the page cache, before fsync.",
         since=14,
+        rules=_ORDINARY,
         default=False,
         cluster_default="write_caching_default",
     ),
@@ -248,6 +294,7 @@ _TABLE: list[TopicProperty] = [
         integer(1, LONG_MAX),
         "The maximum number of unflushed bytes in a partition. Applies only with write.caching.",
         since=14,
+        rules=_ORDINARY,
         default=256 * 1024,
         cluster_default="raft_replica_max_pending_flush_bytes",
     ),
@@ -258,6 +305,7 @@ _TABLE: list[TopicProperty] = [
         "The maximum time before a write is flushed. Applies only with write.caching; otherwise every"
         " write is flushed before it is acknowledged.",
         since=14,
+        rules=Rules(on_migration="own_default"),
         earlier_minimum=EarlierMinimum(before_version=22, value=1),
         default=100,
         cluster_default="raft_replica_max_flush_delay_ms",
@@ -268,6 +316,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether consumers can read the topic's segments from tiered storage.",
         since=14,
+        rules=Rules(on_replace="tiering"),
         default=False,
     ),
     _property(
@@ -276,6 +325,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether to upload the topic's segments to tiered storage.",
         since=14,
+        rules=Rules(on_replace="tiering"),
         default=False,
     ),
     _property(
@@ -285,6 +335,7 @@ _TABLE: list[TopicProperty] = [
         "The size that each partition of a tiered topic retains on local disk. If -1, there is no size"
         " limit.",
         since=14,
+        rules=_ORDINARY,
         default=-1,
         cluster_default="retention_local_target_bytes_default",
     ),
@@ -294,6 +345,7 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The time for which a tiered topic retains records on local disk. If -1, there is no time limit.",
         since=14,
+        rules=_ORDINARY,
         default=DAY_MS,
         cluster_default="retention_local_target_ms_default",
     ),
@@ -303,6 +355,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether deleting the topic also deletes its objects from the bucket.",
         since=14,
+        rules=_ORDINARY,
         default=True,
     ),
     _property(
@@ -312,6 +365,7 @@ _TABLE: list[TopicProperty] = [
         "The age at which a log segment is rolled, clamped by log_segment_ms_min and"
         " log_segment_ms_max. If -1, segments are not rolled by age.",
         since=14,
+        rules=Rules(on_migration="own_default"),
         default=14 * DAY_MS,
         cluster_default="log_segment_ms",
     ),
@@ -326,6 +380,7 @@ _TABLE: list[TopicProperty] = [
         "How the topic is written to an Iceberg table: key_value stores the raw values, and the"
         " value_schema modes decode them into columns.",
         since=14,
+        rules=_ORDINARY,
         default="disabled",
     ),
     _property(
@@ -335,6 +390,7 @@ _TABLE: list[TopicProperty] = [
         "The time for which tombstones are retained after their segment is compacted. If -1, they are"
         " never removed.",
         since=14,
+        rules=Rules(on_migration="lifetime"),
         default=DAY_MS,
         cluster_default="tombstone_retention_ms",
     ),
@@ -346,6 +402,7 @@ _TABLE: list[TopicProperty] = [
         matching(r"[ -~]{1,300}", "the ids of the source cluster and topic"),
         "Set at creation by rpk topic copy --keep-offsets. Until rpk topic cutover removes it, the topic accepts only that copy, and has no retention or compaction.",
         since=23,
+        rules=Rules(on_replace="keep", on_copy="never"),
     ),
     _property(
         "schema.validation.depth",
@@ -354,6 +411,7 @@ _TABLE: list[TopicProperty] = [
         "What schema ID validation checks: only the schema ID (id), or also that the record conforms to"
         " its schema (record).",
         since=20,
+        rules=_ORDINARY,
         default="id",
     ),
     _property(
@@ -362,6 +420,7 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The amount of local data that a new replica of a tiered topic copies. If -1, it copies all of it.",
         since=14,
+        rules=_ORDINARY,
         default=-1,
         cluster_default="initial_retention_local_target_bytes_default",
         effect="ignored",
@@ -374,6 +433,7 @@ _TABLE: list[TopicProperty] = [
         "The maximum age of the local records that a new replica of a tiered topic copies. If -1, it"
         " copies all of them.",
         since=14,
+        rules=_ORDINARY,
         default=-1,
         cluster_default="initial_retention_local_target_ms_default",
         effect="ignored",
@@ -385,6 +445,7 @@ _TABLE: list[TopicProperty] = [
         _LEADERS_PREFERENCE,
         "The preferred racks for the topic's partition leaders.",
         since=14,
+        rules=_ORDINARY,
         default="none",
         cluster_default="default_leaders_preference",
     ),
@@ -395,6 +456,7 @@ _TABLE: list[TopicProperty] = [
         "The only racks that can hold the topic's replicas. If empty, any broker can hold them."
         " It does not apply to object storage.",
         since=22,
+        rules=_ORDINARY,
         default="",
     ),
     _property(
@@ -403,6 +465,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether deleting the topic drops its Iceberg table.",
         since=14,
+        rules=_ORDINARY,
         default=True,
         cluster_default="iceberg_delete",
     ),
@@ -413,6 +476,7 @@ _TABLE: list[TopicProperty] = [
         "Whether records that cannot be written to the Iceberg table are dropped or written to the"
         " dead-letter table TOPIC~dlq.",
         since=14,
+        rules=_ORDINARY,
         default="dlq_table",
     ),
     _property(
@@ -421,6 +485,7 @@ _TABLE: list[TopicProperty] = [
         _PARTITION_SPEC,
         "The partition spec of the Iceberg table.",
         since=14,
+        rules=_ORDINARY,
         default="(hour(redpanda.timestamp))",
         cluster_default="iceberg_default_partition_spec",
     ),
@@ -430,6 +495,7 @@ _TABLE: list[TopicProperty] = [
         integer(10, LONG_MAX),
         "The target time by which the Iceberg table lags behind the topic.",
         since=14,
+        rules=_ORDINARY,
         earlier_minimum=EarlierMinimum(before_version=24, value=10_000),
         default=60_000,
         cluster_default="iceberg_catalog_commit_interval_ms",
@@ -440,6 +506,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether to allow gaps in tiered storage while uploads are paused.",
         since=14,
+        rules=_ORDINARY,
         default=False,
         effect="ignored",
         inert="uploads never leave gaps",
@@ -452,6 +519,7 @@ _TABLE: list[TopicProperty] = [
         " (tiered), or only in object storage (cloud, which must be set at creation). These values"
         " override redpanda.remote.write and redpanda.remote.read; unset defers to them.",
         since=14,
+        rules=Rules(on_replace="tiering"),
         default="unset",
     ),
     _property(
@@ -460,6 +528,7 @@ _TABLE: list[TopicProperty] = [
         text,
         "The Schema Registry context of the topic's subjects.",
         since=14,
+        rules=_ORDINARY,
         default=".",
         effect="ignored",
         inert="schema IDs are always looked up in the default context",
@@ -470,6 +539,7 @@ _TABLE: list[TopicProperty] = [
         _DURATION_MS,
         "The minimum time for which a record remains uncompacted.",
         since=14,
+        rules=Rules(on_migration="lifetime"),
         default=0,
     ),
     _property(
@@ -478,6 +548,7 @@ _TABLE: list[TopicProperty] = [
         integer(1, LONG_MAX),
         "The maximum time for which a record remains ineligible for compaction.",
         since=14,
+        rules=Rules(on_migration="follow"),
         default=LONG_MAX,
     ),
     _property(
@@ -486,6 +557,7 @@ _TABLE: list[TopicProperty] = [
         decimal(0.0, 1.0),
         "The fraction of a log that must be uncompacted before compaction starts.",
         since=14,
+        rules=_ORDINARY,
         default=0.5,
     ),
     _property(
@@ -494,6 +566,7 @@ _TABLE: list[TopicProperty] = [
         _DURATION_MS,
         "The maximum time by which a record's timestamp can precede the broker's clock.",
         since=14,
+        rules=Rules(on_migration="follow"),
         default=LONG_MAX,
         cluster_default="log_message_timestamp_before_max_ms",
     ),
@@ -503,6 +576,7 @@ _TABLE: list[TopicProperty] = [
         _DURATION_MS,
         "The maximum time by which a record's timestamp can be ahead of the broker's clock.",
         since=14,
+        rules=Rules(on_migration="follow"),
         default=3_600_000,
         cluster_default="log_message_timestamp_after_max_ms",
     ),
@@ -513,6 +587,7 @@ _TABLE: list[TopicProperty] = [
         "The minimum number of replicas that must have a write with acks=all before it is acknowledged."
         " A majority is always required. Such writes are rejected while fewer replicas are in sync.",
         since=14,
+        rules=_ORDINARY,
         default=1,
         cluster_default="default_min_insync_replicas",
     ),
@@ -522,6 +597,7 @@ _TABLE: list[TopicProperty] = [
         integer(1, 32_767),
         "The number of replicas of each partition.",
         since=14,
+        rules=Rules(on_replace="keep", on_copy="never"),
     ),
     _property(
         "redpanda.remote.recovery",
@@ -529,6 +605,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether to restore the topic from tiered storage when it is created.",
         since=14,
+        rules=Rules(on_replace="keep", on_copy="never"),
         effect="create_only",
     ),
     _property(
@@ -540,6 +617,7 @@ _TABLE: list[TopicProperty] = [
         ),
         "Creates the topic as a read replica of the topic with the same name in this bucket.",
         since=14,
+        rules=Rules(on_replace="keep", on_copy="never"),
         effect="create_only",
     ),
     _property(
@@ -548,13 +626,14 @@ _TABLE: list[TopicProperty] = [
         one_of("offset"),
         "How compaction chooses among records with the same key.",
         since=14,
+        rules=Rules(on_replace="keep"),
         effect="create_only",
         inert="compaction always retains the record with the highest offset",
     ),
 ]
 
-_KafkaRow: TypeAlias = tuple[str, int, PropertyType, Validator, ConfigValue | None, str]
-"""Name, `since`, type, validator, default, and the documentation or the reason why the config has no effect."""
+_KafkaRow: TypeAlias = tuple[str, int, Rules, PropertyType, Validator, ConfigValue | None, str]
+"""Name, `since`, rules, type, validator, default, and the documentation or the reason why it has no effect."""
 
 _FIXED_LEVEL_REASON = "the broker recompresses at a fixed level"
 _NO_UPLOAD_LAG_REASON = "segments are uploaded without delay"
@@ -563,33 +642,45 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     (
         "unclean.leader.election.enable",
         14,
+        _ORDINARY,
         "boolean",
         boolean,
         False,
         "Raft elects only replicas that have every committed record; after losing a majority, use rpk cluster partitions unsafe-recover",
     ),
-    ("message.downconversion.enable", 14, "boolean", boolean, False, "records are never down-converted"),
+    (
+        "message.downconversion.enable",
+        14,
+        _ORDINARY,
+        "boolean",
+        boolean,
+        False,
+        "records are never down-converted",
+    ),
     (
         "segment.index.bytes",
         14,
+        _ORDINARY,
         "int",
         integer(4, INT_MAX),
         10 * MEBIBYTE,
         "indexes grow with their segments",
     ),
-    ("segment.jitter.ms", 14, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
+    ("segment.jitter.ms", 14, _ORDINARY, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
     (
         "message.timestamp.difference.max.ms",
         14,
+        _ORDINARY,
         "long",
         _DURATION_MS,
         LONG_MAX,
         "replaced by message.timestamp.before.max.ms and message.timestamp.after.max.ms",
     ),
-    ("message.format.version", 14, "string", text, "3.0-IV1", "only message format v2 is stored"),
+    ("message.format.version", 14, _ORDINARY, "string", text, "3.0-IV1", "only message format v2 is stored"),
     (
         "leader.replication.throttled.replicas",
         14,
+        Rules(on_copy="never"),
         "list",
         _THROTTLED_REPLICAS,
         "",
@@ -598,44 +689,49 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     (
         "follower.replication.throttled.replicas",
         14,
+        Rules(on_copy="never"),
         "list",
         _THROTTLED_REPLICAS,
         "",
         "the sending broker's leader.replication.throttled.rate throttles all partitions",
     ),
-    ("index.interval.bytes", 14, "int", integer(0, INT_MAX), 4096, "the index interval is fixed"),
+    ("index.interval.bytes", 14, _ORDINARY, "int", integer(0, INT_MAX), 4096, "the index interval is fixed"),
     (
         "file.delete.delay.ms",
         14,
+        _ORDINARY,
         "long",
         _DURATION_MS,
         60_000,
         "files are deleted as soon as they have no readers",
     ),
-    ("preallocate", 14, "boolean", boolean, False, "the write-ahead log is preallocated"),
+    ("preallocate", 14, _ORDINARY, "boolean", boolean, False, "the write-ahead log is preallocated"),
     (
         "compression.gzip.level",
         22,
+        _ORDINARY,
         "int",
         matching(r"-1|[1-9]", "-1 or an integer from 1 to 9"),
         "-1",
         _FIXED_LEVEL_REASON,
     ),
-    ("compression.lz4.level", 22, "int", integer(1, 17), 9, _FIXED_LEVEL_REASON),
-    ("compression.zstd.level", 22, "int", integer(-131_072, 22), 3, _FIXED_LEVEL_REASON),
+    ("compression.lz4.level", 22, _ORDINARY, "int", integer(1, 17), 9, _FIXED_LEVEL_REASON),
+    ("compression.zstd.level", 22, _ORDINARY, "int", integer(-131_072, 22), 3, _FIXED_LEVEL_REASON),
     (
         "internal.segment.bytes",
         22,
+        _ORDINARY,
         "int",
         integer(-INT_MAX - 1, INT_MAX),
         None,
         "segment.bytes sets the segment size",
     ),
-    ("remote.copy.lag.ms", 22, "long", _ANY_LONG, 0, _NO_UPLOAD_LAG_REASON),
-    ("remote.copy.lag.bytes", 22, "long", _ANY_LONG, -1, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.ms", 22, _ORDINARY, "long", _ANY_LONG, 0, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.bytes", 22, _ORDINARY, "long", _ANY_LONG, -1, _NO_UPLOAD_LAG_REASON),
     (
         "remote.log.delete.on.disable",
         22,
+        _ORDINARY,
         "boolean",
         boolean,
         False,
@@ -647,6 +743,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "remote.storage.enable",
         14,
+        Rules(on_replace="tiering"),
         "boolean",
         boolean,
         False,
@@ -656,6 +753,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "remote.log.copy.disable",
         22,
+        _ORDINARY,
         "boolean",
         boolean,
         False,
@@ -665,6 +763,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "local.retention.ms",
         14,
+        _ORDINARY,
         "long",
         integer(-2, LONG_MAX),
         -2,
@@ -674,6 +773,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "local.retention.bytes",
         14,
+        _ORDINARY,
         "long",
         integer(-2, LONG_MAX),
         -2,
@@ -683,6 +783,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "flush.messages",
         14,
+        _ORDINARY,
         "long",
         integer(1, LONG_MAX),
         LONG_MAX,
@@ -692,6 +793,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "max.decompressed.message.bytes",
         22,
+        _ORDINARY,
         "int",
         integer(1, RECORD_BYTES_MAX),
         RECORD_BYTES_MAX,
@@ -701,6 +803,7 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "errors.deadletterqueue.group.enable",
         22,
+        Rules(on_migration="own_default"),
         "boolean",
         boolean,
         True,
@@ -716,15 +819,16 @@ _KAFKA = [
             validate,
             "An Apache Kafka topic config.",
             since=since,
+            rules=rules,
             default=default,
             effect="ignored",
             inert=why,
         )
-        for name, since, kind, validate, default, why in _KAFKA_INERT
+        for name, since, rules, kind, validate, default, why in _KAFKA_INERT
     ),
     *(
-        _property(name, kind, validate, documentation, since=since, default=default)
-        for name, since, kind, validate, default, documentation in _KAFKA_IMPLEMENTED
+        _property(name, kind, validate, documentation, since=since, rules=rules, default=default)
+        for name, since, rules, kind, validate, default, documentation in _KAFKA_IMPLEMENTED
     ),
 ]
 
@@ -754,5 +858,6 @@ __all__ = [
     "WITHOUT_EFFECT",
     "Effect",
     "PropertyType",
+    "Rules",
     "TopicProperty",
 ]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from engine.model.topic_properties import TOPIC_PROPERTIES, Rules
 from rpk.out.errors import OperationFailed
 
 if TYPE_CHECKING:
@@ -29,22 +30,12 @@ HOLD = {
     "message.timestamp.before.max.ms": _UNLIMITED,
     "message.timestamp.after.max.ms": _UNLIMITED,
 }
-_PINNED = frozenset(
-    ("cleanup.policy", "retention.ms", "retention.bytes", "message.timestamp.type", "max.message.bytes")
-)
-"""Configs that are set explicitly in another cluster even if the source uses the default, since defaults
-there may retain less.
-"""
-NOT_INHERITED = frozenset(
-    (
-        "replication.factor",
-        "import.source",
-        "redpanda.remote.recovery",
-        "redpanda.remote.readreplica",
-        "leader.replication.throttled.replicas",
-        "follower.replication.throttled.replicas",
-    )
-)
+
+
+def rules(name: str) -> Rules:
+    """Return the rules of a config. One that only another kind of broker knows is ordinary."""
+    known = TOPIC_PROPERTIES.get(name)
+    return Rules() if known is None else known.rules
 
 
 def value(configs: Configs, name: str, default: str = "") -> str:
@@ -69,8 +60,8 @@ def inherited(source: Configs, replicas: int, *, same_cluster: bool) -> dict[str
         name: config.value
         for name, config in source.items()
         if config.value is not None
-        and name not in NOT_INHERITED
-        and (not config.is_default or (name in _PINNED and not same_cluster))
+        and rules(name).on_copy != "never"
+        and (not config.is_default or (rules(name).on_copy == "pin" and not same_cluster))
     }
     if int(final.get("min.insync.replicas", 0)) > replicas:
         final["min.insync.replicas"] = str(replicas)

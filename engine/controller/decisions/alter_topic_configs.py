@@ -48,10 +48,6 @@ from engine.model.topic_properties import IMPORT_SOURCE
 from engine.wire.error_codes import ErrorCode
 
 _STORAGE_CONFIGS = {*REMOTE, STORAGE_MODE, COPY_DISABLE, "cleanup.policy"}
-_KEPT_ON_REPLACE = {
-    IMPORT_SOURCE,
-    *(name for name, each in TOPIC_PROPERTIES.items() if each.effect == "create_only"),
-}
 
 
 def decide_alter_topic_configs(
@@ -174,9 +170,10 @@ def _kept_on_replace(requested: Mapping[str, str]) -> set[str]:
     would override one of the request's switches is not kept.
     """
     off = {name for name in REMOTE if name in requested and not first_enabled(requested, (name,))}
+    kept = {name for name, each in TOPIC_PROPERTIES.items() if each.rules.on_replace == "keep"}
     if not off:
-        return {*_KEPT_ON_REPLACE, *REMOTE, STORAGE_MODE}
-    return {*_KEPT_ON_REPLACE, *(REMOTE_DEFAULTS if off <= REMOTE_DEFAULTS.keys() else ())}
+        return kept | {name for name, each in TOPIC_PROPERTIES.items() if each.rules.on_replace == "tiering"}
+    return {*kept, *(REMOTE_DEFAULTS if off <= REMOTE_DEFAULTS.keys() else ())}
 
 
 def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str]:

@@ -17,19 +17,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.topic.copy_configs import Configs
 
-_LIFETIMES = ("retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms")
-_RECORD_RULES = frozenset(
-    (
-        *_LIFETIMES,
-        "max.compaction.lag.ms",
-        "message.timestamp.before.max.ms",
-        "message.timestamp.after.max.ms",
-    )
-)
-"""These decide which records a topic accepts and keeps, so they follow the source even if it inherits them."""
-_OWN_DEFAULTS = frozenset(("flush.ms", "segment.bytes", "segment.ms", "errors.deadletterqueue.group.enable"))
-"""This broker's defaults for these differ from Apache Kafka's on purpose, and lose no record and reject no client."""
-
 
 class Difference(NamedTuple):
     """A config whose effective value differs between a topic and its copy."""
@@ -50,7 +37,11 @@ class Difference(NamedTuple):
             return False
         if self.name == "cleanup.policy":
             return any(each in self.destination and each not in self.source for each in ("delete", "compact"))
-        return self.name in _LIFETIMES and _lifetime(self.destination) < _lifetime(self.source)
+        return _is_lifetime(self.name) and _lifetime(self.destination) < _lifetime(self.source)
+
+
+def _is_lifetime(name: str) -> bool:
+    return copy_configs.rules(name).on_migration == "lifetime"
 
 
 def _lifetime(text: str) -> float:
@@ -61,17 +52,22 @@ def differences(topic: str, source: Configs, destination: Configs, replicas: int
     """Yield the differences that matter to a copy with this replication factor. Pure."""
     wanted = copy_configs.inherited(source, replicas, same_cluster=False)
     for name, config in source.items():
-        if config.value is None or name in copy_configs.NOT_INHERITED:
+        rules = copy_configs.rules(name)
+        if config.value is None or rules.on_copy == "never":
             continue
         known = TOPIC_PROPERTIES.get(name)
         if config.is_default and (known is None or known.inert or name not in destination):
             continue  # a default of the source's implementation
-        if name in _OWN_DEFAULTS and config.source == "DEFAULT_CONFIG" and destination[name].is_default:
+        if (
+            rules.on_migration == "own_default"
+            and config.source == "DEFAULT_CONFIG"
+            and destination[name].is_default
+        ):
             continue
         present = destination[name].value if name in destination else None
         if present is None or _canonical(name, present) != _canonical(name, config.value):
             # min.insync.replicas may exceed the copy's replicas.
-            is_corrected = wanted.get(name) == config.value or name in _RECORD_RULES
+            is_corrected = wanted.get(name) == config.value or rules.on_migration in ("follow", "lifetime")
             yield Difference(topic, name, config.value, present, is_corrected)
 
 
@@ -80,7 +76,7 @@ def _canonical(name: str, text: str) -> object:
     if name == "cleanup.policy":
         return frozenset(map(str.strip, text.split(",")))
     if text.lstrip("-").isdecimal():
-        return -1 if int(text) < 0 and name in _LIFETIMES else int(text)
+        return -1 if int(text) < 0 and _is_lifetime(name) else int(text)
     try:
         return float(text)
     except ValueError:

@@ -146,3 +146,8 @@ def test_kafka_config_names_control_tiered_storage(configs, uploads, local):
         {"remote.storage.enable": "true", **configs}, {"cloud_storage_enabled": True}
     )
     assert (config.remote_read, config.remote_write, config.local_retention) == (True, uploads, local)
+
+
+def test_configs_that_only_creation_can_set_survive_a_replacement():
+    for name, row in TOPIC_PROPERTIES.items():
+        assert row.effect != "create_only" or row.rules.on_replace == "keep", name
