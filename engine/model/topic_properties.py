@@ -50,11 +50,12 @@ class EarlierMinimum:
 class Rules:
     """What happens to a config in operations that do not name it."""
 
-    on_replace: Literal["reset", "keep", "tiering"] = "reset"
+    on_replace: Literal["reset", "keep", "protection", "tiering"] = "reset"
     """In an AlterConfigs request that omits it.
 
     "reset": it returns to its default, as in Apache Kafka.
     "keep": it stays, even if the request gives it a null value.
+    "protection": it stays if it is false, which keeps data from being deleted with the topic.
     "tiering": it stays, unless it would override one of the request's tiered storage switches.
     """
     on_copy: Literal["if_set", "pin", "never"] = "if_set"
@@ -355,7 +356,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether deleting the topic also deletes its objects from the bucket.",
         since=14,
-        rules=_ORDINARY,
+        rules=Rules(on_replace="protection"),
         default=True,
     ),
     _property(
@@ -465,7 +466,7 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether deleting the topic drops its Iceberg table.",
         since=14,
-        rules=_ORDINARY,
+        rules=Rules(on_replace="protection"),
         default=True,
         cluster_default="iceberg_delete",
     ),

@@ -14,13 +14,13 @@ from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import Limits
 from engine.controller.decisions.placement import Placement
 from engine.controller.decisions.racks import PLACEMENT_RACKS, move_warning
+from engine.controller.decisions.replaced_configs import replaced_configs
 from engine.controller.decisions.replication_factor import decide_replication_factor
 from engine.controller.decisions.state_topics import check_state_changes, retention_warning
 from engine.controller.decisions.topic_configs import (
     COPY_DISABLE,
     ICEBERG_MODE,
     REMOTE,
-    REMOTE_DEFAULTS,
     REPLICATION_FACTOR,
     WARNING_CHARS_MAX,
     check_config,
@@ -28,10 +28,12 @@ from engine.controller.decisions.topic_configs import (
     check_iceberg,
     check_object_storage,
     check_schema_validation,
+    check_storage_conflicts,
     check_supported_by_all_brokers,
     config_warnings,
     first_enabled,
     is_list_config,
+    object_storage_config,
 )
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
@@ -73,8 +75,9 @@ def decide_alter_topic_configs(
             new = {name: value for name, value in configs.items() if value != topic.configs.get(name)}
             check_supported_by_all_brokers(state, new)
             check_schema_validation(state, new)
+            changed = {each.name: configs[each.name] for each in request.changes if each.name in configs}
             if any(change.name in _STORAGE_CONFIGS for change in request.changes):
-                check_object_storage(state, configs)
+                _check_storage(state, topic.configs, configs, changed)
             _check_delete_on_disable(topic.configs, configs)
             _check_mode(topic.configs.get(STORAGE_MODE, "unset"), configs.get(STORAGE_MODE, "unset"))
             if any(change.name == ICEBERG_MODE for change in request.changes):
@@ -90,7 +93,6 @@ def decide_alter_topic_configs(
         except TopicChangeRefused as refusal:
             outcomes.append(TopicOutcome(name=request.name, error=refusal.code, message=refusal.message))
             continue
-        changed = {change.name: configs[change.name] for change in request.changes if change.name in configs}
         warnings = filter(
             None,
             (
@@ -109,6 +111,16 @@ def decide_alter_topic_configs(
         if replicas is not None and not command.validate_only:
             records.append(replicas)
     return outcomes, records
+
+
+def _check_storage(
+    state: ClusterState, before: Mapping[str, str], after: Mapping[str, str], changed: Mapping[str, str]
+) -> None:
+    """Raise `TopicChangeRefused` (40) for unusable storage configs. Tiering that merely stays on needs no bucket."""
+    if object_storage_config(before) and not object_storage_config(changed):
+        check_storage_conflicts(state, after)
+    else:
+        check_object_storage(state, after)
 
 
 def _check_racks(topic: TopicMetadata, changed: ReplicasSet | None, allowed: Placement) -> None:
@@ -144,6 +156,7 @@ def _check_delete_on_disable(before: Mapping[str, str], after: Mapping[str, str]
     switch = ("remote.storage.enable",)
     if (
         first_enabled(before, switch)
+        and before.get(STORAGE_MODE) != "local"
         and not first_enabled(after, switch)
         and first_enabled(after, ("remote.log.delete.on.disable",))
     ):
@@ -163,19 +176,6 @@ def _check_mode(before: str, after: str) -> None:
         )
 
 
-def _kept_on_replace(requested: Mapping[str, str]) -> set[str]:
-    """Return the configs that keep their values if an AlterConfigs request omits them.
-
-    An omission must not end an import, make a read replica writable or switch tiered storage off. A config that
-    would override one of the request's switches is not kept.
-    """
-    off = {name for name in REMOTE if name in requested and not first_enabled(requested, (name,))}
-    kept = {name for name, each in TOPIC_PROPERTIES.items() if each.rules.on_replace == "keep"}
-    if not off:
-        return kept | {name for name, each in TOPIC_PROPERTIES.items() if each.rules.on_replace == "tiering"}
-    return {*kept, *(REMOTE_DEFAULTS if off <= REMOTE_DEFAULTS.keys() else ())}
-
-
 def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str]:
     _check_changes(topic, request.changes)
     configs = {} if request.replace else dict(with_safe_policy(topic.name, topic.configs))
@@ -190,8 +190,7 @@ def _altered(topic: TopicMetadata, request: TopicConfigChanges) -> dict[str, str
             case _:
                 _alter_list(configs, change)
     if request.replace:
-        kept = _kept_on_replace(configs)
-        configs = {name: value for name, value in topic.configs.items() if name in kept} | configs
+        configs = replaced_configs(topic.configs, configs, {change.name for change in request.changes})
     if configs.get(IMPORT_SOURCE) not in (None, topic.configs.get(IMPORT_SOURCE)):
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG, f"{IMPORT_SOURCE} can be set only when a topic is created"

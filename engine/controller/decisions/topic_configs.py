@@ -185,6 +185,19 @@ def compaction_refusal(state: ClusterState, after: Mapping[str, object]) -> str 
 
 def check_object_storage(state: ClusterState, configs: Mapping[str, str]) -> None:
     """Raise `TopicChangeRefused` (40) if the topic enables object storage but cannot use it."""
+    check_storage_conflicts(state, configs)
+    if switch := object_storage_config(configs):
+        _check_service(
+            state,
+            switch,
+            enabled="cloud_storage_enabled",
+            feature=STORAGE_MODES if switch.startswith(STORAGE_MODE) else OBJECT_STORAGE,
+            otherwise="the cluster has no object storage: set cloud_storage_enabled and cloud_storage_bucket first",
+        )
+
+
+def check_storage_conflicts(state: ClusterState, configs: Mapping[str, str]) -> None:
+    """Raise `TopicChangeRefused` (40) if the topic's other configs rule out its use of object storage."""
     switch = object_storage_config(configs)
     if switch is None:
         return
@@ -206,13 +219,6 @@ def check_object_storage(state: ClusterState, configs: Mapping[str, str]) -> Non
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG, f"{switch}: {OLD_BROKERS_REASON}: upgrade them first"
         )
-    _check_service(
-        state,
-        switch,
-        enabled="cloud_storage_enabled",
-        feature=STORAGE_MODES if switch.startswith(STORAGE_MODE) else OBJECT_STORAGE,
-        otherwise="the cluster has no object storage: set cloud_storage_enabled and cloud_storage_bucket first",
-    )
 
 
 def check_iceberg(state: ClusterState, configs: Mapping[str, str]) -> None:
