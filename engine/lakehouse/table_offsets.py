@@ -22,6 +22,8 @@ from engine.rpc.network import RpcNetwork
 logger = logging.getLogger(__name__)
 
 POLL_INTERVAL_S = 5.0
+UNMOUNT_POLL_INTERVAL_S = 1.0
+"""The interval while an unmount waits for a table."""
 REQUEST_TIMEOUT_MS = 5_000
 
 
@@ -72,7 +74,16 @@ class TableOffsetsPoller:
     async def _run(self) -> None:
         while True:
             await self._poll()
-            await asyncio.sleep(POLL_INTERVAL_S)
+            for _ in range(round(POLL_INTERVAL_S / UNMOUNT_POLL_INTERVAL_S)):
+                await asyncio.sleep(UNMOUNT_POLL_INTERVAL_S)
+                if self._is_unmount_waiting():
+                    break
+
+    def _is_unmount_waiting(self) -> bool:
+        mounts = self._controller.state.mounts
+        return any(mounts.in_progress()) and any(
+            mounts.is_leaving(topic.topic_id) for topic in self._topics_with_tables()
+        )
 
     async def _poll(self) -> None:
         topics_by_leader: dict[int, list[str]] = {}

@@ -35,6 +35,8 @@ logger = logging.getLogger(__name__)
 TARGET_LAG = "redpanda.iceberg.target.lag.ms"
 POLL_S = 1.0
 """Maximum interval between checks for topics that are due."""
+UNMOUNT_RETRY_S = 10.0
+"""Maximum interval between attempts to write a failing table for which an unmount waits."""
 CYCLES_MAX = 4
 """Maximum number of tables written concurrently."""
 RETRIES_MAX = 2
@@ -186,8 +188,7 @@ class TopicTables:
         now_s, awaiting_drop = asyncio.get_running_loop().time(), self._dropper.pending_names()
         for topic in topics:
             state = self._topics[topic.topic_id]
-            lag_ms = topic.configs.get(TARGET_LAG)
-            next_s = now_s + (config.interval_s if lag_ms is None else int(lag_ms) / 2000)
+            next_s = now_s + self._interval_s(topic, state, config)
             state.next_s = min(state.next_s, next_s)  # the interval may have been lowered
             if topic.name in awaiting_drop:
                 if state.step != DROP_STEP:
@@ -196,6 +197,14 @@ class TopicTables:
                 state.next_s = next_s
                 self._start(topic.name, topic.topic_id, partial(self._write, topic, state, config.tables))
             self._log_problem(topic.name, state)
+
+    def _interval_s(self, topic: TopicMetadata, state: TableState, config: TablesConfig) -> float:
+        """Return the time between the starts of the topic's write cycles."""
+        lag_ms = topic.configs.get(TARGET_LAG)
+        interval_s = config.interval_s if lag_ms is None else int(lag_ms) / 2000
+        if self._controller.state.mounts.is_leaving(topic.topic_id):  # no more records will fill the commit
+            return min(interval_s, UNMOUNT_RETRY_S) if state.fault else 0.0
+        return interval_s
 
     def _topics_led_here(self) -> Iterator[TopicMetadata]:
         """Yield the topics with tables whose partition 0 this broker leads."""

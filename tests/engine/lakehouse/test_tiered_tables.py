@@ -47,6 +47,18 @@ def test_unmount_completes_the_table_and_a_mount_continues_it(source, bucket):
     assert table.numbers() == list(range(30))
 
 
+@pytest.mark.parametrize("configs", [(), ("-credpanda.iceberg.target.lag.ms=7200000",)])
+def test_unmount_does_not_wait_for_the_next_commit(tmp_path, bucket, configs):
+    with BrokerProcess(tmp_path, cluster={"iceberg_catalog_commit_interval_ms": 3_600_000}) as broker:
+        enable_iceberg(broker, bucket)
+        tiered = ("-p2", "-credpanda.storage.mode=tiered", f"-c{MODE}=key_value")
+        run_rpk(broker, "topic", "create", "t", *tiered, *configs)
+        wait_until(lambda: any(bucket.rglob("*.metadata.json")), "the first write cycle has begun")
+        produce(broker, "t", range(10))
+        finish_migration(broker, start_migration(broker, "unmount", "t"), kills=False)
+        assert Table(bucket, "t").numbers() == list(range(10))
+
+
 @pytest.mark.usefixtures("source")
 def test_read_replica_never_writes_to_the_table_of_its_source(bucket, tmp_path_factory):
     wait_until(lambda: any(bucket.rglob("topic_manifest.json")), "the topic is in the bucket")
