@@ -35,6 +35,10 @@ class ControllerTopics:
     def is_known(self, topic_id: UUID) -> bool:
         return TopicId(topic_id) in self._controller.topic_by_id
 
+    def count_initial_partitions(self, topic_id: UUID) -> int:
+        topic = self._controller.topic_by_id.get(TopicId(topic_id))
+        return 0 if topic is None else topic.count_initial_partitions()
+
 
 async def create_topics(controller: "Controller", topics: Sequence[InternalTopicSpec]) -> str:
     """Create the internal topics of a streams group. Return an error message, or "" on success."""

@@ -200,6 +200,16 @@ class TopicMetadata:
     """The topic's own overrides, without defaults."""
     origin: ArchiveOrigin | None = None
     """The topic whose objects this one uses; None if it has its own."""
+    first_added: int | None = None
+    """The first partition that is known to have been added after the topic's creation."""
+
+    def count_initial_partitions(self) -> int:
+        """Return the number of partitions with which the topic was created.
+
+        Snapshots of earlier releases lack `first_added`, but partitions created together have consecutive log ids.
+        """
+        first, candidates = self.partitions[0].log_id, self.partitions[: self.first_added]
+        return next((each.index for each in candidates if each.log_id != first + each.index), len(candidates))
 
     def remote(self, cluster: UUID) -> RemoteTopic:
         """Return the topic's identity in object storage, given this cluster's uuid."""
@@ -226,6 +236,8 @@ class TopicCreated:
     partitions: tuple[PartitionMetadata, ...]
     configs: Mapping[str, str]
     origin: ArchiveOrigin | None = None
+    first_added: int | None = None
+    """Set only in a snapshot, whose `partitions` include the added ones. Earlier releases ignore it."""
 
     def to_json(self) -> dict[str, Json]:
         body: dict[str, Json] = {
@@ -236,6 +248,8 @@ class TopicCreated:
         }
         if self.origin is not None:
             body["origin"] = self.origin.to_json()
+        if self.first_added is not None:
+            body["first_added"] = self.first_added
         return body
 
     @classmethod
@@ -246,6 +260,7 @@ class TopicCreated:
             partitions=tuple(PartitionMetadata.from_json(item) for item in items(body["partitions"])),
             configs=strings(body["configs"]),
             origin=ArchiveOrigin.from_json(body["origin"]) if "origin" in body else None,
+            first_added=integer(body["first_added"]) if "first_added" in body else None,
         )
 
 
@@ -419,6 +434,7 @@ class Topics:
                         partitions=record.partitions,
                         configs=record.configs,
                         origin=record.origin,
+                        first_added=record.first_added,
                     )
                 )
                 self._count_replicas(record.name, record.partitions, 1)
@@ -429,7 +445,8 @@ class Topics:
                 self._remember_deleted(_log_id_ranges(topic))
             case PartitionsAdded():
                 topic = self.by_id[TopicId(record.topic_id)]
-                self._store(replace(topic, partitions=topic.partitions + record.partitions))
+                grown = replace(topic, partitions=topic.partitions + record.partitions)
+                self._store(replace(grown, first_added=topic.first_added or len(topic.partitions)))
                 self._count_replicas(topic.name, record.partitions, 1)
             case TopicConfigsSet():
                 self._store(replace(self.by_id[TopicId(record.topic_id)], configs=record.configs))
@@ -570,6 +587,7 @@ class Topics:
                 partitions=topic.partitions,
                 configs=topic.configs,
                 origin=topic.origin,
+                first_added=topic.first_added,
             )
             disabled = tuple(partition.index for partition in topic.partitions if partition.disabled)
             if disabled:

@@ -39,6 +39,10 @@ class Topics(Protocol):
         """Return whether a topic with this id exists."""
         ...
 
+    def count_initial_partitions(self, topic_id: UUID) -> int:
+        """Return the number of partitions with which the topic was created, or 0 if it does not exist."""
+        ...
+
 
 class NoTopics:
     """A `Topics` implementation without any topics."""
@@ -53,6 +57,9 @@ class NoTopics:
 
     def is_known(self, _topic_id: UUID) -> bool:
         return False
+
+    def count_initial_partitions(self, _topic_id: UUID) -> int:
+        return 0
 
 
 def existing_topics(topics: Topics, names: Iterable[str]) -> list[KnownTopic]:

@@ -12,12 +12,13 @@ from engine.coordinator.groups.classic.member import MemberProtocol
 from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.messages import JoinRequest
 from engine.coordinator.groups.modern.assignors import Candidate
+from engine.coordinator.groups.modern.records import GroupEpochKey
 from engine.coordinator.groups.modern.topics import KnownTopic
 from engine.coordinator.groups.shard import GroupShard
 from engine.coordinator.groups.share.assignor import simple
 from engine.coordinator.groups.share.messages import ShareHeartbeat
-from engine.coordinator.groups.share.records import StateKey
-from engine.coordinator.groups.share.state import NO_OFFSET, Run, RunState
+from engine.coordinator.groups.share.records import StateKey, encode_key, encode_value
+from engine.coordinator.groups.share.state import NO_OFFSET, Run, RunState, ShareState
 from engine.wire.error_codes import ErrorCode
 
 T, U = UUID(int=1), UUID(int=2)
@@ -31,6 +32,7 @@ class World:
         self.log = []
         self.random = random.Random(7)
         self.topics = {"t": KnownTopic("t", T, 4), "u": KnownTopic("u", U, 1)}
+        self.initial_partitions = {T: 4, U: 1}
         self.version = 1
         self.token = 0
         self.responses = {}
@@ -59,6 +61,9 @@ class World:
 
     def is_known(self, topic_id):
         return any(topic.topic_id == topic_id for topic in self.topics.values())
+
+    def count_initial_partitions(self, topic_id):
+        return self.initial_partitions[topic_id]
 
     def run(self, error=None):
         """Commit the shard's pending writes, or fail them with `error`."""
@@ -300,3 +305,37 @@ def test_offsets_that_are_being_deleted_do_not_make_partitions_look_added(world)
     share.delete_offsets(-1, "g", [T])  # still in flight during the next call
     world.call(share.set_offsets, group_id="g", starts={(T, 0): 9})
     assert world.call(share.open, StateKey("g", T, 2), 0).state.start == NO_OFFSET
+
+
+def first_starts(world, partitions):
+    """Return the start that each partition's leader gets from a new coordinator."""
+    world.start()
+    return [
+        world.call(world.shard.share.open, StateKey("g", T, index), 0).state.start for index in partitions
+    ]
+
+
+@pytest.mark.parametrize("fetched", [(0,), (0, 5)])
+def test_a_seek_applies_the_reset_policy_to_the_partitions_that_exist(world, fetched):
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 3})
+    world.topics["t"] = KnownTopic("t", T, 7)
+    first_starts(world, fetched)
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 7})
+    assert [key.partition for key in world.shard.share.offsets("g").states] == list(fetched)
+    world.topics["t"] = KnownTopic("t", T, 9)
+    assert first_starts(world, (8, 7, 6, 4, 1, 0)) == [0, 0, NO_OFFSET, NO_OFFSET, NO_OFFSET, 7]
+
+
+def test_a_seek_keeps_the_positions_in_other_partitions(world):
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 1): 5, (T, 3): 6})
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 7})
+    assert first_starts(world, range(4)) == [7, 5, NO_OFFSET, 6]
+
+
+@pytest.mark.parametrize("order", [(1, 3, 4, 5), (5, 4, 3, 1)])
+def test_a_seek_stored_without_the_last_partition_replays_only_added_partitions(world, order):
+    records = {GroupEpochKey("g"): 1, KEY: ShareState(9, 0, 7)}  # as at cluster version 26
+    world.log += [(encode_key(key), encode_value(value)) for key, value in records.items()]
+    world.topics["t"] = KnownTopic("t", T, 6)
+    starts = dict(zip(order, first_starts(world, order), strict=True))
+    assert starts == {1: NO_OFFSET, 3: NO_OFFSET, 4: 0, 5: 0}
