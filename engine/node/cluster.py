@@ -18,6 +18,7 @@ from engine.base.startup import StartFailed
 from engine.base.tasks import TaskSet, settle
 from engine.config.raft_timing import RaftTiming
 from engine.controller.balancer.autobalancer import Autobalancer
+from engine.controller.balancer.fitness import CANNOT_WRITE
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.replica_reconciler import ReplicaReconciler
 from engine.controller.errors import RegistrationRefused
@@ -61,6 +62,7 @@ from engine.node.own_report import own_report, with_replication
 from engine.node.peers.addresses import PeerAddresses, set_peer
 from engine.node.raft_tempo import RaftTimingUpdater, driver_config, recovery_rate
 from engine.node.registration import BrokerIdentity, registration, rpc_address
+from engine.partition.follower_room import FollowerRoom, Room
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.partition.partition import Partition
 from engine.raft.driver import GroupManager
@@ -133,6 +135,7 @@ class Cluster:
         )
         self._raft_timing = RaftTimingUpdater(self.groups, loop, timing)
         self.partitions = PartitionManager(storage, self.clock, self.groups)
+        self._follower_room = FollowerRoom(self.clock, self.groups.groups, self._room_of)
         self._distrusts_metadata = CONTROLLER_LOG_ID in storage.lost
         self._replicated = (
             membership.founders != (membership.node_id,)
@@ -490,12 +493,27 @@ class Cluster:
         full = self._peers_with_full_disks()
         if full - self.groups.full_nodes:
             logger.warning(
-                "brokers with full disks: %s; partitions that need them for a majority refuse new records",
+                "brokers with full disks: %s; partitions that need them for a majority refuse writes with acks=all",
                 ", ".join(map(str, sorted(full))),
             )
         elif full != self.groups.full_nodes:
             logger.info("brokers with full disks: %s", ", ".join(map(str, sorted(full))) or "none")
-        self.partitions.set_full_nodes(full)
+        self.partitions.set_full_nodes(full, self._follower_room)
+
+    def _room_of(self, node: NodeId) -> Room | None:
+        """Return this shard's share of the room on a full broker's disk, or None if it cannot be relied on."""
+        brokers, gossip = self.controller.brokers, self.gossip
+        report = gossip.report_of(node)
+        if (
+            report is None
+            or node not in brokers
+            or report.unfit in CANNOT_WRITE
+            or not gossip.is_on_time(node)
+        ):
+            return None
+        # Any broker that is not full may accept records for it.
+        leaders = max(len(brokers) - len(self.groups.full_nodes), 1)
+        return Room(brokers[node].host_key, report.room_bytes // leaders)
 
     def _peers_with_full_disks(self) -> frozenset[int]:
         """Return the other brokers that reject writes because their disks are full."""

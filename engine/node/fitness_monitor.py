@@ -170,9 +170,7 @@ class FitnessMonitor(BackgroundTask):
         return {
             node: report
             for node in self._controller.brokers
-            if node != own
-            and ((gossip.alive(node) and gossip.silent_s(node) <= OVERDUE_S) or gossip.is_relayed(node))
-            and (report := gossip.report_of(node)) is not None
+            if node != own and gossip.is_on_time(node) and (report := gossip.report_of(node)) is not None
         }
 
     def _latencies_of_other_hosts(self, reports: Mapping[int, Report]) -> list[int]:

@@ -10,6 +10,7 @@ from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.driver import GroupManager
 from engine.raft.interfaces import RecoveringGroup
 from engine.raft.stalls import Stall
+from engine.storage.config import MIB
 
 DAMAGED_MAX = 128
 """Maximum number of partitions named in a report."""
@@ -34,6 +35,8 @@ def own_report(local: LocalParts) -> Report:
         config_version=cluster_config.version,
         needs_restart=cluster_config.needs_restart,
         under_pressure=storage.full,
+        # Rounded, because hubs forward every report that changes.
+        room_bytes=storage.space.room_bytes // MIB * MIB if storage.full else 0,
         damaged=sorted(str(log.partition) for log in storage.scrubber.damaged())[:DAMAGED_MAX],
         records_gone=[f"{name}: {offsets}" for name, offsets in storage.lost.records_gone.items()][
             :DAMAGED_MAX

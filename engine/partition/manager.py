@@ -18,6 +18,7 @@ from engine.partition.batch_worker import BatchWorker
 from engine.partition.cloud_partition import CloudPartition
 from engine.partition.errors import PartitionError
 from engine.partition.fetch_loads import FetchLoads
+from engine.partition.follower_room import FollowerRoom
 from engine.partition.min_insync import MinInsyncWaiters
 from engine.partition.partition import READ_COMMITTED, READ_UNCOMMITTED, Partition
 from engine.partition.produce_pause import ProducePause
@@ -70,6 +71,7 @@ class PartitionManager:
         self._storage = storage
         self._clock = clock
         self._groups = groups
+        self._room: FollowerRoom | None = None
         for log in storage.logs.values():
             if log.log_id != CONTROLLER_LOG_ID:
                 _pause_cleanup(log)  # a recovered log has the default retention, not its topic's
@@ -399,15 +401,16 @@ class PartitionManager:
         if partition in self.incomplete:
             self._leadership_changed(partition)
 
-    def set_full_nodes(self, nodes: Collection[int]) -> None:
+    def set_full_nodes(self, nodes: Collection[int], room: FollowerRoom) -> None:
         """Set the other nodes that report full disks and reject clients' records. Idempotent.
 
-        Produce requests that too few replicas can store then fail at once instead of timing out.
+        Produce requests that too few replicas can store then fail at once instead of timing out. Those with
+        acks=0 or 1 may use `room` first.
         """
         groups = self._groups
         if groups is None:
             return
-        groups.full_nodes = frozenset(map(NodeId, nodes))
+        groups.full_nodes, self._room = frozenset(map(NodeId, nodes)), room
         if nodes:
             for partitions in tuple(self._topics.values()):
                 for partition in tuple(partitions.values()):
@@ -418,6 +421,7 @@ class PartitionManager:
         if protected_share(partition.topic_partition.topic) == PROTECTED_FROM_CLIENTS:
             waiters = partition.waiters
             waiters.min_insync = waiters.min_insync or MinInsyncWaiters(partition)
+            waiters.min_insync.room = self._room
             waiters.min_insync.fail_if_disks_full()
 
     def _stop_serving(self, topic: str, index: int) -> None:

@@ -2,8 +2,8 @@
 
 A Raft commit only means that a majority has stored a record. If a topic requires more, a batch is rejected
 while too few replicas are in sync, and acknowledged once enough have it. If full follower disks leave too few
-replicas, a batch is rejected as if the leader's disk were full. Only such partitions have a
-`MinInsyncWaiters`.
+replicas, a batch is rejected as if the leader's disk were full; with acks=0 or 1, only once they have no room
+left (`follower_room`). Only such partitions have a `MinInsyncWaiters`.
 """
 
 from collections.abc import Sequence
@@ -17,6 +17,7 @@ from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordCause, RecordError
 
 if TYPE_CHECKING:
+    from engine.partition.follower_room import FollowerRoom
     from engine.partition.partition import Partition
 
 SMALLEST_MAJORITY = 2
@@ -28,11 +29,13 @@ class MinInsyncWaiters:
     in flight.
     """
 
-    __slots__ = ("_partition", "_waiting")
+    __slots__ = ("_partition", "_waiting", "room")
 
     def __init__(self, partition: "Partition") -> None:
         self._partition = partition
         self._waiting = CommitQueue()
+        self.room: FollowerRoom | None = None
+        """The shard's account of full disks, set once there is one."""
 
     def required(self) -> int:
         """Return the number of replicas that must have a batch, or 0 if a commit is enough.
@@ -61,6 +64,12 @@ class MinInsyncWaiters:
         reason = self.shortage_of_space(required)
         if reason is not None:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, reason)
+
+    def reserve_space(self, size: int) -> None:
+        """Account for a batch with acks=0 or 1. Raises KAFKA_STORAGE_ERROR if no majority could store it."""
+        reason, group = self.shortage_of_space(), self._partition.group
+        if reason is not None and not (group and self.room and self.room.reserve(group, size)):
+            raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, reason, cause=RecordCause.FOLLOWERS_FULL)
 
     def shortage(self) -> str | None:
         """Describe the shortage of in-sync replicas, or return None if there are enough."""

@@ -69,7 +69,7 @@ cdef class Partition:
     @cython.locals(known=producer_state.RememberedBatch)
     cdef producer_state.RememberedBatch _check_sequence(self, batch_header.BatchHeader header)
 
-    cpdef _append_to_log(self, batch, batch_header.BatchHeader header)
+    cpdef _append_to_log(self, batch, batch_header.BatchHeader header, int acks)
 
     cpdef group_committed(self, long long high_watermark)
 

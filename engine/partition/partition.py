@@ -372,7 +372,7 @@ class Partition:
         batch_header.stamp(batch, 0, base_offset, self.leader_epoch)
         header.base_offset = base_offset
         header.leader_epoch = self.leader_epoch
-        self._append_to_log(batch, header)
+        self._append_to_log(batch, header, acks)
         if has_producer:
             self.producers.record(header, append_time_ms, now_ms + self._clock.behind_ms)
             if header.attributes & _TRANSACTIONAL:
@@ -519,18 +519,23 @@ class Partition:
             raise RecordError(ErrorCode.KAFKA_STORAGE_ERROR, "the log is offline after a disk failure")
         batch_header.stamp(batch, 0, self.log.end_offset, self.leader_epoch)
         header = batch_header.parse_header(batch)
-        self._append_to_log(batch, header)
+        self._append_to_log(batch, header, _ACKS_ALL)
         return header.next_offset
 
-    def _append_to_log(self, batch: bytearray | memoryview, header: batch_header.BatchHeader) -> None:
+    def _append_to_log(
+        self, batch: bytearray | memoryview, header: batch_header.BatchHeader, acks: int
+    ) -> None:
         group = self.group
         if group is not None:
             refusal = group.refusal(len(batch))
             if refusal is not None:
                 raise RecordError(_refusal_code(refusal), str(refusal))
-            # Also with acks=1: every trim and every new leader would wait behind records that cannot commit.
+            # Every trim and every new leader would wait behind records that cannot commit.
             if self.waiters.min_insync is not None and not header.is_control:
-                self.waiters.min_insync.check_space()
+                if acks == _ACKS_ALL:
+                    self.waiters.min_insync.check_space()
+                else:
+                    self.waiters.min_insync.reserve_space(len(batch))
         try:
             if group is None:
                 self.log.append(batch, header)

@@ -46,6 +46,11 @@ class Followers:
             node not in manager.full_nodes and manager.stores_records(node) and manager.nodes.alive(node)
         )
 
+    def counts(self, node: NodeId) -> bool:
+        """Return whether the follower is up, and its copy counts towards a majority."""
+        progress = self._progress(node)
+        return progress is not None and progress.counts and not progress.is_down
+
     def majority_needs_this_node(self, leader: NodeId) -> bool:
         """Return whether the records that `leader` has accepted cannot commit without this follower."""
         voters, own = self._core.configuration.voters, self._core.node

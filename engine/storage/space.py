@@ -121,6 +121,19 @@ class Space(Backlog):
         """Whether clients' records are rejected for lack of disk space."""
         return self._has_less_than(self._context.config.min_free_bytes)
 
+    @property
+    def room_bytes(self) -> int:
+        """How many bytes of new records leaders may still send to this disk while it is `full`.
+
+        Half a floor is kept back for transaction markers, indexes and other programs.
+        """
+        kept = self._floor_bytes * 3 // 2 + self.pending_bytes
+        return 0 if self.failure is not None or self._has_less_than(kept) else self.free_bytes - kept
+
+    @property
+    def _floor_bytes(self) -> int:
+        return min(self._context.config.min_free_bytes // 4, _FLOOR_BYTES)
+
     def _has_less_than(self, free_bytes: int) -> bool:
         return self._no_space or self.syncs_fail or self.free_bytes < free_bytes
 
@@ -142,9 +155,7 @@ class Space(Backlog):
             return StorageFull(
                 f"{self.pending_bytes} bytes are waiting to be written, which reaches the limit"
             )
-        minimum = self._context.config.min_free_bytes
-        if is_required:
-            minimum = min(minimum // 4, _FLOOR_BYTES)
+        minimum = self._floor_bytes if is_required else self._context.config.min_free_bytes
         if self._has_less_than(minimum) and protected_share(topic) >= self._refused_share:
             return StorageFull(self._low_space())
         return None

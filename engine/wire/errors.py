@@ -34,6 +34,7 @@ class RecordCause(Enum):
     SCHEMA_MISMATCH = auto()
     SCHEMAS_UNAVAILABLE = auto()
     TOO_FEW_REPLICAS = auto()
+    FOLLOWERS_FULL = auto()
     RECORD_LIMIT = auto()
     DECOMPRESSION_LIMIT = auto()
 

@@ -107,6 +107,8 @@ class Report:
     needs_restart: bool = False
     under_pressure: bool = False
     """Whether the broker's disk is full, so that it rejects produce requests."""
+    room_bytes: int = 0
+    """While the disk is full: how much it still stores for leaders that need it. Earlier releases send none."""
     damaged: list[str] = field(default_factory=list)
     """Partitions (topic/number) with damaged data on this broker's disk that is not repaired yet."""
     refilling: list[int] = field(default_factory=list)
@@ -296,6 +298,10 @@ class Gossip:
         other = self._peers.get(node_id)
         is_listed = node_id in self._alive and node_id not in self._in_contact
         return 0.0 if other is None or is_listed else max(self._clock.monotonic() - other.last_contact, 0.0)
+
+    def is_on_time(self, node_id: int) -> bool:
+        """Return whether the broker's gossip is not overdue, or is relayed."""
+        return (self.alive(node_id) and self.silent_s(node_id) <= OVERDUE_S) or self.is_relayed(node_id)
 
     def report_of(self, node_id: int) -> Report | None:
         """Return the broker's latest report, or None."""

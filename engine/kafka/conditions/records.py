@@ -1,5 +1,6 @@
 """Conditions raised by rejected Produce and Fetch requests. Only error paths call this module."""
 
+import logging
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -70,6 +71,16 @@ TOO_FEW_REPLICAS = rejection(
     "rpk topic alter-config {subject} --set min.insync.replicas=1",
     after_s=15.0,
     expires_s=30.0,
+)
+FOLLOWERS_FULL = rejection(
+    name="followers_full",
+    area="producers",
+    resource="topic",
+    summary="writes with acks=0 or 1 to topic {subject} are rejected because its followers' disks are full; "
+    "those with acks=0 are lost",
+    fix="free disk space on the brokers that rpk cluster health names, or delete records: "
+    "rpk topic trim-prefix {subject} --offset OFFSET",
+    log_level=logging.WARNING,
 )
 OUT_OF_ORDER = rejection(
     name="out_of_order_sequence",
@@ -147,6 +158,7 @@ _BY_CAUSE = {
     RecordCause.SCHEMA_MISMATCH: SCHEMA_MISMATCH,
     RecordCause.SCHEMAS_UNAVAILABLE: SCHEMAS_UNAVAILABLE,
     RecordCause.TOO_FEW_REPLICAS: TOO_FEW_REPLICAS,
+    RecordCause.FOLLOWERS_FULL: FOLLOWERS_FULL,
     RecordCause.RECORD_LIMIT: TOO_LARGE,
     RecordCause.DECOMPRESSION_LIMIT: TOO_LARGE,
 }

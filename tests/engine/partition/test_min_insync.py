@@ -6,7 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from engine.base.clock import SystemClock
 from engine.model.topic_config import TopicConfig
+from engine.partition.follower_room import FollowerRoom
 from engine.partition.min_insync import MinInsyncWaiters
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
@@ -77,16 +79,17 @@ def test_acks_all_fails_while_both_follower_disks_are_full(with_cluster):
         assert await outcome(leader.partition.when_committed, first) is ErrorCode.NONE
         # A majority has committed it; the leader may not have heard from the last replica yet.
         await until(lambda: len(leader.partition.group.followers.holding(first)) == 3)
+        no_room = FollowerRoom(SystemClock(), leader.groups.groups, lambda _node: None)
         second.disk.full = third.disk.full = True
         end = leader.partition.append(batch(producer_id=9, sequence=1)).next_offset
         waiting = asyncio.ensure_future(outcome(leader.partition.when_committed, end))
         await until(lambda: second.disk.failed_writes and third.disk.failed_writes)
-        leader.manager.set_full_nodes({second.node_id})
+        leader.manager.set_full_nodes({second.node_id}, no_room)
         assert leader.partition.waiters.min_insync.shortage_of_space() is None, "the third may have room"
 
         def both_report():
             # Brokers report periodically; a single report may come before the producer waits.
-            leader.manager.set_full_nodes({second.node_id, third.node_id})
+            leader.manager.set_full_nodes({second.node_id, third.node_id}, no_room)
             return waiting.done()
 
         await until(both_report)
@@ -99,7 +102,7 @@ def test_acks_all_fails_while_both_follower_disks_are_full(with_cluster):
             leader.partition.append(batch(), acks=1)
 
         second.disk.full = False
-        leader.manager.set_full_nodes({third.node_id})
+        leader.manager.set_full_nodes({third.node_id}, no_room)
         duplicate = leader.partition.append(batch(producer_id=9, sequence=1))
         assert duplicate.next_offset == end, "the next try is a duplicate"
         assert await outcome(leader.partition.when_committed, end) is ErrorCode.NONE

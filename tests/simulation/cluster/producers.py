@@ -26,7 +26,7 @@ PRODUCE_VERSION = 11
 """The last version in which a producer keeps its epoch from one transaction to the next."""
 
 
-def append(partition: Partition, batch: Batch, now_ms: int) -> tuple[int, int]:
+def append(partition: Partition, batch: Batch, now_ms: int, acks: int = ACKS_ALL) -> tuple[int, int]:
     """Append as the produce handler or the transaction coordinator does; return the offsets. Raises `RecordError`."""
     if batch.commits is not None:
         end = partition.append_marker(batch.producer_id, 0, committed=batch.commits, coordinator_epoch=0)
@@ -43,7 +43,7 @@ def append(partition: Partition, batch: Batch, now_ms: int) -> tuple[int, int]:
         verification = partition.verifications[batch.producer_id] = Verification(0)
         verification.confirmed = True
     try:
-        appended = partition.append(data, PRODUCE_VERSION)
+        appended = partition.append(data, PRODUCE_VERSION, acks)
     finally:
         partition.verifications.pop(batch.producer_id, None)
     return appended.base_offset, appended.next_offset
@@ -151,7 +151,7 @@ class Producers:
             return
         term, end = partition.leader_epoch, partition.end_offset
         try:
-            offset, next_offset = append(partition, batch, world.clock.wall_ms())
+            offset, next_offset = append(partition, batch, world.clock.wall_ms(), acks)
         except RecordError as error:
             respond(error.code)
             return
