@@ -31,14 +31,18 @@ def file_hash(path: str) -> str:
 
 
 def build_mismatch() -> str | None:
-    """Return why the compiled modules cannot be used, or None if all exist and match their sources."""
+    """Return why the compiled modules cannot be used, or None if all exist and no source has changed.
+
+    An absent source is no mismatch: image builds delete the files that only the compiler needs.
+    """
     try:
         with open(f"{_PACKAGE}/{MANIFEST}", encoding="utf-8", errors="replace") as file:
             entries = [line.partition(" ") for line in file.read().splitlines()[1:]]
         for expected, _, name in entries:
+            path = f"{_PACKAGE}/{name}"
             if expected == "-":
-                os.stat(f"{_PACKAGE}/{name}")
-            elif file_hash(f"{_PACKAGE}/{name}") != expected:
+                os.stat(path)
+            elif os.path.exists(path) and file_hash(path) != expected:
                 return f"engine/{name} has changed since it was compiled"
     except OSError as error:
         return f"the compiled modules cannot be verified ({error.filename}: {error.strerror})"

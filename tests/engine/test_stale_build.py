@@ -63,12 +63,20 @@ def test_newer_times_and_other_sources_do_not_matter(package):
     assert load(package) == (True, "None")
 
 
-@pytest.mark.parametrize("missing", [engine.MANIFEST, MODULES[2], SOURCES[2]])
+@pytest.mark.parametrize("missing", [engine.MANIFEST, MODULES[2]])
 def test_incomplete_build_is_bypassed(package, missing):
     (package / missing).unlink()
     is_compiled, notice = load(package)
     assert not is_compiled
     assert missing in notice
+
+
+@pytest.mark.parametrize("deleted", SOURCES[1:])
+def test_image_without_a_source_is_compiled_until_another_changes(package, deleted):
+    (package / deleted).unlink()
+    assert load(package) == (True, "None")
+    (package / SOURCES[0]).write_text("# changed")
+    assert not load(package)[0]
 
 
 def test_process_stays_interpreted_when_a_build_finishes(package):
