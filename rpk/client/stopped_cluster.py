@@ -1,8 +1,8 @@
 """A guard for the profile of a stopped local cluster, whose ports another cluster may have taken.
 
 Every command with such a profile runs it, so it reads the few fields that it needs from the cluster's state file
-without loading `rpk.container`. Nothing is sent while the process of one of its brokers is visible. Otherwise the cluster
-ID decides, because the brokers may run in another PID namespace.
+without loading `rpk.container`. Nothing is sent while the process of one of its brokers is visible. The cluster ID
+decides only for brokers that were left running in another PID namespace, because a copy of the cluster has the same ID.
 """
 
 from __future__ import annotations
@@ -76,10 +76,13 @@ def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
 
 
 def _ports_to_probe(directory: str, api: Api) -> tuple[set[int], str]:
-    """Return the cluster's ports of `api` and its ID; no ports if one of its brokers runs or its state cannot be read."""
+    """Return the cluster's ports of `api`, and its ID if its brokers may run invisibly.
+
+    There are no ports if one of its brokers runs or its state cannot be read.
+    """
     import json
 
-    from rpk.system.process import Identity, is_running
+    from rpk.system.process import Identity, is_running, may_be_invisible
 
     try:
         with open(os.path.join(directory, "cluster.json"), "rb") as file:
@@ -90,6 +93,7 @@ def _ports_to_probe(directory: str, api: Api) -> tuple[set[int], str]:
         else:  # querying Docker or Podman would slow down every command
             is_up = any(node["wanted"] for node in nodes)
         ports = set() if is_up else {node["ports"][_PORT_FIELDS[api]] for node in nodes}
-        return ports, state.get("cluster_id", "")
+        may_run = any(node.get("wanted") and may_be_invisible(node.get("pid_namespace")) for node in nodes)
+        return ports, state.get("cluster_id", "") if may_run else ""
     except (OSError, ValueError, KeyError, TypeError):  # rpk container reports a corrupt file
         return set(), ""

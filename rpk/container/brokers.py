@@ -164,7 +164,12 @@ def _spawn(cluster: Cluster, node: Node, environment: Mapping[str, str]) -> tupl
     finally:
         os.close(writer)
     return replace(
-        node, pid=identity.pid, started=identity.start_ticks, release=__version__, wanted=True
+        node,
+        pid=identity.pid,
+        started=identity.start_ticks,
+        pid_namespace=process.pid_namespace(),
+        release=__version__,
+        wanted=True,
     ), reader
 
 

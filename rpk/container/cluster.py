@@ -60,6 +60,8 @@ class Node:
     pid: int = 0
     started: int = 0
     """The process's start time in clock ticks, used to detect PID reuse."""
+    pid_namespace: int | None = None
+    """The namespace in which `pid` is valid; None if an earlier release started the process."""
     release: str = ""
     """The version of rpk that started the process; empty for an earlier one."""
     wanted: bool = False

@@ -51,7 +51,7 @@ def command(
                 run.out.line({"broker": log.node_id, "line": line}, text)
         if not follow:
             return
-        run.out.stdout.flush()
+        run.out.flush()
         time.sleep(POLL_S)
 
 

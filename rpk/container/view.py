@@ -17,6 +17,7 @@ from rpk.out.colour import is_terminal, terminal_width
 from rpk.out.output import Output
 from rpk.out.tables import Column, Table
 from rpk.system.ports import is_listening
+from rpk.system.process import may_be_invisible
 
 OUTPUT = {
     "node_id": "integer",
@@ -92,7 +93,9 @@ def rows(cluster: Cluster, run: Run | None = None) -> list[dict[str, object]]:
 
 def _responds(run: Run, cluster: Cluster, node: Node) -> bool:
     """Return whether the broker's port reports the cluster's ID, as when it runs in another PID namespace."""
-    if not cluster.cluster_id or not is_listening(HOST, node.ports.kafka):
+    if not (
+        cluster.cluster_id and may_be_invisible(node.pid_namespace) and is_listening(HOST, node.ports.kafka)
+    ):
         return False
     settings = with_addresses(secure.settings(run, cluster), KAFKA, f"{HOST}:{node.ports.kafka}")
     return reports_id(settings, KAFKA, cluster.cluster_id)

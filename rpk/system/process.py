@@ -48,6 +48,19 @@ def is_running(identity: Identity) -> bool:
     return identify(identity.pid) == identity
 
 
+def pid_namespace() -> int:
+    """Return the ID of the namespace in which this process's PIDs are valid; 0 on a system that has none."""
+    try:
+        return os.stat("/proc/self/ns/pid").st_ino
+    except OSError:
+        return 0
+
+
+def may_be_invisible(namespace: int | None) -> bool:
+    """Return whether a process started in that `pid_namespace` can run although `is_running` does not find it."""
+    return namespace != pid_namespace()
+
+
 def is_stopped(identity: Identity) -> bool:
     """Return whether the identified process is suspended (SIGSTOP)."""
     return _inspect(identity.pid) == (identity, True)

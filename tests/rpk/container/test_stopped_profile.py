@@ -56,7 +56,7 @@ def test_cluster_with_invisible_processes_is_recognized_by_its_id(invoke):
     assert invoke("container", "start", "--any-port", "--topic", "orders").status == 0
     cluster = clusters.load(clusters.home(os.environ))
     try:
-        hidden = cluster.with_node(replace(cluster.nodes[0], started=-1))
+        hidden = cluster.with_node(replace(cluster.nodes[0], started=-1, pid_namespace=1))
         replace(hidden, cluster_id="another").save()
         assert f"error: {STOPPED}" in invoke("topic", "delete", "orders", *NAMED).stderr
         assert "failed" in invoke("container", "status").stdout
@@ -68,6 +68,22 @@ def test_cluster_with_invisible_processes_is_recognized_by_its_id(invoke):
         assert "fatal" not in invoke("doctor", *NAMED).stdout.lower()
     finally:
         cluster.save()
+        invoke("container", "purge")
+
+
+@pytest.mark.integration
+def test_running_copy_with_the_same_id_is_another_cluster(invoke):
+    assert invoke("container", "start", "--any-port", "--topic", "orders").status == 0
+    copy = clusters.load(clusters.home(os.environ))
+    killed = replace(copy.nodes[0], started=-1)
+    stopped_elsewhere = replace(killed, wanted=False, pid_namespace=1)
+    try:
+        for node in (killed, stopped_elsewhere, replace(stopped_elsewhere, pid_namespace=None)):
+            copy.with_node(node).save()
+            assert f"error: {STOPPED}" in invoke("topic", "delete", "orders", *NAMED).stderr
+            assert "running" not in invoke("container", "status").stdout
+    finally:
+        copy.save()
         invoke("container", "purge")
 
 
