@@ -310,4 +310,6 @@ class GroupSession(ConsumeSession):
             )
         if stalled_s >= OTHERS_NOTICE_S and not self._others_announced:
             self._others_announced = True
-            self._out.caution(f"still waiting for group {self._group}: {cause}")
+            self._out.notice(
+                f"still waiting for group {self._group}: {cause}; see rpk group why {self._group}"
+            )

@@ -1,5 +1,6 @@
 """How long a drain waits for the commits of a group's other members."""
 
+import io
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -7,6 +8,7 @@ import pytest
 
 from rpk.client.kafka.model import LATEST
 from rpk.out.errors import TransientError
+from rpk.out.output import Output
 from rpk.topic import consume_group
 from rpk.topic.consume_offsets import READER_IDLE_MAX_S
 from rpk.topic.consume_session import Selection
@@ -20,6 +22,7 @@ KEY = ("jobs", 0)
 def test_drain_outlasts_a_long_job_and_reports_a_stuck_member(monkeypatch, timeout_s, healthy_s, stuck_s):
     now = Mock(return_value=100.0)
     monkeypatch.setattr(consume_group, "time", SimpleNamespace(monotonic=now))
+    out = Output(stderr=io.StringIO(), environment={})
     member = Mock(
         offsets_at=lambda _, at: {KEY: 20 if at == LATEST else 0}, committed_offsets=lambda _: {KEY: 2}
     )
@@ -27,15 +30,16 @@ def test_drain_outlasts_a_long_job_and_reports_a_stuck_member(monkeypatch, timeo
         member,
         Selection(total_s=timeout_s),
         [KEY],
-        Mock(),
+        out,
         Mock(),
         group="workers",
         drain=True,
         commit_each=False,
     )
-    for waited_s in (0, healthy_s):
+    for waited_s, notices in ((0, 0), (59, 0), (60, 1), (healthy_s, 1)):
         now.return_value = 100.0 + waited_s
         assert not session._others_are_drained()
+        assert out.stderr.getvalue().count("jobs/0 is assigned to another member") == notices
     now.return_value = 100.0 + stuck_s
     with pytest.raises(TransientError, match="not drained"):
         session._others_are_drained()
