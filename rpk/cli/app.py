@@ -57,6 +57,7 @@ def run(arguments: list[str]) -> int:
         run.out.release_warnings()
         leave()
     try:
+        run.out.release_result()
         streams.flush()
     except BrokenPipeError:
         return streams.abandon_stdout()

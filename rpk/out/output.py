@@ -118,6 +118,9 @@ class Output:
         self._csv_header: list[str] | None = None
         self._streaming = False
         self._held: HeldWarnings | None = None
+        self._shares_log = False
+        self._held_result = ""
+        """The JSON result, which waits for further warnings if both streams share a log, as after `2>&1`."""
 
     @property
     def streaming(self) -> bool:
@@ -127,8 +130,8 @@ class Output:
     @streaming.setter
     def streaming(self, streaming: bool) -> None:
         self._streaming = streaming
-        if streaming and self._held is not None:
-            self._held.shorten()
+        if streaming:
+            self._begin_output()
 
     @property
     def stdin(self) -> TextIO:
@@ -155,7 +158,10 @@ class Output:
         if self.error_column:
             for table in (view for view in views if isinstance(view, Table)):
                 table.columns = [*(each for each in table.columns if each.key != "error"), REDPANDA_ERROR]
-        if self.format == "json":
+        if self._shares_log and self.format == "json":
+            self.release_result()
+            self._held_result = _json(data) + "\n"
+        elif self.format == "json":
             self._write(_json(data) + "\n")
         elif self.format == "yaml":
             self._write(yaml_text(data))
@@ -280,7 +286,11 @@ class Output:
             self._write("".join(self._draw([Table(columns, changes)])))
 
     def warning(self, text: str) -> None:
-        if self._held is None or not self._held.hold(text):
+        if self._held is not None and self._held.hold(text):
+            return
+        if self._held_result:
+            self._write_held_warning(text)
+        else:
             self._print_message(text, "warning:", "yellow")
 
     def hold_warnings(self) -> None:
@@ -291,11 +301,32 @@ class Output:
             self._held = HeldWarnings(self.terminal_lock, self._write_held_warning)
             if self.is_attended:
                 self._held.release()
+            else:
+                self._shares_log = _is_same_file(self.stdout, self.stderr)
 
     def release_warnings(self) -> None:
         """Print the held warnings, and hold no further ones. Any other output to stderr does this first."""
         if self._held is not None:
             self._held.release()
+
+    def flush(self) -> None:
+        """Make the output so far visible. A command that keeps running after its result calls this."""
+        self.release_result()
+        self.stdout.flush()
+
+    def release_result(self) -> None:
+        """Print a result that waits for warnings, after them. Call this before the process ends."""
+        if self._held_result:
+            self.release_warnings()
+            text, self._held_result = self._held_result, ""
+            self._write_now(text)
+
+    def _begin_output(self) -> None:
+        if self._shares_log:
+            self.release_warnings()
+            self.release_result()
+        elif self._held is not None:
+            self._held.shorten()
 
     def _write_held_warning(self, text: str) -> None:
         # Unlike `_write_stderr`, this does not flush stdout, which another thread may be writing.
@@ -407,7 +438,7 @@ class Output:
     def _prompt(self, text: str) -> None:
         self.release_warnings()
         screen = self._screen(self.stderr)
-        self.stdout.flush()
+        self.flush()
         self.stderr.write(("\n".join(screen.message(text)) if screen else text) + " ")
         self.stderr.flush()
 
@@ -464,8 +495,10 @@ class Output:
         self.has_escaped_formula = True
 
     def _write(self, text: str) -> None:
-        if self._held is not None:
-            self._held.shorten()
+        self._begin_output()
+        self._write_now(text)
+
+    def _write_now(self, text: str) -> None:
         try:
             self.stdout.write(text)
         except BrokenPipeError:
@@ -485,13 +518,20 @@ class Output:
 
     def _write_stderr(self, text: str) -> None:
         self.release_warnings()
-        self.stdout.flush()
+        self.flush()
         with self.terminal_lock:
             if self._live is not None:
                 self._live.write_above(text + "\n")
             else:
                 self.stderr.write(text + "\n")
                 self.stderr.flush()
+
+
+def _is_same_file(first: TextIO, second: TextIO) -> bool:
+    try:
+        return os.path.sameopenfile(first.fileno(), second.fileno())
+    except (OSError, ValueError):
+        return first is second
 
 
 def _result(

@@ -441,7 +441,7 @@ def exec_broker(run: Run, line: list[str]) -> None:
     """Replace this process by the broker."""
     run.debug("exec " + " ".join(line))
     run.out.release_warnings()
-    sys.stdout.flush()
+    run.out.flush()
     sys.stderr.flush()
     try:
         os.execve(line[0], line, dict(run.environment))

@@ -131,7 +131,7 @@ def follow(run: Run, expect_brokers: int, *, until_healthy: bool, shards: bool =
             state = _without_measurements(overview)
             if state != before:
                 show(run, overview, shards=shards)
-                run.out.stdout.flush()
+                run.out.flush()
                 before = state
             if until_healthy and overview["is_healthy"]:
                 return

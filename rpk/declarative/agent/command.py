@@ -89,7 +89,7 @@ def _log(run: Run, status: Status, *, with_error: bool) -> None:
     more = f", and {len(steps) - 5} more" if len(steps) > 5 else ""
     revision = f" at {status.revision.removeprefix('sha256:')[:12]}" if status.revision else ""
     run.out.line(status.report(), f"{status.state}{revision}{named and ': '}{named}{more}")
-    run.out.stdout.flush()
+    run.out.flush()
     for note in status.notes:
         (run.out.warning if note in status.mistakes else run.out.notice)(note)
     for step in (*status.applied, *(status.drift or ())):

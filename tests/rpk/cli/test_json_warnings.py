@@ -10,7 +10,7 @@ import pytest
 
 from rpk.out import held_warnings
 from rpk.out.errors import NotFound
-from rpk.out.output import Output
+from rpk.out.output import ItemResult, Output
 from tests.support.waiting import wait_until
 
 LINE = ("topic", "delete", "orders", "--profile", "", "--format", "json")
@@ -73,6 +73,54 @@ def test_a_command_that_keeps_running_prints_them(monkeypatch, hold_s, work):
     out.error(NotFound("no such topic"))
     text, error = out.stderr.getvalue().splitlines()
     assert (text, json.loads(error)["warnings"]) == ("warning: careful", ["careful"])
+
+
+@pytest.fixture
+def merged(tmp_path):
+    """An output with a held warning, whose streams append to one file, and a function that ends the command."""
+    path = tmp_path / "log"
+    with path.open("a", buffering=1) as stdout, path.open("a") as stderr:
+        out = Output(format="json", stdout=stdout, stderr=stderr, environment={})
+        out.hold_warnings()
+        out.warning("careful")
+
+        def lines():
+            out.flush()
+            out.release_warnings()
+            return path.read_text().splitlines()
+
+        yield out, lines
+
+
+def write_record(out):
+    out.streaming = True
+    print("{}", file=out.stdout)
+
+
+@pytest.mark.parametrize("work", [lambda out: out.emit({}), lambda out: out.line({}, ""), write_record])
+def test_in_a_shared_log_they_precede_the_result(merged, work):
+    out, lines = merged
+    work(out)
+    assert lines() == ["warning: careful", "{}"]
+
+
+@pytest.mark.parametrize("earlier", [[], ["working"]])
+def test_in_a_shared_log_one_after_the_result_precedes_it_too(merged, earlier):
+    out, lines = merged
+    for text in earlier:
+        out.notice(text)
+    out.emit({})
+    out.warning("late")
+    assert lines() == ["warning: careful", *earlier, "warning: late", "{}"]
+
+
+def test_in_a_shared_log_failed_items_leave_only_json(merged):
+    out, lines = merged
+    with pytest.raises(NotFound) as failure:
+        out.results("topic", [ItemResult("orders", NotFound("no such topic"))])
+    out.error(failure.value)
+    _, error = map(json.loads, lines())
+    assert error["warnings"] == ["careful"]
 
 
 def test_none_is_lost_beyond_the_bound():
