@@ -22,6 +22,7 @@ SEEDS = "redpanda.seed_servers"
 ADVERTISED_RPC = "redpanda.advertised_rpc_api"
 ADVERTISED_KAFKA = "redpanda.advertised_kafka_api"
 ADVERTISED_PROXY = "pandaproxy.advertised_pandaproxy_api"
+_SERVICES = {REGISTRY: "Schema Registry", PROXY: "HTTP Proxy"}
 
 
 def changes(server: Server, seeds: Sequence[str], options: Options) -> dict[str, object]:
@@ -65,6 +66,21 @@ def chosen_shards(server: Server, options: Options) -> int | None:
     return None if configured is None and not has_records else as_int(configured) or 1
 
 
+def disabled_services(server: Server) -> list[str]:
+    """Return the listener keys of the HTTP services that a file with its own Kafka listeners leaves out."""
+    if not (server.is_member or listeners(server, KAFKA)):
+        return []
+    return [key for key in _SERVICES if key.partition(".")[0] not in (server.config or {})]
+
+
+def describe_disabled(server: Server) -> list[str]:
+    """Return a line for each of the `disabled_services`."""
+    return [
+        f"leave the {_SERVICES[key]} off: the file has kafka_api, and no {key.partition('.')[0]} section"
+        for key in disabled_services(server)
+    ]
+
+
 def is_development(server: Server) -> bool:
     """Return whether the host's file is in development mode."""
     return bool(as_bool(server.setting("redpanda.developer_mode")))
@@ -91,13 +107,14 @@ def _defaults(server: Server, options: Options) -> dict[str, object]:
     bound = map(listener_host, (*listeners(server, KAFKA), server.setting(RPC)))
     usable = (each for each in bound if each == server.client_address or each in WILDCARD_ADDRESSES)
     client_bind = next(usable, bind)
+    apis = (key for key in (KAFKA, ADMIN, REGISTRY, PROXY) if key not in disabled_services(server))
     # Development mode disables the tuners by removing their keys.
     tuners = () if is_development(server) else TUNERS.values()
     return {
         "redpanda.data_directory": server.data_directory,
         RPC: {"address": bind, "port": PORTS[RPC]},
         ADVERTISED_RPC: {"address": server.address, "port": ports(server, RPC, PORTS[RPC])[0]},
-        **{key: [{"address": client_bind, "port": PORTS[key]}] for key in (KAFKA, ADMIN, REGISTRY, PROXY)},
+        **{key: [{"address": client_bind, "port": PORTS[key]}] for key in apis},
         SHARDS: chosen_shards(server, options) or AUTO,
         "rpk.allow_dedicated_interrupt_mode": True,
         **{f"rpk.{each.key}": True for each in tuners if each.prod == "on"},

@@ -37,11 +37,7 @@ def ports_of(server: Server, options: Options) -> HostPorts:
         shard_ports(first[KAFKA], shards),
         shard_ports(first[ADMIN], shards),
         shard_ports(first[RPC], shards),
-        [
-            first[key]
-            for key in (REGISTRY, PROXY)
-            if not server.is_member or key.partition(".")[0] in (server.config or {})
-        ],
+        [first[key] for key in (REGISTRY, PROXY) if key not in host_config.disabled_services(server)],
     )
 
 

@@ -58,6 +58,7 @@ def _steps(server: Server, plan: Plan, chosen: Release, options: Options) -> lis
         elif not server.is_member:
             values = host_config.changes(server, plan.seeds, options)
             steps += [f"update {CONFIG}", *(f"set {key} to {_brief(value)}" for key, value in values.items())]
+            steps += host_config.describe_disabled(server)
         steps += ["tune and check the server", "install and start the redpanda service"]
     steps += [
         f"add {', '.join(missing)} to seed_servers in {CONFIG}"

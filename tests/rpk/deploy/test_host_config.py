@@ -4,9 +4,11 @@ import pytest
 
 from rpk.config.yaml_file import parse_mapping
 from rpk.deploy import host_config, report
+from rpk.deploy.host_ports import ports_of
 from rpk.deploy.options import Options
 from rpk.deploy.plan import make_plan
 from rpk.out.errors import OperationFailed
+from rpk.redpanda.default_addresses import PROXY, REGISTRY
 from tests.rpk.deploy.hosts import RELEASE, member, server
 
 
@@ -68,6 +70,21 @@ def test_own_listeners_are_kept_and_advertised_by_name():
     )
     assert "redpanda.kafka_api" not in values
     assert values["redpanda.advertised_kafka_api"] == [{"name": "b", "address": "10.0.0.1", "port": 9092}]
+
+
+@pytest.mark.parametrize(
+    ("sections", "ports"),
+    [("", []), ("pandaproxy:", [8082]), ("schema_registry: {}\npandaproxy: {}", [8081, 8082])],
+)
+def test_own_kafka_listeners_leave_the_services_without_a_section_off(sections, ports):
+    text = f"redpanda: {{kafka_api: [{{address: 10.0.0.1, port: 9092}}]}}\n{sections}"
+    plan = planned(text)
+    written = changes(text)
+    assert [written[key][0]["port"] for key in (REGISTRY, PROXY) if key in written] == ports
+    assert (host_config.ADVERTISED_PROXY in written) == (8082 in ports)
+    assert ports_of(plan.hosts[0], Options()).http == ports
+    steps = report._steps(plan.hosts[0], plan, RELEASE, Options())
+    assert sum(step.startswith("leave the ") for step in steps) == 2 - len(ports)
 
 
 def test_an_advertised_address_alone_is_kept():
