@@ -25,7 +25,9 @@ MISSING_HINT = "create one with rpk redpanda config bootstrap, or specify anothe
 LIST_ITEMS_MAX = 100
 INDENT = 2
 _STEP = re.compile(r"([A-Za-z_][A-Za-z0-9_]*)((?:\[\d{1,2}\])*)", re.ASCII)
-_TEXT_KEY = re.compile(r"(?:rack|name|address|user|password|secret|_key|_file|_path|_dir|_directory)$")
+_TEXT_KEY = re.compile(
+    r"(?:rack|name|address|user|password|secret|_key|(?<!tune_ballast)_file|_path|_dir|_directory)$"
+)
 
 
 class NodeFile:

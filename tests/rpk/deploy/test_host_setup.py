@@ -58,6 +58,7 @@ def test_a_file_is_completed_and_keeps_its_values_and_comments(configure, text):
     written = read_mapping(str(path))
     assert written["redpanda"]["rpc_server"] == {"address": "10.0.0.1", "port": 33145}
     assert written["rpk"]["smp"] >= 1
+    assert "tune_ballast_file: true" in path.read_text()
     assert written["rpk"]["tune_cpu"] == ("tune_cpu" not in (text or ""))
     assert ("# mine" in path.read_text()) == bool(text)
     assert "redpanda:" in path.read_text().splitlines()
