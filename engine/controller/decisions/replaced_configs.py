@@ -26,9 +26,14 @@ def replaced_configs(
                 kept[name] = value
             case "protection" if name not in named and parse_topic_config(name, value) is False:
                 kept[name] = value
-            case "tiering" if name not in named or value == "cloud":  # a cloud topic has no default mode
+            case "tiering" if name not in requested and not (name in named and _enables_tiering(name, value)):
                 tiering[name] = value
     return {**kept, **_kept_tiering(tiering, requested, named), **requested}
+
+
+def _enables_tiering(name: str, value: str) -> bool:
+    """A null value removes only such configs: it must neither start uploads nor end the cloud mode."""
+    return parse_topic_config(name, value) in (True, "tiered")
 
 
 def _kept_tiering(

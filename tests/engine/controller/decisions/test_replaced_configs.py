@@ -58,10 +58,12 @@ def combinations():
 @pytest.mark.parametrize("before", list(combinations()), ids=str)
 def test_a_request_decides_the_directions_that_it_names_and_no_others(topic_with, before):
     state = topic_with({})
+    cleared = [(name, ConfigOperation.DELETE, None) for name in (STORAGE_MODE, KAFKA, READ, WRITE)]
     for requested in combinations():
         if requested.get(STORAGE_MODE) == "unset":
             continue  # it hands the decision to the stored switches
-        assert replace(state, dict.fromkeys((STORAGE_MODE, KAFKA, READ, WRITE)) | before).ok
+        assert alter(state, *cleared).ok
+        assert replace(state, before).ok
         assert stored(state) == before
         assert replace(state, requested).ok
         expected = {
@@ -88,6 +90,12 @@ def test_a_null_value_resets_a_tiering_config(topic_with, before):
     state = topic_with(before)
     assert replace(state, dict.fromkeys(before)).ok
     assert stored(state) == {}
+
+
+def test_a_null_value_starts_no_uploads(topic_with):
+    state = topic_with({STORAGE_MODE: "local", WRITE: "true"})
+    assert replace(state, {STORAGE_MODE: None}).ok
+    assert not tiering(stored(state))[WRITE]
 
 
 @pytest.mark.parametrize(
