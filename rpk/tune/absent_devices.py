@@ -23,17 +23,17 @@ def absent_devices(host: HostReader, selections: Iterable[Selection]) -> set[Dev
 def devices_to_forget(
     host: HostReader, intent: Intent, given: Sequence[Selection], *, persist: bool
 ) -> frozenset[Device]:
-    """Return the absent devices of each kind for which a run names existing ones.
+    """Return the absent devices of each kind for which a run names a new one that exists.
 
-    The boot service repeats persisted selections. That forgets nothing, so a device that fails at boot is reported.
+    A stored device replaces nothing, so one that is only detached, or fails at boot, is still reported.
     """
-    repeated = set() if persist else intent.persisted.devices
+    known = intent.persisted.devices.union(*(each.devices for each in intent.in_effect()))
     kinds = {
         device.kind
         for each in given
         if each.names_devices and not absent_devices(host, [each])
         for device in each.devices
-        if device not in repeated
+        if device not in known
     }
     stored = (*intent.applied.selections, *(intent.persisted.selections if persist else ()))
     # A device that is only persisted was forgotten earlier in this boot.

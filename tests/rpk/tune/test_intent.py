@@ -331,18 +331,30 @@ def test_an_intent_without_device_cpu_sets_keeps_its_set_for_its_devices(host):
     ("tuner", "flag", "absent", "present", "directory"),
     [("net", "--nic", "eth0", "eth1", "net"), ("disk_nomerges", "--disks", "nvme0n1", "nvme1n1", "block")],
 )
-def test_an_absent_device_is_reported_until_devices_are_named(host, tuner, flag, absent, present, directory):
+def test_an_absent_device_is_reported_until_a_new_one_is_named(host, tuner, flag, absent, present, directory):
     host.tune(tuner, flag, f"{absent},{present}", "--persist")
     host.reboot()
-    host.path(f"/sys/class/{directory}/{absent}").unlink()
+    link = host.path(f"/sys/class/{directory}/{absent}")
+    link.rename(host.path("/detached"))
     assert any(present in row["path"] for row in host.tune(*boot_commands(host)[0], status=1)["changes"])
     host.tune(tuner, flag, present)  # as another command of the boot service would
+    host.tune(tuner, flag, present, "--persist")
     host.tune(tuner, flag, "typo", "--persist", status=1)
     assert problems(host) == {(tuner, "failed")}
-    host.tune(tuner, flag, present, "--persist")
-    assert f"forgets {absent}" in host.stderr
-    assert boot_commands(host) == [[tuner, flag, present]]
+    assert boot_commands(host)[0] == [tuner, flag, f"{absent},{present}"]
+    host.path("/detached").rename(link.with_name("new"))
+    host.tune(tuner, flag, "new")
+    assert f"forgets {absent}" in host.stderr and "add --persist" in host.stderr
+    host.tune(tuner, flag, "new", "--persist")
+    assert {args[-1] for args in boot_commands(host)} == {present, "new"}
     assert problems(host, 0) == set()
+
+
+def test_a_repeated_run_keeps_an_absent_device_that_is_not_persisted(host):
+    host.tune("net", "--nic", "eth0,eth1")
+    host.path("/sys/class/net/eth1").unlink()
+    host.tune("net", "--nic", "eth0")
+    assert problems(host) == {("net", "failed")}
 
 
 def test_a_run_warns_about_lost_cpus_and_omitted_nics(host):
