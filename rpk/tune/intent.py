@@ -6,7 +6,7 @@ or beyond it with --persist. `intent_file` stores the intent.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
@@ -128,22 +128,33 @@ class Tuning:
         placing += [each for each in self.selections if each.tuner in unnamed]
         return {device for each in placing for device in each.devices}
 
-    def with_cpu_set(self, cpu_set: str, scope: Collection[Device] | None) -> Tuning:
-        """Return this tuning after --cpu-set was given for a scope. An empty value changes nothing."""
+    def with_cpu_set(
+        self, cpu_set: str, scope: Collection[Device] | None, replaced: Mapping[Device, Device] | None = None
+    ) -> Tuning:
+        """Return this tuning after --cpu-set was given for a scope. An empty value changes nothing.
+
+        The broker gets the CPUs of every stored set, so only those of devices remain. `replaced` maps a device whose
+        hardware is placed under other names to one of those.
+        """
         if not cpu_set:
             return self
-        if scope is None:
-            return replace(self, cpu_set=cpu_set.removesuffix(ALL), device_cpu_sets=())
-        sets = dict(self.device_cpu_sets) | dict.fromkeys(scope, cpu_set)
-        own = {device: text for device, text in sets.items() if text != self.cpu_set}
-        placed = self.without(self.tuners - IRQ_TUNERS).devices.union(scope)
-        # A set that no device uses any longer must not keep its CPUs for the broker.
-        shared = self.cpu_set if placed - own.keys() else ""
-        if not shared and set(own.values()) == {ALL}:
-            own = {}
-        if placed <= own.keys() and set(own.values()) == {cpu_set}:
-            # The only set is the host's: later devices inherit it, and earlier releases read only this field.
-            return self.with_cpu_set(cpu_set, None)
+        replaced = replaced or {}
+        placed = self.without(self.tuners - IRQ_TUNERS).devices
+        sets = {each: self.cpu_set_of(each) for each in placed}
+        sets |= dict.fromkeys(placed if scope is None else scope, cpu_set)
+        held = {"", *(text for each, text in sets.items() if each not in replaced)}
+        sets |= {each: sets[other] for each, other in replaced.items() if sets[each] not in held}
+        used = set(sets.values())
+        differing = {each: text for each, text in sets.items() if text != self.cpu_set}
+        # Condition, the host's set, the devices' own sets. Later devices inherit the host's set, and it is the only
+        # one that earlier releases read.
+        cases: tuple[tuple[bool, str, dict[Device, str]], ...] = (
+            (scope is None or used == {cpu_set}, cpu_set.removesuffix(ALL), {}),
+            (used <= {"", ALL}, "", {}),
+            (self.cpu_set in used, self.cpu_set, differing),
+            (True, "", sets),
+        )
+        shared, own = next((shared, own) for applies, shared, own in cases if applies)
         return replace(self, cpu_set=shared, device_cpu_sets=tuple(sorted(own.items())))
 
     def without_devices(self, devices: Collection[Device]) -> Tuning:

@@ -153,7 +153,7 @@ def command(
 
     The mode, CPU set and devices are stored until the next reboot, or beyond it with --persist. A run without these
     flags keeps them; --mode auto and --cpu-set all restore the defaults. A CPU set that is given with devices applies
-    only to those. Naming new devices forgets stored ones that are absent.
+    only to those, and replaces the set that they had. Naming a new device forgets stored ones that are absent.
 
     Each tuner's state is applied, already-ok, refused (by the kernel, or for lack of permission), unsupported, failed or
     reboot-needed. Exits 1 if an enabled tuner failed or is unsupported. If this user or container cannot tune the host,
@@ -197,7 +197,7 @@ def command(
             run.out.warning(
                 f"{tuner.name}: no permission to read {tuner.unreadable[0]}, so the plan takes it for missing; use sudo"
             )
-    for warning in run_warnings(session, plan):
+    for warning in run_warnings(session, plan, choices):
         run.out.warning(warning)
     if plan.preparation:
         run.out.notice(

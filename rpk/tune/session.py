@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
@@ -224,10 +224,6 @@ def _session(
         device_cpu_sets=tuple(each for each in intent.applied.device_cpu_sets if each[0] not in forgotten),
         selections=tuple(intent.in_effect()),
     )
-    if (scope := layout.cpu_set_scope(running)) is not None:
-        scope -= absent_devices(host, running) - layout.devices  # a mistyped name is not stored
-    layout = layout.with_cpu_set(choices.cpu_set, scope)
-    parameters = replace(parameters, cpu_set=cpu_mask(layout.cpu_set), host_cpu_sets=layout.host_cpu_sets)
     named = bool(choices.disks or choices.directories)
     selections = intent.in_effect()
     stored = with_devices_of(choices, selections)
@@ -250,7 +246,7 @@ def _session(
         ballast_path=parameters.ballast_path,
         ballast_bytes=parameters.ballast_bytes,
     )  # fmt: skip
-    return Session(
+    session = Session(
         host=host,
         config_path=path,
         config=config,
@@ -258,12 +254,63 @@ def _session(
         parameters=parameters,
         request=request,
         intent=intent,
+        flags=choices,
+        layout=layout,
+        forgotten=forgotten,
+    )
+    if choices.cpu_set:
+        layout = _layout_with_cpu_set(session, running, persist=persist)
+    return replace(
+        session,
+        parameters=replace(parameters, cpu_set=cpu_mask(layout.cpu_set), host_cpu_sets=layout.host_cpu_sets),
         flags=replace(
             choices, mode=layout.mode, cpu_set=(choices.cpu_set or layout.cpu_set).removesuffix(ALL)
         ),
         layout=layout,
-        forgotten=forgotten,
     )
+
+
+def _layout_with_cpu_set(session: Session, running: Sequence[Selection], *, persist: bool) -> Tuning:
+    """Return the session's layout after the devices of a run got its --cpu-set."""
+    layout, persisted, cpu_set = session.layout, session.intent.persisted, session.flags.cpu_set
+    scope = layout.cpu_set_scope(running)
+    if scope is not None:
+        scope -= absent_devices(session.host, running) - layout.devices  # a mistyped name is not stored
+    if not scope:
+        return layout.with_cpu_set(cpu_set, scope)
+    replaced = _replaced_devices(session, running, scope)
+    if not persist and scope <= persisted.devices and cpu_set in map(persisted.cpu_set_of, scope):
+        # The boot service restores the persisted layout, even if a default device comes up late.
+        replaced = {
+            each: other
+            for each, other in replaced.items()
+            if each not in persisted.devices or persisted.cpu_set_of(each) != layout.cpu_set_of(each)
+        }
+    return layout.with_cpu_set(cpu_set, scope, replaced)
+
+
+def _replaced_devices(
+    session: Session, running: Sequence[Selection], scope: Collection[Device]
+) -> dict[Device, Device]:
+    """Map each device whose hardware is all placed by later ones to one of those. The scope is placed last.
+
+    The defaults, a bond, a directory and a link can all select the same hardware as a device's own name.
+    """
+    stored = [each for each in session.layout.selections if each.tuner in IRQ_TUNERS]
+    order = [device for each in stored for device in each.devices if device not in scope]
+    if not order:
+        return {}
+    placing = (each for each in (*stored, *running) if each.tuner in IRQ_TUNERS)
+    hardware = {}
+    for device, selection in {device: each for each in placing for device in each.devices}.items():
+        facts = probe_host(session.host, session.request_for(selection.only([device])))
+        hardware[device] = facts.nic_targets if device.kind == "nic" else facts.irq_disks
+    owners = {(each.kind, name): each for each in (*order, *sorted(scope)) for name in hardware[each]}
+    return {
+        each: owners[each.kind, hardware[each][0]]
+        for each in order
+        if hardware[each] and each not in owners.values()
+    }
 
 
 def _data_directory(node: Mapping[str, Any]) -> str:

@@ -382,3 +382,74 @@ def test_the_only_cpu_set_is_inherited_and_stored_where_earlier_releases_read_it
     assert json.loads(host.path(INTENT_FILE).read_text())["persisted"]["cpu_set"] == "2-3"
     host.tune("net", "--nic", "eth1")
     assert nic_cpus(host) == {"eth0": "2-3", "eth1": "2-3"}
+
+
+@pytest.mark.parametrize(("cpu_set", "broker"), [("4-7", "4-7"), ("0-1", "0-1"), ("all", "0-7")])
+@pytest.mark.parametrize(
+    ("tuner", "first", "second"),
+    [
+        ("net", (), ("--nic", "eth0,eth1")),
+        ("net", ("--nic", "bond0"), ("--nic", "eth0,eth1")),
+        ("disk_irq", (), ("--disks", "md0")),
+        ("disk_irq", ("--disks", "nvme0n1"), ("--dirs", "/var/lib/redpanda/data")),
+    ],
+)
+def test_naming_a_device_replaces_the_set_that_it_had(host, tuner, first, second, cpu_set, broker):
+    host.tune(tuner, *first, "--cpu-set", "0-3", "--persist")
+    host.tune(tuner, *second, "--cpu-set", cpu_set, "--persist")
+    assert "keeps CPUs" not in host.stderr
+    tuned = session.state_of(host.kernel())
+    assert layout(host) == ("mq", broker)
+    assert bool(tuned["cpusets"]) == (cpu_set != "all")
+    host.reboot()
+    for args in boot_commands(host):
+        host.tune(*args)
+    assert session.state_of(host.kernel()).get("cpusets", {}) == tuned["cpusets"]
+    assert host.tune(tuner)["changes"] == []
+
+
+def test_the_default_set_lasts_until_every_default_nic_is_named(host):
+    host.tune("net", "--cpu-set", "0-3")
+    host.tune("net", "--nic", "eth0", "--cpu-set", "4-5")
+    assert "warning: the broker keeps CPUs 0-3 outside --cpu-set 4-5" in host.stderr
+    assert layout(host) == ("mq", "0-5")
+    host.tune("net", "--nic", "eth1", "--cpu-set", "6-7")
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "4-5", "eth1": "6-7"}, ("mq", "4-7"))
+
+
+def test_a_new_default_nic_is_tuned_with_the_set_that_replaced_the_default_one(host):
+    link = host.path("/sys/class/net/eth1")
+    link.rename(host.path("/detached"))
+    host.tune("net", "--cpu-set", "0-3")
+    host.tune("net", "--nic", "eth0", "--cpu-set", "4-7")
+    host.path("/detached").rename(link)
+    host.tune("net")
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "4-7", "eth1": "4-7"}, ("mq", "4-7"))
+
+
+def test_a_default_nic_that_comes_up_late_keeps_its_persisted_set(host):
+    host.tune("net", "--cpu-set", "0-3", "--persist")
+    host.tune("net", "--nic", "eth0", "--cpu-set", "4-7", "--persist")
+    host.reboot()
+    link = host.path("/sys/class/net/eth1")
+    link.rename(host.path("/detached"))
+    for args in boot_commands(host):
+        host.tune(*args)
+    host.path("/detached").rename(link)
+    host.tune("net")
+    assert (nic_cpus(host), layout(host)) == ({"eth0": "4-7", "eth1": "0-3"}, ("mq", "0-7"))
+
+
+def test_the_set_of_a_reverted_tuner_does_not_outlast_a_new_one(host):
+    host.tune("net", "--nic", "eth0", "--cpu-set", "0-3")
+    host.tune("disk_irq", "--disks", "nvme0n1", "--cpu-set", "4-7")
+    host.tune("revert", "disk_irq")
+    host.tune("net", "--nic", "eth0", "--cpu-set", "0-1")
+    assert layout(host) == ("mq", "0-1")
+
+
+def test_the_advice_about_kept_cpus_moves_the_broker(host):
+    host.tune("all", "--nic", "eth0", "--cpu-set", "0-3")
+    host.tune("net", "--nic", "eth0", "--cpu-set", "4-7")
+    host.tune(*host.stderr.partition("to move those too, run rpk redpanda tune ")[2].splitlines()[0].split())
+    assert (layout(host), "keeps CPUs" in host.stderr) == (("mq", "4-7"), False)
