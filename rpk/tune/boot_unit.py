@@ -1,10 +1,16 @@
-"""Generates the systemd unit that tunes at boot, with one ExecStart line per persisted command."""
+"""Generates the systemd unit that tunes at boot, with one ExecStart line per persisted command.
+
+The intent decides each command's mode and CPU set. The commands themselves are read from the unit, because the intent
+has neither those of --output-script nor the tuners that redpanda.yaml may enable later.
+"""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from rpk.config.lists import comma_separated
 from rpk.tune.intent import Device, Selection, TuneFlags, Tuning
@@ -26,6 +32,7 @@ Type=oneshot
 RemainAfterExit=yes
 OOMPolicy=continue
 {{commands}}
+
 [Install]
 WantedBy=multi-user.target
 """
@@ -35,9 +42,11 @@ WantedBy=multi-user.target
 class BootCommand:
     """One `rpk redpanda tune` command line. `program` starts rpk; `flags` are (flag, value) pairs."""
 
-    program: tuple[str, ...]
-    tuners: tuple[str, ...]
+    program: tuple[str, ...] = ()
+    tuners: tuple[str, ...] = ()
     flags: tuple[tuple[str, str], ...] = ()
+    foreign: str = ""
+    """The line of a command that rpk did not write. It has no tuners, and is kept as it is."""
     preparation: str = ""
     """The script that creates `program`, if that is a copy."""
     layout: Tuning | None = None
@@ -59,17 +68,17 @@ class BootCommand:
         """Return the command with these flags set. An empty value removes its flag."""
         return replace(self, flags=tuple(pair for pair in {**dict(self.flags), **values}.items() if pair[1]))
 
+    def without(self, is_removed: Callable[[Selection], bool]) -> BootCommand:
+        return replace(self, tuners=tuple(each.tuner for each in self.selections() if not is_removed(each)))
+
     def without_devices(self, devices: frozenset[Device]) -> BootCommand:
         """Return the command without these devices, and without the tuners that have no other."""
         remaining = {
-            flag: ",".join(
-                name for name in value.split(",") if Device(_DEVICE_FLAGS[flag], name) not in devices
-            )
+            flag: ",".join(name for name in value.split(",") if Device(kind, name) not in devices)
             for flag, value in self.flags
-            if flag in _DEVICE_FLAGS
+            if (kind := _DEVICE_FLAGS.get(flag))
         }
-        tuners = tuple(each.tuner for each in self.selections() if not devices.issuperset(each.devices))
-        return replace(self.with_flags(remaining), tuners=tuners)
+        return self.without(lambda each: devices.issuperset(each.devices)).with_flags(remaining)
 
     def line(self) -> str:
         """Return the command in unit file syntax."""
@@ -77,74 +86,52 @@ class BootCommand:
         flags = [word for pair in self.flags for word in pair]
         return unit_line([*self.program, "redpanda", "tune", names, *flags])
 
-    def devices(self, tuner: str) -> list[tuple[str, str]]:
-        """Return the flags that select the devices of `tuner`."""
-        kind = TUNERS[tuner].device_kind
-        return [pair for pair in self.flags if kind and _DEVICE_FLAGS.get(pair[0]) == kind]
+
+def commands_of(unit: str) -> list[BootCommand]:
+    """Return the unit's commands in order."""
+    return [_parse(line) for line in unit.splitlines() if line.startswith(_EXEC)]
 
 
-def parse_command(argv: Sequence[str]) -> BootCommand | None:
-    """Parse a command line of the form that --persist writes; return None for any other."""
-    at = next(
-        (at for at in range(1, len(argv) - 2) if tuple(argv[at : at + 2]) == ("redpanda", "tune")), None
-    )
-    if at is None:
-        return None
-    names, *flags = argv[at + 2 :]
-    tuners = tuple(TUNERS if names == "all" else names.split(","))
-    if len(flags) % 2 or not set(tuners) <= set(TUNERS):
-        return None
-    return BootCommand(
-        program=tuple(argv[:at]), tuners=tuners, flags=tuple(zip(flags[::2], flags[1::2], strict=True))
-    )
-
-
-def commands_of(unit: str) -> list[BootCommand | str]:
-    """Return the unit's commands in order. A command that rpk did not write is returned as text."""
-    commands: list[BootCommand | str] = []
-    for line in unit.splitlines():
-        if line.startswith(_EXEC):
-            text = line.removeprefix(_EXEC)
-            try:
-                argv = shlex.split(text.removeprefix("-").replace("%%", "%").replace("$$", "$"))
-            except ValueError:
-                argv = []
-            commands.append(parse_command(argv) or text)
-    return commands
+def _parse(line: str) -> BootCommand:
+    text = line.removeprefix(_EXEC).removeprefix("-")
+    with suppress(ValueError):  # not of the form that --persist writes
+        argv = shlex.split(text.replace("%%", "%").replace("$$", "$"))
+        at = list(pairwise(argv)).index(("redpanda", "tune"), 1)
+        names, *words = argv[at + 2 :]
+        tuners = tuple(TUNERS if names == "all" else names.split(","))
+        if set(tuners) <= set(TUNERS):
+            flags = tuple(zip(words[::2], words[1::2], strict=True))
+            return BootCommand(program=tuple(argv[:at]), tuners=tuners, flags=flags)
+    return BootCommand(foreign=line)
 
 
 def with_command(unit: str, new: BootCommand, enabled: Collection[str] = IRQ_TUNERS) -> str:
     """Return the unit with `new` as its last command. It supersedes earlier runs of a tuner on the same devices."""
-    commands: list[BootCommand | str] = []
-    for command in commands_of(unit):
-        if isinstance(command, str):
-            commands.append(command)
-            continue
-        old = command.without_devices(new.forgotten)
-        if kept := tuple(
-            name for name in old.tuners if name not in new.tuners or old.devices(name) != new.devices(name)
-        ):
-            commands.append(BootCommand(program=new.program, tuners=kept, flags=old.flags))
-    commands.append(new)
+    runs = {(each.tuner, each.devices) for each in new.selections()}
+    earlier = (
+        old.without_devices(new.forgotten).without(lambda each: (each.tuner, each.devices) in runs)
+        for old in commands_of(unit)
+    )
+    commands = [*(replace(each, program=new.program) for each in earlier if each.tuners or each.foreign), new]
     if new.layout is not None:
         commands = _with_layout(commands, new.layout, enabled)
     match commands[-2:]:
-        case [BootCommand() as previous, BootCommand() as last] if set(previous.flags) == set(last.flags):
+        case [previous, last] if previous.tuners and set(previous.flags) == set(last.flags):
             commands[-2:] = [replace(last, tuners=(*previous.tuners, *last.tuners))]
     return _render(commands)
 
 
 def _with_layout(
-    commands: Sequence[BootCommand | str], layout: Tuning, enabled: Collection[str]
-) -> list[BootCommand | str]:
+    commands: Sequence[BootCommand], layout: Tuning, enabled: Collection[str]
+) -> list[BootCommand]:
     """Set --mode and --cpu-set so that the commands, run in order, end in this layout.
 
     A command whose devices have different CPU sets gets none, and takes them from the intent.
     """
-    result: list[BootCommand | str] = []
+    result: list[BootCommand] = []
     set_later: set[Device] = set()
     for command in reversed(commands):
-        if isinstance(command, str) or IRQ_TUNERS.isdisjoint(command.tuners):
+        if IRQ_TUNERS.isdisjoint(command.tuners):
             result.append(command)
             continue
         scope = layout.cpu_set_scope(each for each in command.selections() if each.tuner in enabled)
@@ -162,24 +149,17 @@ def _with_layout(
 def without_tuners(unit: str, names: Collection[str]) -> str:
     """Return the unit without these tuners; empty if it would run nothing."""
     before = commands_of(unit)
-    after: list[BootCommand | str] = []
-    for command in before:
-        if isinstance(command, str):
-            after.append(command)
-        elif kept := tuple(name for name in command.tuners if name not in names):
-            after.append(replace(command, tuners=kept))
-    if after == before:
-        return unit
-    return _render(after) if after else ""
+    after = [command.without(lambda each: each.tuner in names) for command in before]
+    return unit if after == before else _render([each for each in after if each.tuners or each.foreign])
 
 
-def _render(commands: Sequence[BootCommand | str]) -> str:
+def _render(commands: Sequence[BootCommand]) -> str:
     lines = []
     for number, command in enumerate(commands, 1):
         # Without the "-" prefix, systemd skips the remaining commands after a failure.
         prefix = "-" if number < len(commands) else ""
-        lines.append(f"{_EXEC}{command if isinstance(command, str) else prefix + command.line()}\n")
-    return _TEMPLATE.format(commands="".join(lines))
+        lines.append(command.foreign or f"{_EXEC}{prefix}{command.line()}")
+    return _TEMPLATE.format(commands="\n".join(lines)) if lines else ""
 
 
 def unit_line(words: Sequence[str]) -> str:

@@ -11,7 +11,7 @@ from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import persist
-from rpk.tune.boot_unit import BootCommand, commands_of
+from rpk.tune.boot_unit import commands_of
 from rpk.tune.intent import VERSION, Intent, Tuning, cpu_mask
 from rpk.tune.irq.modes import parse_mode
 from rpk.tune.journal import Entry
@@ -33,8 +33,6 @@ def intent_of_boot_unit(host: HostReader) -> Intent:
     """Return the intent of a host without an intent file: what an earlier release or a script has persisted."""
     tuning = Tuning()
     for command in commands_of(host.read(persist.UNIT) or ""):
-        if not isinstance(command, BootCommand):
-            continue
         given, selections = dict(command.flags), command.selections()
         later = tuning.with_cpu_set(given.get("--cpu-set", ""), tuning.cpu_set_scope(selections))
         tuning = tuning.merged(replace(later, mode=given.get("--mode", tuning.mode), selections=selections))

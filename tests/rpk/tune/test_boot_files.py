@@ -129,6 +129,32 @@ def test_a_unit_of_an_earlier_release_is_extended_and_reduced():
     assert [each.tuners for each in boot_unit.commands_of(extended)] == [command.tuners, ("net",)]
 
 
+def test_foreign_lines_keep_their_text_and_place(host):
+    foreign = ["ExecStart=", 'ExecStart=-/bin/echo "a', "ExecStart=/bin/rpk redpanda tune net -v"]
+    host.tune("swappiness", "--persist")
+    host.file(
+        persist.UNIT, host.text(persist.UNIT).replace("ExecStart=", "\n".join([*foreign, "ExecStart="]))
+    )
+    host.tune("net", "--cpu-set", "0-3", "--persist")
+    host.tune("revert", "swappiness")
+    *lines, own = (line for line in host.text(persist.UNIT).splitlines() if line.startswith("ExecStart="))
+    assert (lines, own.partition(" redpanda tune ")[2]) == (foreign, "net --cpu-set 0-3")
+
+
+def test_persist_keeps_the_commands_that_the_intent_lacks(host, tmp_path):
+    host.tune("cpu_latency,swappiness", "--persist")  # cpu_latency is not enabled yet
+    host.tune("net", "--nic", "eth0", "--persist", "--output-script", str(tmp_path / "tune.sh"))
+    line = "ExecStart=/bin/rpk redpanda tune net --nic eth0\n"
+    assert line.partition("rpk")[2] in (tmp_path / "tune.sh").read_text()
+    host.file(persist.UNIT, host.text(persist.UNIT).replace("\n[Install]", f"{line}\n[Install]"))
+    host.tune("aio_events", "--persist")
+    assert commands(host) == [
+        ({"cpu_latency", "swappiness"}, {}),
+        ({"net"}, {"--nic": "eth0"}),
+        ({"aio_events"}, {}),
+    ]
+
+
 def test_every_persisted_value_has_its_owner(machine):
     facts = facts_of(machine("gcp_virtio").kernel())
     for name, tuner in TUNERS.items():
