@@ -22,7 +22,7 @@ from engine.controller.decisions.decision import Decision
 from engine.controller.errors import UnknownRecord
 from engine.controller.tables.snapshot import parts_of, records_of
 from engine.controller.tables.state import CODEC
-from engine.controller.tables.topics import PartitionMetadata
+from engine.controller.tables.topics import PartitionMetadata, TopicCreated, TopicMetadata
 from engine.controller.tables.transforms import Transform
 from engine.controller.tables.users import CredentialSet
 from engine.wire.error_codes import ErrorCode
@@ -40,6 +40,8 @@ ADDED_LATER = {
     (CredentialSet, "account_id"),
     (PartitionMetadata, "founders"),
     (PartitionMetadata, "revision"),
+    (TopicCreated, "first_added"),
+    (TopicMetadata, "first_added"),
     (Transform, "first_added_partition"),
 }
 """Fields that keep their defaults in the examples, so that the recorded bytes stay those of earlier releases."""
@@ -153,6 +155,17 @@ def test_first_added_partition_is_stored_under_its_own_key():
 def test_deploy_command_of_an_earlier_release_is_read():
     earlier = stored(DeployTransform, True).replace(',"first_added_partition":null', "")
     assert decode_command(earlier.encode()) == example(DeployTransform, True)
+
+
+def test_first_added_partition_of_a_topic_is_stored_under_its_own_key():
+    before = example(TopicCreated, False)
+    after, body = replace(before, first_added=3), before.to_json() | {"first_added": 3}
+    assert (after.to_json(), TopicCreated.from_json(body)) == (body, after)
+
+
+def test_decision_of_an_earlier_release_is_read():
+    earlier = stored(Decision, True).replace(',"first_added":null', "")
+    assert decode_decision(earlier.encode()) == example(Decision, True)
 
 
 def test_snapshot_bytes_are_unchanged():
