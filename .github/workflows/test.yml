@@ -36,6 +36,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # the generated comparisons run the previous release
           persist-credentials: false
       - uses: ./.github/actions/toolchains
         with:

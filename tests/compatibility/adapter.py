@@ -38,7 +38,7 @@ def preload():
     needs it.
     """
     own = [each.name for each in pkgutil.walk_packages(sys.modules["rpk"].__path__, "rpk.")]
-    for name in (*PRELOADED, *own):
+    for name in (*PRELOADED, *own, "engine.config.node_config", "engine.config.cluster_config"):
         if not name.endswith(("__main__", "pytest_plugin")):
             with contextlib.suppress(ImportError):
                 importlib.import_module(name)

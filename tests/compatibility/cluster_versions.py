@@ -14,5 +14,9 @@ FORMATS = {
     24: ("dfe44854", ["cidr_acls"]),
     25: ("67345f6a", []),
     26: ("64f24137", []),
+    27: ("87275367", []),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""
+
+PREVIOUS = "87275367"
+"""The newest release, which may share its cluster version with an earlier one."""

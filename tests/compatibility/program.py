@@ -47,7 +47,7 @@ class Result:
 class Program:
     """A context manager that runs a checkout's commands. `home` is also their working directory."""
 
-    def __init__(self, home: Path, checkout: Path = ROOT) -> None:
+    def __init__(self, home: Path, checkout: Path = ROOT, **variables: str) -> None:
         home.mkdir(parents=True, exist_ok=True)
         self.home, self.checkout = home, checkout.resolve()
         inherited = {
@@ -60,6 +60,7 @@ class Program:
             "PYTHONPATH": str(self.checkout),
             "EDITOR": "true",
             "VISUAL": "true",
+            **variables,
         }
         self._adapter = subprocess.Popen(
             [sys.executable, Path(__file__).with_name("adapter.py"), self.checkout],

@@ -7,6 +7,8 @@ from contextlib import suppress
 
 RPC_PORT = 33145
 PORTS = (8081, 8082, 9092, 9644, RPC_PORT)
+IMAGINARY_NETWORK = "198.51.100."
+"""The addresses of fake hosts, from a range that is reserved for documentation."""
 
 
 def reserve_rpc_port():
@@ -23,15 +25,20 @@ def reserve_rpc_port():
 
 
 def refuse_connections():
-    """Make this process and its forks find nothing at those ports on loopback. librdkafka is not affected."""
+    """Make this process and its forks find nothing at those ports on loopback, or at `IMAGINARY_NETWORK`.
+
+    librdkafka is not affected.
+    """
     connect = socket.socket.connect
 
+    def is_closed(host, port, *_):
+        name = os.fsdecode(host)
+        return name.startswith(IMAGINARY_NETWORK) or (
+            port in PORTS and name in ("127.0.0.1", "localhost", "::1")
+        )
+
     def guarded(self, address):
-        if (
-            isinstance(address, tuple)
-            and address[1] in PORTS
-            and os.fsdecode(address[0]) in ("127.0.0.1", "localhost", "::1")
-        ):
+        if isinstance(address, tuple) and is_closed(*address):
             raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
         connect(self, address)
 
