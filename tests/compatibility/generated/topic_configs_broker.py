@@ -1,5 +1,6 @@
 """Runs the lives of many topics on one broker, with one batched request for each stage."""
 
+import warnings
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
@@ -69,6 +70,8 @@ class Life(NamedTuple):
 
 
 def observe(checkout: Path, directory: Path, lives: Sequence[Life]) -> list[list[Step]]:
+    # Not `catch_warnings`, since the releases run in two threads. pytest restores the filters.
+    warnings.filterwarnings("ignore", "alter_configs has been deprecated", DeprecationWarning)
     topics = {f"t{index}": life for index, life in enumerate(lives)}
     with (
         StoredBroker(directory, PROPERTIES, checkout=checkout, sasl=False) as broker,
