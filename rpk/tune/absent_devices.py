@@ -27,13 +27,17 @@ def devices_to_forget(
 
     A stored device replaces nothing, so one that is only detached, or fails at boot, is still reported.
     """
-    known = intent.persisted.devices.union(*(each.devices for each in intent.in_effect()))
+    known = {
+        _identity(host, device)
+        for each in (*intent.persisted.selections, *intent.in_effect())
+        for device in each.devices
+    }
     kinds = {
         device.kind
         for each in given
         if each.names_devices and not absent_devices(host, [each])
         for device in each.devices
-        if device not in known
+        if _identity(host, device) not in known
     }
     stored = (*intent.applied.selections, *(intent.persisted.selections if persist else ()))
     # A device that is only persisted was forgotten earlier in this boot.
@@ -42,3 +46,9 @@ def devices_to_forget(
         for each in absent_devices(host, stored)
         if each.kind in kinds or each not in intent.applied.devices
     )
+
+
+def _identity(host: HostReader, device: Device) -> Device:
+    """Return the same value for a disk's name and its links."""
+    path = device_of_name(host, device.name) if device.kind == "disk" and device.name else None
+    return device._replace(name=path or device.name)

@@ -350,11 +350,13 @@ def test_an_absent_device_is_reported_until_a_new_one_is_named(host, tuner, flag
     assert problems(host, 0) == set()
 
 
-def test_a_repeated_run_keeps_an_absent_device_that_is_not_persisted(host):
-    host.tune("net", "--nic", "eth0,eth1")
-    host.path("/sys/class/net/eth1").unlink()
-    host.tune("net", "--nic", "eth0")
-    assert problems(host) == {("net", "failed")}
+@pytest.mark.parametrize("name", ["nvme0n1", "/dev/disk/by-id/nvme-1"])
+def test_a_run_for_a_stored_disk_keeps_an_absent_one_that_is_not_persisted(host, name):
+    host.link("/dev/disk/by-id/nvme-1", "../../nvme0n1")
+    host.tune("disk_nomerges", "--disks", "nvme0n1,nvme1n1")
+    host.path("/sys/class/block/nvme1n1").unlink()
+    host.tune("disk_nomerges", "--disks", name)
+    assert problems(host) == {("disk_nomerges", "failed")}
 
 
 def test_a_run_warns_about_lost_cpus_and_omitted_nics(host):
