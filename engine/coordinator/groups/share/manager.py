@@ -258,7 +258,7 @@ class ShareGroups:
         elif self._state.is_write_queue_full:
             response(ErrorCode.COORDINATOR_NOT_AVAILABLE)
         else:
-            states = {key: latest} if latest is not None else self._first_states(key)
+            states = {key: latest} if latest is not None else self._first_states([key])
             state = states[key] = states[key]._replace(leader_epoch=leader_epoch)
             self._write_states(
                 key.group_id,
@@ -266,41 +266,30 @@ class ShareGroups:
                 lambda error: response(error, state if error is ErrorCode.NONE else None),
             )
 
-    def _first_states(self, key: StateKey) -> dict[StateKey, ShareState]:
-        """Return the initial state of a share-partition, and those that must be stored with it.
+    def _first_states(self, keys: Collection[StateKey]) -> dict[StateKey, ShareState]:
+        """Return initial states for these share-partitions of one group, and those that must be stored with them.
 
-        A partition beyond the group's last state in the topic was added later (see `_start_in`), and starts at
-        its beginning instead of at share.auto.offset.reset (ADR 71).
+        A group's first state in a topic is stored with one for the topic's last partition. Any partition beyond
+        the last stored one was therefore added later, and starts at its beginning instead of at
+        share.auto.offset.reset (ADR 71).
         """
-        known = self._states_in(key.group_id, key.topic_id)
-        states = {key: self._unloaded_state(NO_OFFSET)}
-        if not known:
-            return states | self._start_in(key.group_id, key.topic_id)
-        # Before cluster version 27, a seek stored no state for the last partition.
-        first_added = max(max(known).partition + 1, self._topics.count_initial_partitions(key.topic_id))
-        added = range(first_added, key.partition + 1)
-        return states | {key._replace(partition=index): self._unloaded_state(0) for index in added}
-
-    def _start_in(self, group_id: str, topic_id: UUID) -> dict[StateKey, ShareState]:
-        """Return the states that make share.auto.offset.reset apply to the topic's current partitions, except
-        where the group has a position. One for the last partition stands for all before it that have none.
-        """
-        known = self._states_in(group_id, topic_id)
-        keys = [key for key, state in known.items() if state.leader_epoch == _NO_LEADER]
-        for topic in map(self._topics.find, self._topics.names()):
-            if topic is not None and topic.topic_id == topic_id:
-                last = StateKey(group_id, topic_id, topic.partitions - 1)
-                if last not in known:
-                    keys.append(last)
-        return {key: self._unloaded_state(NO_OFFSET) for key in keys}
-
-    def _states_in(self, group_id: str, topic_id: UUID) -> dict[StateKey, ShareState]:
-        """Return the group's states in a topic, including writes in flight."""
-        keys = (key for key in self._state_keys(group_id) if key.topic_id == topic_id)
-        return {key: state for key in keys if (state := self._latest(key)) is not None}
-
-    def _unloaded_state(self, start: int) -> ShareState:
-        return ShareState(self._new_epoch(), _NO_LEADER, start)
+        starts = dict.fromkeys(keys, NO_OFFSET)
+        for key in {key.topic_id: key for key in sorted(keys)}.values():
+            known = [
+                each.partition
+                for each in self._state_keys(key.group_id)
+                if each.topic_id == key.topic_id and self._latest(each) is not None
+            ]
+            if known:
+                # Before cluster version 27, a seek stored no state for the last partition.
+                first_added = max(max(known) + 1, self._topics.count_initial_partitions(key.topic_id))
+                added = range(first_added, key.partition + 1)
+                starts |= {key._replace(partition=index): 0 for index in added}
+                continue
+            for topic in map(self._topics.find, self._topics.names()):
+                if topic is not None and topic.topic_id == key.topic_id:
+                    starts[key._replace(partition=topic.partitions - 1)] = NO_OFFSET
+        return {key: ShareState(self._new_epoch(), _NO_LEADER, start) for key, start in starts.items()}
 
     def _new_epoch(self) -> int:
         return self._state.new_uuid().int & ((1 << _EPOCH_BITS) - 1)
@@ -345,9 +334,7 @@ class ShareGroups:
             self._state.reply(token, error)
             return
         self._groups[group_id] = group
-        states: dict[StateKey, ShareState] = {}
-        for topic_id in dict.fromkeys(topic_id for topic_id, _ in starts):
-            states |= self._start_in(group_id, topic_id)
+        states = self._first_states([StateKey(group_id, *partition) for partition in starts])
         for (topic_id, partition), start in starts.items():
             key = StateKey(group_id, topic_id, partition)
             latest = self._latest(key)

@@ -315,15 +315,19 @@ def first_starts(world, partitions):
     ]
 
 
-@pytest.mark.parametrize("fetched", [(0,), (0, 5)])
-def test_a_seek_applies_the_reset_policy_to_the_partitions_that_exist(world, fetched):
-    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 3})
-    world.topics["t"] = KnownTopic("t", T, 7)
-    first_starts(world, fetched)
+def test_a_first_seek_applies_the_reset_policy_to_the_partitions_that_exist(world):
+    world.topics["t"] = KnownTopic("t", T, 6)
     world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 7})
-    assert [key.partition for key in world.shard.share.offsets("g").states] == list(fetched)
-    world.topics["t"] = KnownTopic("t", T, 9)
-    assert first_starts(world, (8, 7, 6, 4, 1, 0)) == [0, 0, NO_OFFSET, NO_OFFSET, NO_OFFSET, 7]
+    world.topics["t"] = KnownTopic("t", T, 7)
+    assert first_starts(world, (6, 5, 4, 1, 0)) == [0, NO_OFFSET, NO_OFFSET, NO_OFFSET, 7]
+
+
+def test_a_later_seek_does_not_skip_the_backlog_of_an_added_partition(world):
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 3})
+    assert first_starts(world, [0]) == [3]
+    world.topics["t"] = KnownTopic("t", T, 5)
+    world.call(world.shard.share.set_offsets, group_id="g", starts={(T, 0): 7})
+    assert first_starts(world, (4, 0)) == [0, 7]
 
 
 def test_a_seek_keeps_the_positions_in_other_partitions(world):
