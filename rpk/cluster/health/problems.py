@@ -46,7 +46,7 @@ UNUSABLE = {
         "the records are repaired from another replica if one has them; the leader's log lists the offsets",
     ),
     "disk_full": (
-        "writes are rejected because disks are full",
+        "writes are rejected because disks are full; for a while, a leader with space accepts acks=0 and 1",
         "free disk space on the brokers that are full",
     ),
     "min_insync_replicas": (
