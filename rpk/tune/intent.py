@@ -144,6 +144,7 @@ class Tuning:
         sets |= dict.fromkeys(placed if scope is None else scope, cpu_set)
         held = {"", *(text for each, text in sets.items() if each not in replaced)}
         sets |= {each: sets[other] for each, other in replaced.items() if sets[each] not in held}
+        sets = {each: text for each, text in self.device_cpu_sets if text in held} | sets
         used = set(sets.values())
         differing = {each: text for each, text in sets.items() if text != self.cpu_set}
         # Condition, the host's set, the devices' own sets. Later devices inherit the host's set, and it is the only

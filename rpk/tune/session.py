@@ -274,10 +274,11 @@ def _layout_with_cpu_set(session: Session, running: Sequence[Selection], *, pers
     """Return the session's layout after the devices of a run got its --cpu-set."""
     layout, persisted, cpu_set = session.layout, session.intent.persisted, session.flags.cpu_set
     scope = layout.cpu_set_scope(running)
-    if scope is not None:
-        scope -= absent_devices(session.host, running) - layout.devices  # a mistyped name is not stored
-    if not scope:
-        return layout.with_cpu_set(cpu_set, scope)
+    if scope is None:
+        return layout.with_cpu_set(cpu_set, None)
+    if absent := absent_devices(session.host, running):
+        # A mistyped name is not stored, and the run that fails on it replaces nothing.
+        return layout.with_cpu_set(cpu_set, scope - (absent - layout.devices))
     replaced = _replaced_devices(session, running, scope)
     if not persist and scope <= persisted.devices and cpu_set in map(persisted.cpu_set_of, scope):
         # The boot service restores the persisted layout, even if a default device comes up late.

@@ -455,3 +455,20 @@ def test_the_advice_about_kept_cpus_moves_the_broker(host):
     host.tune("net", "--nic", "eth0", "--cpu-set", "4-7")
     host.tune(*host.stderr.partition("to move those too, run rpk redpanda tune ")[2].splitlines()[0].split())
     assert (layout(host), "keeps CPUs" in host.stderr) == (("mq", "4-7"), False)
+
+
+def test_a_run_with_a_mistyped_name_replaces_no_set(host):
+    host.tune("net", "--cpu-set", "0-3")
+    host.tune("net", "--nic", "bond0,typo", "--cpu-set", "4-7", status=1)
+    host.tune("net")
+    assert nic_cpus(host) == {"eth0": "0-3", "eth1": "0-3"}
+
+
+def test_a_reverted_device_returns_to_its_set_while_another_has_it(host):
+    host.tune("disk_irq", "--disks", "nvme1n1", "--cpu-set", "2-3")
+    host.tune("disk_irq", "--disks", "nvme0n1", "--cpu-set", "4-7")
+    host.tune("net", "--nic", "eth1", "--cpu-set", "4-7")
+    host.tune("revert", "net")
+    host.tune("disk_irq", "--disks", "nvme1n1", "--cpu-set", "0-1")
+    host.tune("net", "--nic", "eth1")
+    assert nic_cpus(host) == {"eth1": "4-7"}
