@@ -172,12 +172,13 @@ def _flag(step: list[str], flag: str) -> str:
 def dropped_an_unused_cpu_set(difference: Difference) -> bool:
     """The old release kept the broker on a set that no device had any longer, and the new one drops only that."""
     old, new, step = difference.old.facts, difference.new.facts, _step(difference)
+    dropped = {*old.get("cpu_sets", ())} - {*new.get("cpu_sets", ())}
     return (
         (step == ["reboot"] or "--cpu-set" in step)
         and difference.old.succeeded == difference.new.succeeded
         and difference.changed <= {"cpu_sets", "unused_cpu_sets", "broker", "values", "tuners"}
-        and bool(dropped := set(old["cpu_sets"]) - set(new["cpu_sets"]))
-        and dropped <= {*old["unused_cpu_sets"]}
+        and not dropped.isdisjoint(old["unused_cpu_sets"])
+        and dropped <= {*old["unused_cpu_sets"], "all"}  # alone, all is stored as no set
         and set(new["cpu_sets"]) <= set(old["cpu_sets"])
     )
 
