@@ -25,11 +25,12 @@ def devices_to_forget(
 ) -> frozenset[Device]:
     """Return the absent devices of each kind for which a run names a new one that exists.
 
-    A stored device replaces nothing, so one that is only detached, or fails at boot, is still reported.
+    A stored device replaces nothing, so one that is only detached, or fails at boot, is still reported. With
+    `persist`, a device is new until it is persisted.
     """
     known = {
         _identity(host, device)
-        for each in (*intent.persisted.selections, *intent.in_effect())
+        for each in (*intent.persisted.selections, *(() if persist else intent.in_effect()))
         for device in each.devices
     }
     kinds = {
@@ -46,6 +47,13 @@ def devices_to_forget(
         for each in absent_devices(host, stored)
         if each.kind in kinds or each not in intent.applied.devices
     )
+
+
+def kept_devices(host: HostReader, intent: Intent, given: Sequence[Selection]) -> list[Device]:
+    """Return the absent devices that stay in the intent although a run names others of their kind."""
+    present = (each for each in given if each.names_devices and not absent_devices(host, [each]))
+    kinds = {device.kind for each in present for device in each.devices}
+    return sorted(each for each in absent_devices(host, intent.applied.selections) if each.kind in kinds)
 
 
 def _identity(host: HostReader, device: Device) -> Device:

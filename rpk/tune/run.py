@@ -19,11 +19,12 @@ from rpk.system.host import HostReader
 from rpk.system.program import program
 from rpk.tune import layout_view, root_program, summary, view
 from rpk.tune import parameters as defaults
+from rpk.tune.absent_devices import kept_devices
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.execution import execute, rejected_selections
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import with_devices_of
+from rpk.tune.intent import Selection, with_devices_of
 from rpk.tune.irq.modes import MODES
 from rpk.tune.plan import Plan
 from rpk.tune.run_warnings import run_warnings
@@ -214,11 +215,20 @@ def command(
 
 
 def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], given: TuneFlags) -> None:
-    """Report the flags that this run takes from the intent, and the devices that it forgets."""
+    """Report the flags that this run takes from the intent, and the absent devices that it forgets or keeps."""
     for device in sorted(session.forgotten):
         is_persisted = device in session.intent.persisted.devices
         advice = "; add --persist to remove it from the boot service too" if is_persisted else ""
         run.out.notice(f"this run forgets {device.name}, which is no longer on this host{advice}")
+    running = [Selection.of(name, given, "") for name in names if name in session.parameters.enabled]
+    for device in kept_devices(session.host, session.intent, running):
+        tuners = ",".join(
+            dict.fromkeys(each.tuner for each in session.intent.applied.selections if device in each.devices)
+        )
+        run.out.notice(
+            f"{device.name} is not on this host, and stays in the stored tuning; "
+            f"if it is gone for good, run rpk redpanda tune revert {tuners}, and tune the other devices again"
+        )
     selections = [each for each in session.selections(names) if each.tuner in session.parameters.enabled]
     flags = with_devices_of(session.flags, selections)
     if not any(each.tuner in IRQ_TUNERS for each in selections):

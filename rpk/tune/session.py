@@ -90,7 +90,9 @@ class Session:
         placing = IRQ_TUNERS & self.parameters.enabled
         if not (self.changes_layout and placing.intersection(names)):
             return named
-        placed = (replace(each, config=config) for each in self.intent.in_effect() if each.tuner in placing)
+        stored = Tuning(selections=tuple(self.intent.in_effect()))
+        present = stored.without_devices(absent_devices(self.host, stored.selections))
+        placed = (replace(each, config=config) for each in present.selections if each.tuner in placing)
         return [*(each for each in placed if each not in named), *named]
 
     def parts(self, selections: Sequence[Selection]) -> Iterator[tuple[str, ProbeRequest, Parameters]]:

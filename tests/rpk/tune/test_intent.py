@@ -472,3 +472,21 @@ def test_a_reverted_device_returns_to_its_set_while_another_has_it(host):
     host.tune("disk_irq", "--disks", "nvme1n1", "--cpu-set", "0-1")
     host.tune("net", "--nic", "eth1")
     assert nic_cpus(host) == {"eth1": "4-7"}
+
+
+def test_persisting_a_tried_disk_replaces_an_absent_one(host):
+    host.tune("disk_nomerges", "--disks", "nvme1n1", "--persist")
+    host.tune("disk_nomerges", "--disks", "nvme0n1")
+    host.path("/sys/class/block/nvme1n1").unlink()
+    host.tune("disk_nomerges", "--disks", "nvme0n1", "--persist")
+    assert boot_commands(host) == [["disk_nomerges", "--disks", "nvme0n1"]]
+
+
+def test_moving_one_nic_succeeds_and_names_another_that_is_absent(host):
+    host.tune("net", "--nic", "eth0", "--cpu-set", "0-1", "--persist")
+    host.tune("net", "--nic", "eth1", "--cpu-set", "2-3", "--persist")
+    host.path("/sys/class/net/eth1").unlink()
+    host.tune("net", "--nic", "eth0", "--cpu-set", "4-5", "--persist")
+    assert "eth1 is not on this host, and stays in the stored tuning" in host.stderr
+    assert ["net", "--nic", "eth1", "--cpu-set", "2-3"] in boot_commands(host)
+    assert ("net", "failed") in problems(host)
