@@ -56,6 +56,10 @@ _NAME = re.compile(r"([\w.-]+@)?[\w\[][\w.:\]%-]*", re.ASCII)
 _ADDRESS = re.compile(r"[\w:][\w.:%-]*", re.ASCII)
 
 
+class ConnectionLost(TransientError):
+    """ssh could not connect, or lost its connection. A script that had started may have had any effect."""
+
+
 class _Connection:
     """The one SSH connection that all scripts on a host share, since firewalls limit the rate of new ones."""
 
@@ -70,7 +74,7 @@ class _Connection:
             self._sharing = self._sharing or self._share()
         return [*self._ssh, *self._sharing, "--", self._name]
 
-    def proxy_failure(self) -> TransientError | None:
+    def proxy_failure(self) -> ConnectionLost | None:
         """Return why connecting through the host's proxy fails, or None if it has no proxy or the proxy works.
 
         With ControlPersist, ssh discards the proxy's stderr, so this connects once more without sharing.
@@ -91,7 +95,7 @@ class _Connection:
         if done.returncode != FAILED:
             return None
         proxy = f"the jump host {settings['proxyjump']}" if "proxyjump" in settings else "the ProxyCommand"
-        return TransientError(
+        return ConnectionLost(
             f"cannot connect to {self._name} over SSH",
             cause="; ".join(done.stderr.decode(errors="replace").splitlines()[-_PROXY_LINES:]) or None,
             hint=f"check that {proxy} works without a prompt and can reach {self._name}",
@@ -219,7 +223,7 @@ class Remote:
             if hint is None and (failure := self._connection.proxy_failure()):
                 return failure
             hint = hint or "check that the host is running and that ssh {name} works without a prompt"
-            return TransientError(
+            return ConnectionLost(
                 f"cannot connect to {self.name} over SSH",
                 cause=lines[-1] if lines else None,
                 hint=hint.format(name=self.name),
