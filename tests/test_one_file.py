@@ -5,16 +5,19 @@ Python.
 """
 
 import gzip
+import io
 import os
 import shutil
 import signal
 import subprocess
+import tarfile
 import time
 from pathlib import Path
 
 import pytest
 
-from tools.one_file import compress, make_file, relocate_openssl, requirements_of
+from tools import one_file
+from tools.one_file import compress, make_file, make_package, relocate_openssl, requirements_of
 
 PYTHON = """\
 #!/bin/sh
@@ -189,6 +192,53 @@ def test_old_versions_are_deleted_unless_in_use(program, home):
         runs.wait()
     assert {"used", "new"} < set(left(home))
     assert "unused" not in left(home)
+
+
+@pytest.fixture(params=[0o002, 0o027, 0o077], ids=oct)
+def private_build(request, tmp_path, monkeypatch):
+    """An executable that was cloned and built under an unusual umask, which lasts for the test."""
+    before = os.umask(request.param)
+    request.addfinalizer(lambda: os.umask(before))
+    tmp_path.chmod(0o2700)  # new directories inherit setgid, as in a group's shared directory
+    for name in ("tools/one_file.sh", "man/rpk.1", "LICENSE", "NOTICE"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        shutil.copyfile(one_file.ROOT / name, tmp_path / name)
+    for name in ("ROOT", "BUILD", "DIST"):
+        monkeypatch.setattr(one_file, name, tmp_path)
+    tree = tmp_path / "tree"
+    (tree / "bin").mkdir(parents=True)
+    (tree / "bin" / "python").touch(0o777)
+    (tree / "bin" / "python").write_text(PYTHON)
+    (tree / "lib").touch()
+    return make_file(tree, tmp_path / "rpk", "0.2.7")
+
+
+@pytest.mark.integration
+def test_unpacked_modes_do_not_depend_on_the_umask(private_build, tmp_path_factory):
+    home = tmp_path_factory.mktemp("opt") / "rpk"
+    assert run(private_build, home)[0] == 0
+    (tree,) = home.glob("0.2.7-*")
+    modes = {path.name: path.stat().st_mode & 0o7777 for path in (home, tree, *tree.rglob("*"))}
+    assert modes == {
+        "rpk": 0o755, tree.name: 0o755, "bin": 0o755, "python": 0o755, "lib": 0o644, ".done": 0o644,
+    }  # fmt: skip
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(not shutil.which("dpkg-deb"), reason="dpkg-deb is not installed")
+def test_modes_in_the_debian_package_do_not_depend_on_the_umask(private_build):
+    package = make_package(private_build, "0.2.7")
+    files = {}
+    for part in ("--ctrl-tarfile", "--fsys-tarfile"):
+        with tarfile.open(
+            fileobj=io.BytesIO(subprocess.check_output(["dpkg-deb", part, package]))
+        ) as archive:
+            assert {member.mode for member in archive if member.isdir()} == {0o755}
+            files |= {Path(member.name).name: member.mode for member in archive if member.isfile()}
+    assert files == {
+        **dict.fromkeys(("rpk", "postinst", "postrm"), 0o755),
+        **dict.fromkeys(("control", "copyright", "NOTICE", "rpk.1.gz"), 0o644),
+    }
 
 
 def test_openssl_paths_leave_the_build_directory_and_keep_their_offsets(tmp_path):

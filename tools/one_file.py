@@ -49,6 +49,11 @@ UNUSED_PACKAGES = (
 )  # fmt: skip
 OPENSSL_PREFIX = "/etc/rpk"
 """The bundled OpenSSL looks for its configuration, certificates and providers below this, which only root can create."""
+MODES = "u=rwX,go=rX,a-st"
+"""755 for directories and programs, and 644 for other files, whatever the umask of the clone and of the build.
+
+Root's tar and dpkg keep the modes of an archive, and the broker's user must be able to read what they unpack.
+"""
 DEBIAN = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -252,7 +257,8 @@ def compress(data: bytes) -> bytes:
 def make_file(tree: Path, program: Path, version: str) -> Path:
     """Write the executable: the shell stub followed by the compressed tree. The output is reproducible."""
     archive = subprocess.run(
-        ["tar", "--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0", "--directory", tree, "."],
+        ["tar", "--create", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0",
+         f"--mode={MODES}", "--directory", tree, "."],
         check=True, stdout=subprocess.PIPE,
     ).stdout  # fmt: skip
     packed = compress(archive)
@@ -315,6 +321,7 @@ def make_package(program: Path, version: str) -> Path:
     for name, text in (("postinst", POSTINST), ("postrm", POSTRM)):
         (top / "DEBIAN" / name).write_text(text)
         (top / "DEBIAN" / name).chmod(0o755)
+    run("chmod", "-R", MODES, top)
     for old in DIST.glob(f"rpk_*_{architecture}.deb"):
         old.unlink()
     package = DIST / f"rpk_{version}_{architecture}.deb"

@@ -1,0 +1,31 @@
+"""The copy of a pip installation that the broker's service runs."""
+
+import os
+
+import pytest
+
+from rpk.system import installation
+
+pytestmark = pytest.mark.integration
+
+
+@pytest.mark.parametrize("umask", [0o002, 0o077], ids=oct)
+def test_modes_do_not_depend_on_the_umask(umask, tmp_path, monkeypatch):
+    monkeypatch.setattr(installation, "_SOURCE", tmp_path / "clone")
+    monkeypatch.setattr(installation, "_is_system_path", lambda _: True)
+    monkeypatch.setattr(os, "sync", lambda: None)
+    before = os.umask(umask)
+    try:
+        for name, mode in (("clone/engine/__init__.py", 0o666), ("site/library/program", 0o777)):
+            (tmp_path / name).parent.mkdir(parents=True)
+            (tmp_path / name).touch(mode)
+        (tmp_path / "clone/engine/__init__.py").write_text("def build_mismatch(): ...\n")
+        installation.copy(tmp_path / "opt" / "1.0", [str(tmp_path / "site")])
+    finally:
+        os.umask(before)
+    paths = list(tmp_path.glob("opt/**"))
+    assert {path.stat().st_mode & 0o7777 for path in paths if path.is_dir()} == {0o755}
+    files = [path for path in (tmp_path / "opt").rglob("*") if path.is_file() and not path.is_symlink()]
+    assert {path.name: path.stat().st_mode & 0o7777 for path in files} == {
+        "__init__.py": 0o644, "program": 0o755, "pyvenv.cfg": 0o644, ".done": 0o644,
+    }  # fmt: skip
