@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests.servers.helpers import producing
+from tests.support.machines.traits import Desk
 from tests.support.machines.workstation import Workstation
 
 SERVERS = 3
@@ -31,7 +32,7 @@ def interrupt(process, marker):
 
 
 def test_interrupted_deployment_serves_and_is_finished_without_loss(lan, tmp_path):
-    desk = Workstation(lan, tmp_path)
+    desk = Workstation(lan, tmp_path, Desk.STRICT_UMASK)
 
     def is_interpreted():
         return "runs interpreted" in desk.rpk("doctor", check=False).stdout

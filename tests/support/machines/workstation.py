@@ -6,17 +6,21 @@ import sys
 from pathlib import Path
 
 from tests.support.machines.servers import PRIVATE, Administrator, Servers
+from tests.support.machines.traits import Desk
 
 ROOT = Path(__file__).resolve().parents[3]
 
 
 class Workstation(Administrator):
-    """Links this machine to the servers' network; the link disappears with that network. Caches start empty."""
+    """Links this machine to the servers' network; the link disappears with that network. Caches start empty.
 
-    def __init__(self, lan: Servers, directory: Path) -> None:
+    `deploy` keeps this machine's proxy settings, which its downloads need.
+    """
+
+    def __init__(self, lan: Servers, directory: Path, has: Desk = Desk.PLAIN) -> None:
         self.clone = directory / "clone"
-        super().__init__(lan, self.clone / ".venv" / "bin" / "rpk", directory)
-        subprocess.run(["git", "clone", "--quiet", ROOT, self.clone], check=True)
+        super().__init__(lan, self.clone / ".venv" / "bin" / "rpk", directory, has)
+        subprocess.run(["git", "clone", "--quiet", ROOT, self.clone], check=True, umask=self.umask)
         link = f"rpk{lan.network.pid}"
         lan.network.ip("link", "add", "desk", "type", "veth", "peer", "name", link, "netns", str(os.getpid()))
         lan.network.ip("link", "set", "desk", "master", "br0", "up")
@@ -38,5 +42,5 @@ class Workstation(Administrator):
         defaults = (f"PYTHON={sys.executable}", f"HOSTS={self.hosts}", f"ARGS={' '.join(self.ssh)}")
         return subprocess.Popen(
             ["env", "--default-signal=INT", "make", "deploy", *defaults, *assignments], cwd=self.clone, env=self._variables, text=True,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True, umask=self.umask,
         )  # fmt: skip
