@@ -23,12 +23,22 @@ class BrokerAddress(NamedTuple):
 
 
 def brokers_of(services: "Services", listener: str) -> list[BrokerAddress]:
-    """Return all brokers that have the listener, ordered by node id. This broker is listed with its current address."""
+    """Return all brokers that have the listener, ordered by node id. This broker is listed with its current address.
+
+    Listeners that this broker advertises at the same address stand in for each other on brokers that have only one.
+    """
     controller: Controller = services.controller
+    own = services.advertised.get(listener)
+    aliases = [
+        name
+        for name, each in services.advertised.items()
+        if own and (each.host, each.port) == (own.host, own.port)
+    ]
     addresses = []
     for node_id, broker in sorted(controller.brokers.items()):
-        own_address = services.advertised.get(listener) if node_id == services.node_id else None
-        endpoint = own_address or broker.endpoint(listener)
+        endpoint = (own if node_id == services.node_id else None) or next(
+            filter(None, map(broker.endpoint, (listener, *aliases))), None
+        )
         if endpoint is not None:
             addresses.append(BrokerAddress(node_id, endpoint.host, endpoint.port, broker.rack))
     return addresses
