@@ -28,7 +28,7 @@ def resolve(
     from rpk.config import rpk_yaml
 
     layers: list[Layer] = [*override_layers(options), *environment_layers(environment)]
-    profile = local_cluster = ""
+    profile = local_cluster = node_source = ""
     named = options.profile or environment.get("RPK_PROFILE")
     path = options.config or paths.rpk_yaml(environment)
     if not options.ignore_profile:
@@ -58,15 +58,15 @@ def resolve(
         layers.append(files.globals_layer())
         if node_path is not None and (not profile or options.config):
             others = {name: text for _, layer in layers for name, text in layer.items()}
-            source, node = rpk_yaml.node_layer(node_path, warn, required=options.config is not None)
-            layers.append((source, node))
+            node_source, node = rpk_yaml.node_layer(node_path, warn, required=options.config is not None)
+            layers.append((node_source, node))
             if node:
                 from rpk.config import host_access
 
                 layers.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
     settings = Settings(merge(layers), profile=profile, path=path)
     settings.is_profile_named = bool(profile and named)
-    settings.local_cluster = local_cluster
+    settings.local_cluster, settings.node_source = local_cluster, node_source
     return settings
 
 

@@ -99,6 +99,8 @@ class Settings:
         self.path = path
         self.is_profile_named = False
         """Whether a flag or RPK_PROFILE names the profile, as opposed to `rpk profile use`."""
+        self.node_source = ""
+        """The source of the values that came from a broker's redpanda.yaml; empty if none was read."""
         self.local_cluster = ""
         """The directory of the `rpk container` cluster that the profile was written for, if any."""
 

@@ -18,6 +18,7 @@ from rpk.config.run import Run, current
 from rpk.config.shared_flags import PasswordFile, PasswordStdin
 from rpk.out.errors import RpkError, UsageError
 from rpk.out.output import DONE_FIELDS
+from rpk.security.advertised import portable_settings
 from rpk.security.state import acls_enforced, superusers
 from rpk.security.users import parse_mechanism
 from rpk.system import files
@@ -121,7 +122,8 @@ def _profile_written(run: Run, path: str | None, user: str, password: str, mecha
         yield
         return
     before, is_new = files.read_text(path) if os.path.isfile(path) else None, not os.path.lexists(path)
-    files.write_text(path, yaml_file.dump(shared_profile.for_user(run.settings, user, password, mechanism)))
+    profile = shared_profile.for_user(portable_settings(run), user, password, mechanism)
+    files.write_text(path, yaml_file.dump(profile))
     try:
         yield
     except RpkError as error:
