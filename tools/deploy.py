@@ -25,6 +25,7 @@ from rpk.deploy.rolling import HEALTHY_S, wait_healthy
 from rpk.deploy.servers import Server
 from rpk.deploy.upgrade import running_version
 from rpk.out.errors import OperationFailed, RpkError, UsageError
+from rpk.system import sudo
 from rpk.system.installation import DIRECTORY, LAUNCHER
 from tools import compilation, dist_record
 from tools.package_version import identify
@@ -218,14 +219,13 @@ class Rollout:
         return [RPK, "cluster", "bootstrap", *self._local_flag, *self._hosts_flag, *flags, *self._flags]
 
     def _bootstrap(self, file: str | None) -> None:
-        subprocess.run(self._bootstrap_command(*(["--file", file] if file else [])), check=True)
+        command = self._bootstrap_command(*(["--file", file] if file else []))
+        sudo.run_with_passwords(command, os.environ).check_returncode()
 
     def _check_hosts(self) -> None:
         """Run bootstrap's checks before the build. Their warnings are dropped, because the real run repeats them."""
         say("Checking the hosts.")
-        done = subprocess.run(
-            self._bootstrap_command("--dry-run"), capture_output=True, text=True, check=False
-        )
+        done = sudo.run_with_passwords(self._bootstrap_command("--dry-run"), os.environ, capture_output=True)
         if done.returncode:
             sys.stderr.write(done.stderr)
         done.check_returncode()
@@ -264,7 +264,9 @@ class Rollout:
             key.variable: settings.text(key.name) for key in KEYS if not settings.is_default(key.name)
         }
         command = [RPK, *self._upgrade_arguments(members), "--ignore-profile"]
-        subprocess.run(command, env={**run.environment, **variables}, stdout=sys.stderr, check=True)
+        sudo.run_with_passwords(
+            command, {**run.environment, **variables}, stdout=sys.stderr
+        ).check_returncode()
 
 
 def main(flags: Sequence[str]) -> int:

@@ -64,6 +64,7 @@ class HostPlan:
         self.error: RpkError | None = None
         """Why the hosts cannot be changed. The other sections do not wait for that."""
         try:
+            servers.authenticate_locally(run, self._hosts)
             inspected = self._inspect()
             with open_release(run, releases.fetch(run, section.release, ca_file), _KEY) as release:
                 plan = self._plan(inspected, release)
@@ -105,6 +106,7 @@ class HostPlan:
         return inspected
 
     def _plan(self, inspected: Sequence[Server], release: Release) -> Plan:
+        inspected = servers.with_lookups(inspected, self._options.public_addresses)
         plan = make_plan(inspected, release, replace(self._options, upgrades_first=self.cluster is not None))
         known = rolling.host_addresses(self.cluster) if self.cluster else {}
         for server in (*plan.creating, *plan.joining):

@@ -6,6 +6,7 @@ import ipaddress
 import os
 import re
 import shlex
+import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -17,13 +18,15 @@ from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
+from rpk.deploy import privileges
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
 from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
+from rpk.redpanda.service_install import USER as SERVICE_USER
 from rpk.system.accounts import LOST_AND_FOUND
 from rpk.system.installation import DIRECTORY, LAUNCHER
-from rpk.system.remote import Local, Remote
+from rpk.system.remote import Remote
 from rpk.tune.parameters import BALLAST_NAME
 
 T = TypeVar("T")
@@ -114,6 +117,14 @@ done
 at=$(readlink -m "$data"); while [ ! -e "$at" ]; do at=$(dirname "$at"); done
 [ -d "$at" ] && [ -w "$at" ] || echo "unwritable=$at"
 echo free=$(df -Pk "$at" | awk 'END { print $4 }')
+for at in "${data%/}" "$(readlink -m "$data")"; do
+    while [ "$at" != "${at%/*}" ] && at=${at%/*}; do
+        [ -n "$(find -H "$at/" -maxdepth 0 ! -perm -o=x 2>/dev/null)" ] || continue
+        # An existing user may be the directory's owner, or be in its group or ACL.
+        getent passwd "$user" >/dev/null && { setpriv --reuid "$user" --regid "$(id -g "$user")" --clear-groups test -x "$at/" 2>/dev/null; [ $? != 1 ]; } ||
+            echo "closed=$at"
+    done
+done
 true
 """
 
@@ -176,6 +187,8 @@ class Server:
     """The first address on the interface of the default route."""
     resolved: Sequence[str] = ()
     """The IP addresses to which the host resolves its own `address`."""
+    lookups: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The IP addresses to which this machine resolves the names that clients may get for the host."""
     listeners: Sequence[Listener] = ()
     cores: int = 1
     clock_offset_s: float = 0.0
@@ -197,6 +210,8 @@ class Server:
     """firewalld, ufw, iptables, or nftables and its input chain; empty if none was found."""
     unwritable_data: str = ""
     """The data directory or its closest existing parent, if root cannot create files in it."""
+    closed_parent: str = ""
+    """A directory on the way to the data directory that the service's user cannot enter."""
     data_free_kib: int | None = None
     node_ids: frozenset[int] = frozenset()
     """The brokers in the data directory."""
@@ -225,6 +240,20 @@ class Server:
     def client_address(self) -> str:
         """The address at which clients and this machine reach the host."""
         return self.public_address or self.address
+
+    @property
+    def client_ip_addresses(self) -> list[str]:
+        """The host's own IP addresses to which `client_address` leads, IPv4 first; none behind NAT."""
+        found = self.lookups.get(self.client_address, [self.client_address])
+        own = (str(ipaddress.ip_address(each)) for each in found if is_ip_address(each))
+        return sorted(
+            {
+                each
+                for each in own
+                if each in self.ip_addresses and not ipaddress.ip_address(each).is_loopback
+            },
+            key=lambda each: (":" in each, each),
+        )
 
     @property
     def configured(self) -> tuple[str, str]:
@@ -300,9 +329,8 @@ def run_on_all(targets: Iterable[Target], action: Callable[[Target], T]) -> list
 
 
 def authenticate_locally(run: Run, hosts: Iterable[Remote]) -> None:
-    """Let sudo prompt for a password on the terminal if this host is one of `hosts`."""
-    if any(isinstance(host, Local) for host in hosts) and not run.options.no_input and os.isatty(0):
-        Local.authenticate()
+    """Prompt on the terminal for the sudo passwords that `hosts` need."""
+    privileges.authenticate(run, hosts)
 
 
 @contextmanager
@@ -386,6 +414,22 @@ def inspect_all(hosts: Sequence[Remote], requested_directory: str | None = None)
     return run_on_all(hosts, lambda host: inspect_data(inspect(host, addresses), requested_directory))
 
 
+def with_lookups(inspected: Sequence[Server], public_addresses: Mapping[str, str]) -> list[Server]:
+    """Add this machine's view of the names that clients may get. The preflight checks report one that is unknown."""
+
+    def look_up(name: str) -> list[str]:
+        try:
+            return [str(each[4][0]) for each in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
+        except (OSError, UnicodeError):
+            return []
+
+    def complete(server: Server) -> Server:
+        names = {public_addresses.get(server.name, ""), server.configured[1], server.address} - {""}
+        return replace(server, lookups={name: look_up(name) for name in names if not is_ip_address(name)})
+
+    return run_on_all(inspected, complete)
+
+
 def inspect_data(server: Server, requested_directory: str | None) -> Server:
     """Add the state of the data directory: the configured one if it belongs to a cluster, otherwise the requested one."""
     configured = _with_data(server, str(server.setting("redpanda.data_directory") or DATA_DIRECTORY))
@@ -400,9 +444,13 @@ def inspect_data(server: Server, requested_directory: str | None) -> Server:
 
 def _with_data(server: Server, directory: str) -> Server:
     secret_file = str(server.setting("redpanda.join_secret_file") or "")
-    facts = _facts(
-        server.remote, _INSPECT_DATA, data=directory, secret=secret_file or "/dev/null", fstab=FSTAB
-    )
+    variables = {
+        "data": directory,
+        "secret": secret_file or "/dev/null",
+        "fstab": FSTAB,
+        "user": SERVICE_USER,
+    }
+    facts = _facts(server.remote, _INSPECT_DATA, **variables)
     return replace(
         server,
         data_directory=directory,
@@ -413,6 +461,7 @@ def _with_data(server: Server, directory: str) -> Server:
         join_secret="\n".join(facts.get("secret", ())),
         unmounted=facts.get("unmounted", [""])[0],
         unwritable_data=facts.get("unwritable", [""])[0],
+        closed_parent=facts.get("closed", [""])[0],
         data_free_kib=int(free) if (free := facts.get("free", [""])[0]).isdigit() else None,
     )
 

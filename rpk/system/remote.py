@@ -5,16 +5,17 @@ from __future__ import annotations
 import copy
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import tempfile
 import threading
 import weakref
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from typing import IO
 
 from rpk.out.errors import OperationFailed, TransientError, UsageError
+from rpk.system import sudo
 
 CONNECT_S = 10
 IDLE_S = 60
@@ -154,12 +155,13 @@ class Remote:
         Raises OperationFailed if the script fails, and TransientError if the host is unreachable or the timeout expires.
         """
         line = self._line(f"echo '{_OUTPUT_START}'\n{script}")
+        start = sudo.preamble(self._password, has_input=bool(file or stdin))
         try:
-            with open(file or os.devnull, "rb") as source:
+            with _concatenated(start, file) if file else nullcontext() as source:
                 done = subprocess.run(
                     line,
-                    stdin=source if file else None,
-                    input=None if file else stdin.encode(),
+                    stdin=source,
+                    input=None if file else start + stdin.encode(),
                     capture_output=True,
                     timeout=timeout_s,
                     check=False,
@@ -197,6 +199,9 @@ class Remote:
             deadline = threading.Timer(HOLD_S, holder.kill)
             deadline.daemon = True
             deadline.start()
+            assert holder.stdin is not None
+            with suppress(BrokenPipeError):  # ssh has failed, which is reported below
+                os.write(holder.stdin.fileno(), sudo.preamble(self._password, has_input=True))
             # The host's shell start-up files may print other lines first.
             is_held = any(each.endswith(f"{_OUTPUT_START}\n".encode()) for each in holder.stdout or ())
             deadline.cancel()
@@ -210,9 +215,14 @@ class Remote:
                     holder.communicate(timeout=CONNECT_S)
                 holder.kill()
 
+    @property
+    def _password(self) -> str | None:
+        return sudo.passwords().get(self.name)
+
     def _line(self, script: str) -> list[str]:
+        command = sudo.as_root(script, has_password=self._password is not None)
         # The login shell may be tcsh or fish, which treat these characters specially even in single quotes.
-        escaped = re.sub(r"[\n!'\\]", lambda match: f"\\0{ord(match[0]):03o}", _as_root(script))
+        escaped = re.sub(r"[\n!'\\]", lambda match: f"\\0{ord(match[0]):03o}", command)
         return [*self._connection.command(), f"""exec sh -c 'eval "$(printf %b "$1")"' sh '{escaped}'"""]
 
     def _failure(self, status: int, stderr: str) -> OperationFailed | TransientError:
@@ -228,12 +238,8 @@ class Remote:
                 cause=lines[-1] if lines else None,
                 hint=hint.format(name=self.name),
             )
-        if lines and "sudo: " in lines[-1]:
-            return OperationFailed(
-                f"cannot become root on {self.name}",
-                cause=lines[-1],
-                hint="connect as root, or as a user who may run sudo without a password",
-            )
+        if refusal := sudo.failure(self.name, lines):
+            return refusal
         fields = {name: line[len(name) + 2 :] for line in lines for name in ("error", "cause", "hint") if line.startswith(f"{name}: ")}  # fmt: skip
         message = fields.get("error") or (lines[-1] if lines else f"exit status {status}")
         return OperationFailed(f"{self.name}: {message}", cause=fields.get("cause"), hint=fields.get("hint"))
@@ -251,15 +257,28 @@ class Local(Remote):
         if os.geteuid() != 0 and shutil.which("sudo"):
             subprocess.run(["sudo", "--validate"], check=False)
 
+    @property
+    def _password(self) -> None:
+        return None  # an SSH host may have the same name
+
     def _line(self, script: str) -> list[str]:
-        return ["sh", "-c", _as_root(script)]
+        return ["sh", "-c", sudo.as_root(script)]
 
 
-def _as_root(script: str) -> str:
-    # The working directory may be unreadable to the service's user, or hold another redpanda.yaml.
-    # dash skips a script's EXIT trap if a signal ends it, such as SIGPIPE after rpk was killed.
-    word = shlex.quote(f"cd /; PATH=$PATH:/usr/sbin:/sbin; trap 'exit 1' HUP INT PIPE TERM\n{script}")
-    return f'if [ "$(id -u)" = 0 ]; then exec sh -c {word}; else exec sudo -n sh -c {word}; fi'
+@contextmanager
+def _concatenated(start: bytes, path: str) -> Iterator[IO[bytes] | None]:
+    """Provide a stream of `start` and then the file, which may be too large to hold for every host."""
+    with open(path, "rb") as file:
+        if not start:
+            yield file
+            return
+    with subprocess.Popen(
+        ["cat", "-", os.path.abspath(path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as cat:
+        assert cat.stdin is not None
+        cat.stdin.write(start)
+        cat.stdin.close()
+        yield cat.stdout
 
 
 def remotes(entries: Sequence[str], config: str | None) -> list[Remote]:
