@@ -44,6 +44,7 @@ OUTPUT = {
     "not_tuned": "list of strings, the hosts on which a tuner could not be applied",
     "hosts": "list of {host, address, public_address, shards, kafka, admin, rpc}; with --dry-run only",
     "client": "object, the properties with which an application connects",
+    "java_client": "object, the same for the Java client, with placeholders for its login",
     "plan": "list of {host, does}; with --dry-run only",
 }
 _NOUNS = {"--racks": ("RACK", "racks"), "--public-addresses": ("ADDRESS", "addresses")}
@@ -109,7 +110,7 @@ def command(
     a host with an empty data directory joins as a new broker, and its previous broker is decommissioned. Hosts that
     already belong to the cluster keep their settings.
 
-    The hosts need systemd and either root access or sudo. If the command fails or is interrupted, run it again to resume.
+    The hosts need systemd and either root access or sudo; a terminal is asked once for sudo's password. If the command fails or is interrupted, run it again to resume.
     """
     run = current()
     targets = choose_hosts(hosts or [], ssh_config, local=local, own_address=self_)

@@ -44,6 +44,7 @@ DECOMMISSION_S = 60.0
 """How long the command waits for a replaced broker's replicas to be restored; the cluster continues after that."""
 TOKEN_VALID_S = 1800
 POLL_S = 0.2
+_NEEDS_TLS = "PLAINTEXT_TO_TLS"
 
 
 class ClusterSetup:
@@ -113,12 +114,7 @@ class ClusterSetup:
                 errors.append(error)
             else:
                 return access
-        errors.sort(key=lambda error: isinstance(error, TransientError))
-        if not isinstance(errors[-1], TransientError):
-            errors[
-                -1
-            ].hint = "select the profile of this cluster with --profile NAME; rpk profile list shows them"
-        raise errors[-1]
+        raise _best_explanation(errors)
 
     def _use(self, access: RolloutClients) -> None:
         if access.journal.steps:
@@ -291,6 +287,22 @@ class ClusterSetup:
             lines = [line for line in done.stderr.splitlines() if line]
             raise OperationFailed(f"{name} failed", cause="; ".join(lines[-3:]))
         return done.stdout
+
+
+def _best_explanation(errors: Sequence[RpkError]) -> RpkError:
+    """Return the error to report when no settings work. The last ones tried have neither TLS nor a login."""
+    error = max(errors, key=lambda each: (isinstance(each, TransientError), each.name != _NEEDS_TLS))
+    if error.name == _NEEDS_TLS:
+        error.message = (
+            "the cluster requires TLS and a login, and this machine has no credentials that it accepts"
+        )
+        error.cause = None
+    if not isinstance(error, TransientError):
+        error.hint = (
+            "select this cluster's profile with --profile NAME, or correct its password; for a new login, run "
+            "rpk security user create NAME --superuser --profile-file FILE as root on a host"
+        )
+    return error
 
 
 def superseded(brokers: Sequence[Mapping[str, Any]], running: Sequence[int]) -> list[int]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from rpk.client.failover import LIBRDKAFKA_FAILOVER
+from rpk.client.failover import JAVA_FAILOVER, LIBRDKAFKA_FAILOVER
 from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run
 from rpk.config.scalars import as_text
@@ -97,6 +97,7 @@ def show_result(run: Run, deployment: Deployment, stages: Stages) -> None:
         "replaced": deployment.replaced,
         "not_tuned": sorted(deployment.not_tuned),
         "client": _client_properties(deployment.cluster.run.settings),
+        "java_client": _java_properties(deployment.cluster.run.settings),
     }
     run.out.document(data, Text(sentence, *_changes(deployment), *_usage(deployment)))
 
@@ -140,8 +141,15 @@ def _usage(deployment: Deployment) -> list[str]:
             f"To use it: rpk profile create NAME {addresses}",
         ]
     login = " a user from rpk security user create NAME, and" if settings.sasl else ""
-    properties = (f"  {name}={value}" for name, value in _client_properties(settings).items())
-    return [*lines, f"Applications connect with{login}:", *properties]
+    common = _client_properties(settings)
+    properties = (f"  {name}={value}" for name, value in common.items())
+    # Not indented, because librdkafka would reject these in a script's copy of the indented lines.
+    java = (
+        f"Java: {name}={value}"
+        for name, value in _java_properties(settings).items()
+        if common.get(name) != value
+    )
+    return [*lines, f"Applications connect with{login}:", *properties, *java]
 
 
 def _client_properties(settings: Settings) -> dict[str, str]:
@@ -154,3 +162,15 @@ def _client_properties(settings: Settings) -> dict[str, str]:
     if tls is not None and tls.ca_file:
         properties["ssl.ca.location"] = tls.ca_file
     return properties | {name: str(value) for name, value in LIBRDKAFKA_FAILOVER.items()}
+
+
+def _java_properties(settings: Settings) -> dict[str, str]:
+    properties = _client_properties(settings)
+    for name in LIBRDKAFKA_FAILOVER:
+        del properties[name]
+    if ca_file := properties.pop("ssl.ca.location", ""):
+        properties |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": ca_file}
+    if settings.sasl:
+        module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+        properties["sasl.jaas.config"] = f'{module} required username="NAME" password="PASSWORD";'
+    return properties | JAVA_FAILOVER
