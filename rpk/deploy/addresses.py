@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from rpk.config.node_profile import EVERY_ADDRESS
+from rpk.deploy import public_listeners
 from rpk.deploy.options import Options
 from rpk.deploy.servers import Server
 from rpk.out.errors import OperationFailed
@@ -55,7 +56,20 @@ def listener_changes(server: Server) -> dict[str, object]:
     if server.configured == (server.address, server.client_address):
         return {}
     bind = bind_address(server.address, server.resolved)
-    return moved_listeners(server.setting, bind, server.address, server.client_address)
+    values = public_listeners.removed(server.setting)
+
+    def setting(key: str) -> object:
+        return values.get(key, server.setting(key))
+
+    values |= moved_listeners(setting, bind, server.address, server.client_address)
+    values |= with_public_listeners(server, setting)
+    return {key: value for key, value in values.items() if value != server.setting(key)}
+
+
+def with_public_listeners(server: Server, setting: public_listeners.Setting) -> dict[str, object]:
+    """Return the keys with which the client APIs also listen on a public address that the host itself has."""
+    bind, own = bind_address(server.address, server.resolved), server.client_ip_addresses
+    return public_listeners.added(setting, bind, own[0]) if own and bind not in own else {}
 
 
 def preset(server: Server) -> tuple[str, str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from uuid import uuid4
 
 from engine.security.authority import new_authority
@@ -19,7 +20,7 @@ from rpk.deploy.plan import ADMINISTRATOR, REPLICAS, Plan, first_properties, mak
 from rpk.deploy.release import Release
 from rpk.deploy.servers import FIRST_USER_VARIABLE, Server, run_on_all
 from rpk.deploy.stages import Stages, Step
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import OperationFailed, RpkError
 from rpk.redpanda.service_unit import JOIN_TOKEN_VARIABLE
 from rpk.system.remote import Remote
 
@@ -34,7 +35,7 @@ def checked_plan(
 ) -> Plan:
     """Inspect the hosts and their network without changing them, print the warnings, and return the plan."""
     inspected = stages.do("reach the servers", lambda: servers.inspect_all(hosts, options.data_directory))
-    plan = make_plan(inspected, chosen, options)
+    plan = make_plan(servers.with_lookups(inspected, options.public_addresses), chosen, options)
     for warning in (
         *plan.warnings,
         *stages.do("check the network", lambda: preflight.check(plan, chosen, options)),
@@ -209,6 +210,10 @@ class Deployment:
 
     def _connect(self) -> None:
         self.cluster.connect()
+        if self._options.is_open and self.cluster.is_secured:
+            self._run.out.warning(
+                "--open has no effect: the cluster requires TLS and authentication; to open it, run rpk security disable"
+            )
         if not self.plan.joining:
             return
         if not self.cluster.is_secured and not self._options.is_open:
@@ -233,7 +238,13 @@ class Deployment:
         self.cluster.add_hosts([each.client_address for each in new])
         inventory.record(self._run, self.cluster.uuid(), (each.remote for each in hosts), self._ssh_config)
         self._run_on_hosts(new, HostSetup.forget_first_start)
-        if not self.restoring:
-            readiness.require_healthy(self.cluster.run, [each.address for each in hosts])
-        readiness.reach_shards(self.cluster.run)
+        try:
+            if not self.restoring:
+                readiness.require_healthy(self.cluster.run, [each.address for each in hosts])
+            readiness.reach_shards(self.cluster.run)
+        except RpkError:
+            # The remedy may be another command, such as the removal of a dead host, which gives no logins.
+            with suppress(RpkError):
+                host_logins.provide(self.cluster.run, hosts)
+            raise
         host_logins.provide(self.cluster.run, hosts)

@@ -9,7 +9,7 @@ from typing import Any
 
 from rpk.config.node_check import WILDCARD_ADDRESSES, entries
 from rpk.config.scalars import as_bool, as_int
-from rpk.deploy.addresses import listener_changes
+from rpk.deploy.addresses import listener_changes, with_public_listeners
 from rpk.deploy.options import Options
 from rpk.deploy.servers import Server
 from rpk.redpanda.config_bootstrap import bind_address, listener_host
@@ -40,6 +40,7 @@ def changes(server: Server, seeds: Sequence[str], options: Options) -> dict[str,
     for key, bound in ((ADVERTISED_KAFKA, KAFKA), (ADVERTISED_PROXY, PROXY)):
         if missing := _unadvertised(with_changes(server, values), key, bound):
             values[key] = [*entries(chosen.setting(key)), *missing]
+    values |= with_public_listeners(server, with_changes(server, values).setting)
     return {key: value for key, value in values.items() if value != server.setting(key)}
 
 
@@ -51,6 +52,13 @@ def with_changes(server: Server, values: Mapping[str, object]) -> Server:
         if isinstance(config.get(section), dict | None):
             config[section] = {**(config.get(section) or {}), name: value}
     return replace(server, config=config)
+
+
+def planned(server: Server, seeds: Sequence[str], options: Options) -> Server:
+    """Return the host with the redpanda.yaml that it has after the deployment."""
+    return with_changes(
+        server, listener_changes(server) if server.is_member else changes(server, seeds, options)
+    )
 
 
 def chosen_shards(server: Server, options: Options) -> int | None:

@@ -6,8 +6,10 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from rpk.deploy import host_config
+from rpk.deploy.addresses import is_loopback
 from rpk.deploy.options import Options
 from rpk.deploy.servers import Server
+from rpk.redpanda.config_bootstrap import bind_address, is_ip_address, listener_host
 from rpk.redpanda.default_addresses import ADMIN, KAFKA, PORTS, PROXY, REGISTRY, RPC
 from rpk.redpanda.ports import shard_ports
 from rpk.redpanda.shard_count import AUTO_MAX
@@ -39,6 +41,24 @@ def ports_of(server: Server, options: Options) -> HostPorts:
         shard_ports(first[RPC], shards),
         [first[key] for key in (REGISTRY, PROXY) if key not in host_config.disabled_services(server)],
     )
+
+
+def endpoints_of(completed: Server, ports: HostPorts) -> list[tuple[str, int]]:
+    """Return the IP addresses on which a host's completed redpanda.yaml has these ports, sorted by port.
+
+    The address for brokers stands in for a name, and for loopback, where nothing else is meant to connect.
+    """
+    default = bind_address(completed.address, completed.resolved)
+    shards = {KAFKA: ports.kafka, ADMIN: ports.admin, RPC: ports.rpc}
+    endpoints = set()
+    for key, usual in PORTS.items():
+        numbers = host_config.ports(completed, key, usual)
+        listeners = zip(map(listener_host, host_config.listeners(completed, key)), numbers, strict=False)
+        addresses = {each for each, port in listeners if port == numbers[0] and is_ip_address(each)}
+        usable = {each for each in addresses if not (is_loopback(each) or completed.lacks(each))}
+        for port in shards.get(key) or set(ports.http).intersection(numbers[:1]):
+            endpoints |= {(address, port) for address in usable or {default}}
+    return sorted(endpoints, key=lambda each: each[::-1])
 
 
 def spans(ports: Collection[int]) -> list[str]:

@@ -145,9 +145,7 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
         joining=[] if is_new else others,
         warnings=warnings,
     )
-    completed = [
-        host_config.with_changes(each, host_config.changes(each, plan.seeds, options)) for each in others
-    ]
+    completed = [host_config.planned(each, plan.seeds, options) for each in others]
     config_checks.check(completed, members, is_open=options.is_open)
     return plan
 

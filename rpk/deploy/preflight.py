@@ -13,20 +13,22 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
+from rpk.config.endpoints import Endpoint as HttpEndpoint
 from rpk.config.endpoints import join_host_port
-from rpk.deploy import firewall_rules
+from rpk.deploy import firewall_rules, host_config, local_firewall, proxy_route
 from rpk.deploy.addresses import is_loopback
-from rpk.deploy.host_ports import HostPorts, ports_of, spans
+from rpk.deploy.host_ports import HostPorts, endpoints_of, ports_of, spans
 from rpk.deploy.options import Options
 from rpk.deploy.plan import Plan
 from rpk.deploy.release import PROGRAM, Release
-from rpk.deploy.servers import FIRST_PROPERTIES, HOSTS_AT_ONCE, Listener, Server, enter_all
+from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, HOSTS_AT_ONCE, Listener, Server, enter_all
 from rpk.out.errors import OperationFailed
-from rpk.redpanda.config_bootstrap import bind_address, is_ip_address
+from rpk.redpanda.config_bootstrap import is_ip_address
 from rpk.redpanda.shard_count import SHARD_MEMORY_BYTES
 from rpk.security.rollout.begin import CLOCK_SKEW_S_MAX
 from rpk.system import paths
 from rpk.system.installation import DIRECTORY
+from rpk.system.remote import Local
 
 CLOCK_WARNING_S = 5.0
 GLIBC_MIN = (2, 28)
@@ -38,7 +40,7 @@ PROBE_S = 120.0
 _RESERVE = "storage_min_free_bytes"
 _WILDCARDS = ("*", "0.0.0.0", "::")
 _LISTEN = """
-systemd-socket-activate {flags} sleep {seconds} </dev/null >/dev/null 2>&1 &
+systemd-socket-activate {arguments} </dev/null >/dev/null 2>&1 &
 trap "kill $! 2>/dev/null; wait" EXIT
 while kill -0 $! 2>/dev/null && ! grep -qs ':{last:04X} 0*:0000 0A' /proc/net/tcp /proc/net/tcp6; do sleep 0.02; done
 """
@@ -57,16 +59,26 @@ Failures = dict[Endpoint, bool]
 class _Target(NamedTuple):
     server: Server
     ports: HostPorts
+    bound: list[Endpoint]
+    """The addresses and ports of the planned listeners, by port."""
     held: list[int]
     """The ports that the check opens."""
+    proxied: list[HttpEndpoint]
+    """The Admin APIs that this machine reaches through an HTTP proxy."""
 
     def blocked(self, address: str, ports: Collection[int], failures: Failures) -> set[int]:
-        listening = {*self.held, *(each.port for each in _listeners(self.server))}
+        listening = {*self.held, *(each.port for each in _listeners(self))}
         return {
             port
             for port in ports
             if (address, port) in failures and (port in listening or not failures[address, port])
         }
+
+    def unserved(self, ports: Collection[int]) -> set[int]:
+        """Return the ports on which no planned listener has the host's own address for clients."""
+        own = {*self.server.client_ip_addresses, *_WILDCARDS}
+        served = {port for address, port in self.bound if address in own}
+        return set(ports) - served if self.server.client_ip_addresses else set()
 
     def describe(self, ports: Collection[int]) -> str:
         return ",".join(span for listener in self.ports for span in spans(set(listener).intersection(ports)))
@@ -86,13 +98,14 @@ class _Problem(NamedTuple):
 
 def check(plan: Plan, release: Release, options: Options) -> list[str]:
     """Raise OperationFailed with all problems of the first failing kind, or return warnings."""
-    targets = [_target(server, ports_of(server, options)) for server in plan.hosts]
+    targets = [_target(server, plan, options) for server in plan.hosts]
     new = [*plan.creating, *plan.joining]
     has_own_reserve = any(_RESERVE in each.first_properties for each in plan.hosts)
     with_defaults = [each for each in plan.creating if each.config is None and not has_own_reserve]
     _raise(
         [
             *(each for server in new for each in _resources(server, release)),
+            *_closed_parents(new),
             *_small_disks(with_defaults),
             *_misresolved(plan.hosts),
             *_clocks(plan.hosts, CLOCK_SKEW_S_MAX),
@@ -103,6 +116,7 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
         *_clocks(plan.hosts, CLOCK_WARNING_S),
         *_oversubscribed(new, options.shards or 1),
         *_small_disks(each for each in new if each not in with_defaults),
+        *(each for target in targets if target.server in new for each in _own_firewall(target)),
     ]
 
     def needed(source: Server, target: _Target) -> list[int]:
@@ -128,7 +142,9 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
         own = _connect(
             [(each.server.client_address, port) for each in targets for port in _client_ports(each, plan)]
         )
+        proxy = _proxy_problems(targets, pool)
         results = list(zip(plan.hosts, running, strict=True))
+    _raise(proxy)
     between: list[_Blocked] = []
     outside: list[_Blocked] = []
     optional: list[_Blocked] = []
@@ -142,9 +158,13 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
                 else:
                     between.append(_Blocked(source, server, target.describe(blocked)))
         if blocked := target.blocked(server.client_address, ports.all, own):
-            (optional if blocked <= set(ports.http) else outside).append(
-                _Blocked(None, server, target.describe(blocked))
-            )
+            is_optional = blocked <= set(ports.http)
+            if unserved := target.unserved(blocked):
+                (warnings if is_optional else looped).append(_no_listener(server, target.describe(unserved)))
+            else:
+                (optional if is_optional else outside).append(
+                    _Blocked(None, server, target.describe(blocked))
+                )
     warnings += _firewalls(optional)
     warnings += _unreachable_public_addresses(public, results)
     problems = [*looped, *_firewalls(between), *_firewalls(outside)]
@@ -155,15 +175,60 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
     return [f"{each.text}; {each.fix}" for each in warnings]
 
 
-def _target(server: Server, ports: HostPorts) -> _Target:
+def _target(server: Server, plan: Plan, options: Options) -> _Target:
+    ports, completed = ports_of(server, options), host_config.planned(server, plan.seeds, options)
     # A broker that is starting must find its ports free.
     can_listen = server.can_hold_ports and not server.has_process
-    return _Target(server, ports, sorted(ports.all) if can_listen else [])
+    admin = (
+        HttpEndpoint(join_host_port(server.client_address, port), https=not options.is_open)
+        for port in ports.admin
+    )
+    return _Target(
+        server,
+        ports,
+        bound=endpoints_of(completed, ports),
+        held=sorted(ports.all) if can_listen else [],
+        proxied=list(filter(proxy_route.is_proxied, admin)),
+    )
 
 
 def _client_ports(target: _Target, plan: Plan) -> list[int]:
     ports = target.ports
-    return [*ports.kafka, *ports.admin, *(() if target.server in plan.members else ports.http)]
+    direct_admin = () if target.proxied else ports.admin
+    return [*ports.kafka, *direct_admin, *(() if target.server in plan.members else ports.http)]
+
+
+def _proxy_problems(targets: Sequence[_Target], pool: ThreadPoolExecutor) -> list[_Problem]:
+    probes = [(target.server, endpoint) for target in targets if target.held for endpoint in target.proxied]
+    obstacles = pool.map(proxy_route.obstacle, (endpoint for _, endpoint in probes))
+    failed = {
+        server.name: (server, text) for (server, _), text in zip(probes, obstacles, strict=True) if text
+    }
+    if not failed:
+        return []
+    addresses = ",".join(server.client_address for server, _ in failed.values())
+    text = f"the Admin API of {', '.join(failed)} cannot be reached: {next(iter(failed.values()))[1]}"
+    return [_Problem(text, f"to connect directly, add {addresses} to NO_PROXY and no_proxy")]
+
+
+def _no_listener(server: Server, ports: str) -> _Problem:
+    return _Problem(
+        f"{server.name} has no listener at {server.client_address} on TCP port {ports}",
+        f"add that address to the listeners in its {CONFIG}, or remove them to get the defaults",
+    )
+
+
+def _own_firewall(target: _Target) -> Iterator[_Problem]:
+    server, ports = target.server, target.ports
+    if not (isinstance(server.remote, Local) and server.firewall) or is_loopback(server.client_address):
+        return
+    rules = server.remote.run(local_firewall.RULES, timeout_s=PROBE_S)
+    if closed := local_firewall.closed_ports(rules, {*ports.kafka, *ports.admin, *ports.http}):
+        described = target.describe(closed)
+        yield _Problem(
+            f"the firewall of this host has no rule that admits clients on other machines to TCP port {described}",
+            firewall_rules.advice(server.firewall, ["CLIENT_NETWORK"], described),
+        )
 
 
 def _raise(problems: Sequence[_Problem], *advice: str) -> None:
@@ -195,6 +260,16 @@ def _resources(server: Server, release: Release) -> Iterator[_Problem]:
         yield _Problem(
             f"{server.unwritable_data} on {name} is not a writable directory", "correct it, or use --data-dir"
         )
+
+
+def _closed_parents(hosts: Iterable[Server]) -> Iterator[_Problem]:
+    for server in hosts:
+        if server.closed_parent:
+            yield _Problem(
+                f"the service's user cannot reach {server.data_directory} on {server.name}, "
+                f"because it may not enter {server.closed_parent}",
+                f"run chmod o+x {shlex.quote(server.closed_parent)} there, or use --data-dir",
+            )
 
 
 def _small_disks(hosts: Iterable[Server]) -> Iterator[_Problem]:
@@ -271,15 +346,18 @@ def _clocks(hosts: Sequence[Server], limit_s: float) -> Iterator[_Problem]:
             )
 
 
-def _listeners(server: Server) -> list[Listener]:
-    """Return the sockets that overlap with the broker's bind address."""
-    bind = bind_address(server.address, server.resolved)
-    return [each for each in server.listeners if bind in _WILDCARDS or each.address in (bind, *_WILDCARDS)]
+def _listeners(target: _Target) -> list[Listener]:
+    """Return the sockets that overlap with the planned listeners."""
+    return [
+        each
+        for each in target.server.listeners
+        for address, port in target.bound
+        if each.port == port and (address in _WILDCARDS or each.address in (address, *_WILDCARDS))
+    ]
 
 
 def _used_ports(target: _Target) -> Iterator[_Problem]:
-    server, ports = target.server, target.ports.all
-    used = {each.port: each for each in _listeners(server) if each.port in ports}
+    server, used = target.server, {each.port: each for each in _listeners(target)}
     for port, listener in sorted(used.items()) if not server.has_process else ():
         holder, fix = listener.process, "stop that program, or move it to another port"
         if listener.local_cluster:
@@ -319,9 +397,13 @@ def _ip_address(server: Server) -> str:
 
 
 def _listen_script(target: _Target) -> str:
-    bind = bind_address(target.server.address, target.server.resolved)
-    flags = shlex.join(f"--listen={join_host_port(bind, port)}" for port in target.held)
-    return _LISTEN.format(flags=flags, seconds=PROBE_S, last=target.held[-1])
+    flags = [f"--listen={join_host_port(*each)}" for each in target.bound]
+    program = (
+        ["--accept", "--inetd", "sh", "-c", proxy_route.RESPONDER]
+        if target.proxied
+        else ["sleep", f"{PROBE_S}"]
+    )
+    return _LISTEN.format(arguments=shlex.join([*flags, *program]), last=target.held[-1])
 
 
 def _connect_from(source: Server, endpoints: Sequence[Endpoint]) -> Failures:
