@@ -37,6 +37,7 @@ def ensure_owned_directory(path: str, user: str, *, ignored: Collection[str] = (
     """
     account = pwd.getpwnam(user)
     try:
+        _require_link_targets(path)
         _make_world_readable(os.path.dirname(path))
         if not os.path.isdir(path):
             os.mkdir(path, 0o750)
@@ -56,6 +57,18 @@ def ensure_owned_directory(path: str, user: str, *, ignored: Collection[str] = (
             f"the user {user} cannot write to {path}",
             hint=f"run namei -l {path} to find the directory that denies access",
         )
+
+
+def _require_link_targets(path: str) -> None:
+    """Raise OperationFailed for a dangling link on the way. Creating its target could hide data below a later mount."""
+    while not os.path.exists(path):
+        if os.path.islink(path):
+            raise OperationFailed(
+                f"cannot follow the link {path}",
+                cause=f"{os.path.realpath(path)} does not exist",
+                hint="mount its disk or create that directory, then run the command again",
+            )
+        path = os.path.dirname(path) or "."
 
 
 def _make_world_readable(path: str) -> None:
@@ -84,8 +97,12 @@ def grant_read(path: str, user: str) -> None:
 
 
 def _grant_to_group(path: str, group: int, bits: int) -> None:
+    status = os.stat(path)
+    # The new group must not inherit the old one's right to write: root obeys these files.
+    mode = stat.S_IMODE(status.st_mode) & ~(0 if status.st_gid == group else stat.S_IWGRP)
+    os.chmod(path, mode)
     os.chown(path, -1, group)
-    os.chmod(path, stat.S_IMODE(os.stat(path).st_mode) | bits)
+    os.chmod(path, mode | bits)
 
 
 def verify_can_run(argv: Sequence[str], user: str) -> None:
