@@ -17,11 +17,13 @@ from rpk.doctor.checks import Clients, diagnose, host_findings
 from rpk.doctor.history import explain_losses, history_view, read_history
 from rpk.doctor.local_cluster import find_local_cluster
 from rpk.doctor.traffic_checks import ADVICE
+from rpk.doctor.unit_checks import unit_findings
 from rpk.out.colour import is_terminal
 from rpk.out.errors import RpkError, Unhealthy
 from rpk.out.tables import Column, Table, Text, View
 from rpk.out.wording import counted
 from rpk.system import files, paths
+from rpk.system.host import HostReader
 from rpk.system.platform import IS_MACOS
 from rpk.system.python import module_command
 
@@ -123,7 +125,7 @@ def _collect(run: Run, root: str, topics: Sequence[str], *, shards: bool) -> lis
         findings = diagnose(
             clients, topics, local, is_host_checked=on_host is not None, shards=shards, with_advice=True
         )
-    return ranked([*findings, *(on_host or ())])
+    return ranked([*findings, *(on_host or ()), *unit_findings(HostReader(root or "/"))])
 
 
 def _check_host(run: Run, root: str) -> list[Finding] | None:

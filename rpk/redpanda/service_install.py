@@ -13,15 +13,18 @@ from rpk.config.node_check import DATA_DIRECTORY, check
 from rpk.config.node_file import NodeFile
 from rpk.config.run import current
 from rpk.config.scalars import as_int
+from rpk.config.yaml_file import read_mapping
 from rpk.out.errors import AuthError, OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
 from rpk.redpanda import reserved_ports, service_unit
 from rpk.redpanda.ports import RPC_PORT, shard_ports
 from rpk.system import accounts, files, paths, systemd
+from rpk.system.host import HostReader
 from rpk.system.program import program
-from rpk.tune import root_program
+from rpk.tune import config_copy, root_program, unit_inputs
 from rpk.tune.parameters import BALLAST_NAME
+from rpk.tune.session import public_config
 
 LINUX_ONLY = True
 EXAMPLES = (
@@ -60,7 +63,10 @@ def command(
 
     To add this host to a secured cluster, pass a token from rpk security join-token.
 
-    Run the command again after moving rpk or redpanda.yaml, or adding shards. It is idempotent.
+    If a user other than root can modify redpanda.yaml, the tuning step reads a copy of its tuning settings.
+
+    Run the command again after moving rpk, redpanda.yaml or the data directory, adding shards, or changing copied
+    settings. It is idempotent.
     """
     run = current()
     path = os.path.abspath(run.options.config or paths.redpanda_yaml(run.environment))
@@ -72,9 +78,19 @@ def command(
     token = read_join_token(join_token_file) if join_token_file is not None else None
     argv = program(run.environment)
     as_root = root_program.choose(run.environment)
+    host, tuning = HostReader(), public_config(read_mapping(path) or {}, path)
+    config = unit_inputs.choose_config(host, path, tuning, original=path, copy=config_copy.OF_SERVICE)
     unit = service_unit.unit_text(
-        program=argv, config=path, user=user, data_directory=directory, root_program=as_root.argv
+        program=argv,
+        config=path,
+        user=user,
+        data_directory=directory,
+        root_program=as_root.argv,
+        root_config=config.path,
+        other_paths=unit_inputs.outside_of(host, directory, unit_inputs.ballast_paths(tuning)),
     )
+    if config.text:
+        run.out.notice(config.notice)
     if dry_run:
         facts = {"path": service_unit.PATH, "unit": unit, "user": user, "changed": False}
         data = {"ok": True, "message": "dry run: nothing was changed", **facts}
@@ -95,7 +111,10 @@ def command(
     accounts.verify_can_run(argv, user)
     root_program.prepare(as_root.preparation)
     reserve_ports(_rpc_ports(file))
-    changed = files.write_text(service_unit.PATH, unit, mode=0o644)
+    changed = bool(config.text) and files.write_text(config.path, config.text, mode=0o644)
+    changed |= files.write_text(service_unit.PATH, unit, mode=0o644)
+    if not config.text:
+        files.remove(config_copy.OF_SERVICE)
     if token is not None:
         changed |= store_join_token(token)
     if changed:

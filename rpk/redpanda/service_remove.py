@@ -8,7 +8,7 @@ from rpk.out.output import DONE_FIELDS
 from rpk.redpanda import service_unit
 from rpk.redpanda.service_install import check_host, reserve_ports
 from rpk.system import files, systemd
-from rpk.tune import root_program
+from rpk.tune import config_copy, root_program
 
 LINUX_ONLY = True
 EXAMPLES = (
@@ -38,6 +38,7 @@ def command() -> None:
         reserve_ports(set())
         for path in (service_unit.PATH, service_unit.FIRST_START_DROP_IN, service_unit.FIRST_START_FILE):
             files.remove(path)
+        files.remove(config_copy.OF_SERVICE)
         systemd.systemctl("daemon-reload")
     run.out.done("Removed the service; data and settings were kept.", changed=True)
     if not run.options.dry_run:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
-from rpk.tune.persist import unit_line, unit_word
+from rpk.system.host import HostReader
+from rpk.tune.boot_unit import Mounts, unit_line, unit_word
+from rpk.tune.path_walk import mount_paths
 
 NAME = "redpanda.service"
 IDENTIFIER = "redpanda"
@@ -22,15 +23,25 @@ JOIN_TOKEN_VARIABLE = "RPK_JOIN_TOKEN"
 
 
 def unit_text(
-    *, program: Sequence[str], config: str, user: str, data_directory: str, root_program: Sequence[str] = ()
+    *,
+    program: Sequence[str],
+    config: str,
+    user: str,
+    data_directory: str,
+    root_program: Sequence[str] = (),
+    root_config: str = "",
+    other_paths: Sequence[str] = (),
 ) -> str:
     """Return the text of the unit file.
 
     program: the argv that starts rpk, beginning with an absolute path. config: the absolute path of
-    redpanda.yaml. root_program: the argv that root runs instead of `program`.
+    redpanda.yaml. root_program, root_config: what root uses instead of `program` and `config`. other_paths: the
+    paths besides the data directory whose disks must be mounted.
     """
     rpk = unit_line(program)
     file = unit_word(config)
+    host = HostReader()
+    mounts = Mounts.of(required=mount_paths(host, [data_directory, *other_paths]))
     return f"""\
 {HEAD}
 # To override settings, run: systemctl edit {NAME}
@@ -41,7 +52,7 @@ Wants=network-online.target
 After=network-online.target local-fs.target time-sync.target rpk-tune.service
 # These would overwrite what the tuners set.
 After=tuned.service irqbalance.service
-RequiresMountsFor={unit_word(data_directory)}
+{mounts.text()}\
 # Keep retrying: an address, a port or a disk may become available later.
 StartLimitIntervalSec=0
 
@@ -54,7 +65,7 @@ Group={user}
 SyslogIdentifier={IDENTIFIER}
 
 # Run the tuners enabled in redpanda.yaml as root. The broker starts even if tuning fails.
-ExecStartPre=-+{unit_line(root_program or program)} redpanda tune all --config {file}
+ExecStartPre=-+{unit_line(root_program or program)} redpanda tune all --config {unit_word(root_config or config)}
 ExecStart={rpk} redpanda start --config {file}
 
 # In a new cluster, the broker waits indefinitely for the other seed brokers.
@@ -81,7 +92,7 @@ OOMScoreAdjust=-900
 # The broker restarts a worker or shard that the OOM killer ends. By default, systemd would stop them all.
 OOMPolicy=continue
 NoNewPrivileges=yes
-ProtectSystem={"full" if _is_writable_with_full(data_directory) else "no"}
+ProtectSystem={"full" if _is_writable_with_full(host.resolve(data_directory)) else "no"}
 
 [Install]
 WantedBy=multi-user.target
@@ -89,6 +100,5 @@ WantedBy=multi-user.target
 
 
 def _is_writable_with_full(directory: str) -> bool:
-    """Return whether the directory stays writable under ProtectSystem=full."""
-    path = os.path.normpath(directory) + "/"
-    return not path.startswith(("/usr/", "/boot/", "/efi/", "/etc/"))
+    """Return whether the directory, given without links, stays writable under ProtectSystem=full."""
+    return not f"{directory}/".startswith(("/usr/", "/boot/", "/efi/", "/etc/"))

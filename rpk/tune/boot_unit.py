@@ -6,6 +6,7 @@ has neither those of --output-script nor the tuners that redpanda.yaml may enabl
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
@@ -13,12 +14,19 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from rpk.config.lists import comma_separated
+from rpk.tune.config_copy import RootConfig
 from rpk.tune.intent import Device, Selection, TuneFlags, Tuning
 from rpk.tune.parameters import CONFIG_FILE
 from rpk.tune.tuners.table import IRQ_TUNERS, TUNERS
 
 HEAD = "# Made by rpk redpanda tune --persist; rpk redpanda tune revert removes it.\n"
 _EXEC = "ExecStart="
+_ROOT_STEP = re.compile(r"ExecStartPre=-?\+(.*)")
+_MOUNT_LINE = re.compile(r"RequiresMountsFor=.*|After=.*\.mount")
+_UNIT_NAME_MAX = 255
+_STORAGE_TUNERS = frozenset(
+    {"ballast_file", "coredump", *(name for name, tuner in TUNERS.items() if tuner.device_kind == "disk")}
+)
 _DEVICE_FLAGS = {"--nic": "nic", "--disks": "disk", "--dirs": "disk"}
 _TEMPLATE = f"""\
 {HEAD}[Unit]
@@ -26,7 +34,7 @@ Description=Tune this host for the broker
 Wants=network-online.target
 After=local-fs.target network-online.target systemd-sysctl.service irqbalance.service tuned.service
 Before=redpanda.service
-
+{{mounts}}
 [Service]
 Type=oneshot
 RemainAfterExit=yes
@@ -36,6 +44,47 @@ OOMPolicy=continue
 [Install]
 WantedBy=multi-user.target
 """
+
+
+@dataclass(frozen=True, slots=True)
+class Mounts:
+    """The lines of a [Unit] section that make the unit wait for mounts."""
+
+    lines: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, *, required: Sequence[str], awaited: Sequence[str] = ()) -> Mounts:
+        """The unit does not start without the `required` paths, but does after the mount of an `awaited` one failed.
+
+        WantsMountsFor= would express the latter, but needs systemd 256.
+        """
+        # systemd expands no variables here.
+        paths = " ".join(unit_word(path).replace("$$", "$") for path in required)
+        units = " ".join(dict.fromkeys(unit for path in awaited for unit in _mount_units(path)))
+        return cls(
+            tuple(
+                f"{key}={value}" for key, value in (("RequiresMountsFor", paths), ("After", units)) if value
+            )
+        )
+
+    @classmethod
+    def in_unit(cls, unit: str) -> Mounts:
+        return cls(tuple(filter(_MOUNT_LINE.fullmatch, unit.splitlines())))
+
+    def text(self) -> str:
+        return "".join(f"{line}\n" for line in self.lines)
+
+
+def _mount_units(path: str) -> list[str]:
+    """Return the names of the mount units that could hold `path`, escaped as in systemd.unit(5)."""
+    escaped = re.sub(
+        rb"^\.|[^A-Za-z0-9:_./]",
+        lambda match: b"\\x%02x" % match[0][0],
+        path.strip("/").encode("utf-8", "surrogateescape"),
+    )
+    parts = escaped.decode().split("/") if escaped else []
+    names = ("-".join(parts[: count + 1]) + ".mount" for count in range(len(parts)))
+    return [name for name in names if len(name) <= _UNIT_NAME_MAX]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,6 +102,16 @@ class BootCommand:
     """The mode and CPU sets that a new command persists, if it places interrupts."""
     forgotten: frozenset[Device] = frozenset()
     """The devices that a new command removes from the earlier ones."""
+    root_config: RootConfig | None = None
+    """The file that a new command reads."""
+
+    @property
+    def config(self) -> str:
+        return dict(self.flags).get("--config", CONFIG_FILE)
+
+    def reading(self, path: str) -> BootCommand:
+        """Return the command with `path` as its redpanda.yaml."""
+        return self.with_flags({"--config": "" if path == CONFIG_FILE else path})
 
     def selections(self) -> tuple[Selection, ...]:
         """Return the selection that the flags make for each tuner."""
@@ -60,9 +119,9 @@ class BootCommand:
         nics, disks, directories = (
             tuple(comma_separated([given.get(flag, "")])) for flag in ("--nic", "--disks", "--dirs")
         )
-        cache, config = given.get("--write-back-cache", ""), given.get("--config", CONFIG_FILE)
+        cache = given.get("--write-back-cache", "")
         flags = TuneFlags(nics=nics, disks=disks, directories=directories, write_back_cache=cache)
-        return tuple(Selection.of(name, flags, config) for name in self.tuners)
+        return tuple(Selection.of(name, flags, self.config) for name in self.tuners)
 
     def with_flags(self, values: Mapping[str, str]) -> BootCommand:
         """Return the command with these flags set. An empty value removes its flag."""
@@ -80,16 +139,25 @@ class BootCommand:
         }
         return self.without(lambda each: devices.issuperset(each.devices)).with_flags(remaining)
 
+    def arguments(self) -> list[str]:
+        """Return the arguments of rpk."""
+        names = "all" if set(self.tuners) == set(TUNERS) else ",".join(sorted(self.tuners))
+        return ["redpanda", "tune", names, *(word for pair in self.flags for word in pair)]
+
     def line(self) -> str:
         """Return the command in unit file syntax."""
-        names = "all" if set(self.tuners) == set(TUNERS) else ",".join(sorted(self.tuners))
-        flags = [word for pair in self.flags for word in pair]
-        return unit_line([*self.program, "redpanda", "tune", names, *flags])
+        return unit_line([*self.program, *self.arguments()])
 
 
 def commands_of(unit: str) -> list[BootCommand]:
     """Return the unit's commands in order."""
     return [_parse(line) for line in unit.splitlines() if line.startswith(_EXEC)]
+
+
+def root_commands_of_service(unit: str) -> list[BootCommand]:
+    """Return the tuning commands that the broker's unit runs as root."""
+    steps = filter(None, map(_ROOT_STEP.fullmatch, unit.splitlines()))
+    return [command for step in steps if (command := _parse(step[1])).tuners]
 
 
 def _parse(line: str) -> BootCommand:
@@ -118,7 +186,19 @@ def with_command(unit: str, new: BootCommand, enabled: Collection[str] = IRQ_TUN
     match commands[-2:]:
         case [previous, last] if previous.tuners and set(previous.flags) == set(last.flags):
             commands[-2:] = [replace(last, tuners=(*previous.tuners, *last.tuners))]
-    return _render(commands)
+    return _render(commands, Mounts.in_unit(unit))
+
+
+def with_config(unit: str, replaced: Collection[str], path: str) -> str:
+    """Return the unit with `path` for each of the `replaced` configuration files."""
+    before = commands_of(unit)
+    after = [each.reading(path) if each.tuners and each.config in replaced else each for each in before]
+    return unit if after == before else _render(after, Mounts.in_unit(unit))
+
+
+def with_mounts(unit: str, mounts: Mounts) -> str:
+    """Return the unit with these mounts instead of its own."""
+    return _render(commands_of(unit), mounts)
 
 
 def _with_layout(
@@ -150,16 +230,20 @@ def without_tuners(unit: str, names: Collection[str]) -> str:
     """Return the unit without these tuners; empty if it would run nothing."""
     before = commands_of(unit)
     after = [command.without(lambda each: each.tuner in names) for command in before]
-    return unit if after == before else _render([each for each in after if each.tuners or each.foreign])
+    if after == before:
+        return unit
+    uses_storage = any(_STORAGE_TUNERS.intersection(each.tuners) for each in after)
+    mounts = Mounts.in_unit(unit) if uses_storage else Mounts()
+    return _render([each for each in after if each.tuners or each.foreign], mounts)
 
 
-def _render(commands: Sequence[BootCommand]) -> str:
+def _render(commands: Sequence[BootCommand], mounts: Mounts) -> str:
     lines = []
     for number, command in enumerate(commands, 1):
         # Without the "-" prefix, systemd skips the remaining commands after a failure.
         prefix = "-" if number < len(commands) else ""
         lines.append(command.foreign or f"{_EXEC}{prefix}{command.line()}")
-    return _TEMPLATE.format(commands="\n".join(lines)) if lines else ""
+    return _TEMPLATE.format(commands="\n".join(lines), mounts=mounts.text()) if lines else ""
 
 
 def unit_line(words: Sequence[str]) -> str:

@@ -6,9 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cache, partial
 
-from rpk.tune import persist
+from rpk.tune import config_copy, persist, unit_inputs
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.executors.boot import stale_bans
+from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
 from rpk.tune.intent import Selection
 from rpk.tune.journal import readable_entries
@@ -61,7 +62,13 @@ def plan_selections(
         disks = {persist.queue_attribute(each.path)[0] for each in settings if each.persist == "queue"}
         serials = {name: host.device_property("block", name, "ID_SERIAL") for name in disks}
         if boot_command is not None:
-            tuners.append(persist.plan_persistence(facts, parameters, boot_command, serials, settings))
+            copies = persist.copies_of(host.read(persist.UNIT) or "")
+            copies += [boot_command.config] if config_copy.is_of_boot_unit(boot_command.config) else []
+            facts = replace(facts, files={**facts.files, **{path: snapshot(host, path) for path in copies}})
+            mounts_of = partial(unit_inputs.boot_mounts, session, boot_command.config)
+            tuners.append(
+                persist.plan_persistence(facts, parameters, boot_command, serials, settings, mounts_of)
+            )
             if persist.has_unit(facts, parameters, boot_command):
                 plan = replace(plan, preparation=boot_command.preparation)
         elif (correction := persist.plan_correction(facts, serials, settings)).steps:

@@ -10,7 +10,7 @@ from rpk.out.errors import OperationFailed
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
-from rpk.tune import persist
+from rpk.tune import config_copy, persist
 from rpk.tune.boot_unit import commands_of
 from rpk.tune.intent import VERSION, Intent, Tuning, cpu_mask
 from rpk.tune.irq.modes import parse_mode
@@ -33,7 +33,8 @@ def intent_of_boot_unit(host: HostReader) -> Intent:
     """Return the intent of a host without an intent file: what an earlier release or a script has persisted."""
     tuning = Tuning()
     for command in commands_of(host.read(persist.UNIT) or ""):
-        given, selections = dict(command.flags), command.selections()
+        given = dict(command.flags)
+        selections = command.reading(config_copy.original_of(host, command.config)).selections()
         later = tuning.with_cpu_set(given.get("--cpu-set", ""), tuning.cpu_set_scope(selections))
         tuning = tuning.merged(replace(later, mode=given.get("--mode", tuning.mode), selections=selections))
     return Intent(boot_id=boot_id_of(host), applied=tuning, persisted=tuning)

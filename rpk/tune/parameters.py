@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+BOOT_UNIT = "/etc/systemd/system/rpk-tune.service"
 BROKER_UNIT = "/etc/systemd/system/redpanda.service"
 BALLAST_NAME = "ballast"
 """The name of the ballast file in the data directory."""

@@ -9,13 +9,15 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from rpk.tune import boot_unit, config_copy
 from rpk.tune.actions import Action, Directory, Link, WriteFile, canonical
-from rpk.tune.boot_unit import HEAD, BootCommand, unit_line, unit_word, with_command, without_tuners
+from rpk.tune.boot_unit import HEAD, BootCommand, Mounts, unit_line, unit_word, with_command, without_tuners
 from rpk.tune.facts.files import FileText
+from rpk.tune.parameters import BOOT_UNIT
 from rpk.tune.plan import Refusal, Setting, Step, TunerPlan
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
 
     from rpk.tune.facts.host import HostFacts
     from rpk.tune.parameters import Parameters
@@ -25,7 +27,7 @@ __all__ = ["unit_line", "unit_word"]
 NAME = "persist"
 SYSCTL = "/etc/sysctl.d/90-rpk-tune.conf"
 UDEV = "/etc/udev/rules.d/90-rpk-tune.rules"
-UNIT = "/etc/systemd/system/rpk-tune.service"
+UNIT = BOOT_UNIT
 WANTS = "/etc/systemd/system/multi-user.target.wants"
 LINK = f"{WANTS}/rpk-tune.service"
 FILES = (SYSCTL, UDEV, UNIT)
@@ -56,6 +58,7 @@ def plan_persistence(
     command: BootCommand,
     serials: Mapping[str, str],
     settings: Sequence[Setting],
+    mounts_of: Callable[[Sequence[BootCommand]], Mounts],
 ) -> TunerPlan:
     """Plan to add `command` and its settings to the boot files. `serials` maps disk names to udev's ID_SERIAL."""
     disabled = set(command.tuners) - parameters.enabled
@@ -68,18 +71,49 @@ def plan_persistence(
     if "/etc/systemd/system" not in facts.present:
         reason = "systemd is not available: values that the boot service would set are lost at reboot"
         refused.append(Refusal(target=UNIT, now="absent", desired="present", reason=reason, excused=True))
-    elif has_unit(facts, parameters, command):
-        texts[UNIT] = with_command(old[UNIT], command, parameters.enabled)
-    created = [path for path, text in texts.items() if text] + ([LINK] if UNIT in texts else [])
+    else:
+        texts |= _unit_texts(old[UNIT], facts, parameters, command, mounts_of)
+    is_enabled = has_unit(facts, parameters, command)
+    created = [path for path, text in texts.items() if text] + ([LINK] if is_enabled else [])
     actions: list[Action] = [
         Directory(path=directory, why="directory for persistent settings")
         for directory in DIRECTORIES
         if directory not in facts.present and any(path.startswith(f"{directory}/") for path in created)
     ]
     actions += _writes(facts.files, texts, "persists tuning across reboots", systemd=facts.machine.systemd)
-    if UNIT in texts and facts.links.get(LINK) != UNIT:
+    if is_enabled and facts.links.get(LINK) != UNIT:
         actions.append(Link(path=LINK, old=facts.links.get(LINK), new=UNIT, why="reapplies tuning at boot"))
     return TunerPlan(name=NAME, enabled=True, steps=steps_of(actions), refused=tuple(refused))
+
+
+def _unit_texts(
+    old: str,
+    facts: HostFacts,
+    parameters: Parameters,
+    command: BootCommand,
+    mounts_of: Callable[[Sequence[BootCommand]], Mounts],
+) -> dict[str, str]:
+    """Return the texts of the unit and its copies, in an order in which the unit never lacks a copy."""
+    unit, config = old, command.root_config
+    if config is not None:
+        # Also if the file no longer enables a tuner: root must learn that.
+        replaced = (config.original, config_copy.boot_unit_path(config.original))
+        unit = boot_unit.with_config(unit, replaced, config.path)
+    if has_unit(facts, parameters, command):
+        unit = with_command(unit, command, parameters.enabled)
+    elif unit == old and command.config not in copies_of(unit):
+        return {}
+    used = copies_of(unit)
+    return {
+        **({config.path: config.text} if config is not None and config.path in used else {}),
+        UNIT: boot_unit.with_mounts(unit, mounts_of(boot_unit.commands_of(unit))),
+        **{path: "" for path in copies_of(old) if path not in used},
+    }
+
+
+def copies_of(unit: str) -> list[str]:
+    """Return the copies of redpanda.yaml that the boot unit reads."""
+    return [each.config for each in boot_unit.commands_of(unit) if config_copy.is_of_boot_unit(each.config)]
 
 
 def has_unit(facts: HostFacts, parameters: Parameters, command: BootCommand) -> bool:
@@ -111,8 +145,9 @@ def plan_removal(files: Mapping[str, FileText], names: Collection[str], *, syste
             texts[path] = sysctl_text(file.text, (), names)
         elif path == UDEV:
             texts[path] = udev_text(file.text, (), {}, names)
-        else:
+        elif path == UNIT:
             texts[path] = without_tuners(file.text, names)
+            texts |= {copy: "" for copy in copies_of(file.text) if copy in files and copy not in texts[path]}
     return _writes(files, texts, "no longer applies the reverted tuners at boot", systemd=systemd)
 
 

@@ -13,7 +13,7 @@ from rpk.out.errors import AuthError, OperationFailed, UsageError
 from rpk.out.output import ItemResult, items_failed
 from rpk.out.tables import ADDED, REMOVED, Column, Text
 from rpk.system.host_writer import HostWriter
-from rpk.tune import persist, root_program, summary
+from rpk.tune import config_copy, persist, root_program, summary
 from rpk.tune.executors import revert as undo
 from rpk.tune.executors.boot import in_this_boot
 from rpk.tune.intent import Intent, Tuning
@@ -131,8 +131,10 @@ def command(
         ),
     )
     if broker_service_tunes(host):
+        again = " and repeat rpk redpanda service install" if host.exists(config_copy.OF_SERVICE) else ""
         run.out.notice(
-            "redpanda.service runs the enabled tuners at every start; to keep one reverted, disable it in redpanda.yaml"
+            "redpanda.service runs the enabled tuners at every start; "
+            f"to keep one reverted, disable it in redpanda.yaml{again}"
         )
     failed = [item for item in results if not item.ok]
     if failed:

@@ -8,16 +8,15 @@ from __future__ import annotations
 
 import os
 import shlex
-import stat
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path
 
 from rpk.system import installation
 from rpk.system.program import FILE, program
 from rpk.system.remote import Local
 from rpk.tune.parameters import BROKER_UNIT
+from rpk.tune.path_walk import only_root_can_modify
 from rpk.tune.persist import UNIT
 
 _SUBDIRECTORY = "tune"
@@ -60,18 +59,6 @@ def choose(environment: Mapping[str, str]) -> RootProgram:
         f"find {DIRECTORY} -mindepth 1 -maxdepth 1 -type d ! -name {shlex.quote(version)} -exec rm -r {{}} +",
     ]
     return RootProgram((COPY,), " &&\n".join(["umask 022", f"mkdir -p {DIRECTORY}", *steps]))
-
-
-def only_root_can_modify(path: str) -> bool:
-    """Return whether no other user can write to `path`, or replace it or a directory above it."""
-    given, resolved = Path(path), Path(path).resolve()
-    for each in (resolved, *resolved.parents, *given.parents):
-        status = each.stat()
-        writers = stat.S_IWOTH | (stat.S_IWGRP if status.st_gid else 0)
-        is_sticky = stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX
-        if status.st_uid != 0 or (status.st_mode & writers and not is_sticky):
-            return False
-    return True
 
 
 def prepare(preparation: str) -> None:

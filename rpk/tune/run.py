@@ -17,7 +17,7 @@ from rpk.out.tables import Text, View
 from rpk.system import files
 from rpk.system.host import HostReader
 from rpk.system.program import program
-from rpk.tune import layout_view, root_program, summary, view
+from rpk.tune import config_copy, layout_view, root_program, summary, unit_inputs, view
 from rpk.tune import parameters as defaults
 from rpk.tune.absent_devices import kept_devices
 from rpk.tune.boot_unit import BootCommand
@@ -204,6 +204,9 @@ def command(
         run.out.notice(
             f"the boot service gets its own copy of rpk in {root_program.DIRECTORY}, which only root can modify"
         )
+    config = boot_command.root_config if boot_command else None
+    if config and config.text and any(step.action.target == config.path for step in plan.steps):
+        run.out.notice(config.notice)
     if dry_run:
         show_plan(run, session, plan, names, preview=preview)
     elif output_script:
@@ -406,8 +409,15 @@ def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootComma
             f"the boot files of {', '.join(skipped)} stay unchanged, because the flags do not fit this host"
         )
     names = [name for name in names if name not in rejected]
-    config = session.stored_config_path
-    config_flag = [] if config == defaults.CONFIG_FILE else [("--config", config)]
+    original = session.stored_config_path
+    config = unit_inputs.choose_config(
+        session.host,
+        session.config_path,
+        session.config,
+        original=original,
+        copy=config_copy.boot_unit_path(original),
+    )
+    config_flag = [] if config.path == defaults.CONFIG_FILE else [("--config", config.path)]
     flags = session.flags if IRQ_TUNERS.intersection(names) else replace(session.flags, mode="", cpu_set="")
     # The tree of --root is not booted here, and nothing may be written outside it.
     rpk = (
@@ -424,6 +434,7 @@ def _boot_command(run: Run, session: Session, names: Sequence[str]) -> BootComma
         if IRQ_TUNERS.intersection(names, session.parameters.enabled)
         else None,
         forgotten=session.forgotten,
+        root_config=config,
     )
 
 

@@ -18,6 +18,7 @@ from rpk.out.errors import ConfigError, OperationFailed, UsageError
 from rpk.system import paths
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
+from rpk.tune import config_copy
 from rpk.tune import parameters as defaults
 from rpk.tune.absent_devices import absent_devices, devices_to_forget
 from rpk.tune.facts.cpu import probe_cpu
@@ -70,9 +71,10 @@ class Session:
 
     @property
     def stored_config_path(self) -> str:
-        """The absolute path of redpanda.yaml within the host's tree."""
+        """The absolute path of redpanda.yaml within the host's tree. A unit's copy stands for its original."""
         path = os.path.abspath(self.config_path)
-        return path.removeprefix(self.host.root) if path.startswith(f"{self.host.root}/") else path
+        path = path.removeprefix(self.host.root) if path.startswith(f"{self.host.root}/") else path
+        return config_copy.original_of(self.host, path)
 
     @property
     def data_directory(self) -> str:
@@ -127,12 +129,7 @@ class Session:
 
     def public_config(self) -> dict[str, Any]:
         """Return the part of redpanda.yaml that plans depend on."""
-        tuned = _section(self.config, "rpk", self.config_path)
-        listeners = [{"address": address} for address in self.request.listen]
-        return {
-            "redpanda": {"data_directory": self.data_directory, "kafka_api": listeners},
-            "rpk": {key: tuned[key] for key in PARAMETER_KEYS if key in tuned},
-        }
+        return public_config(self.config, self.config_path)
 
     def cpu_layout(self) -> CpuLayout | None:
         """Return the host's CPU layout, or None if the mode or a CPU set is impossible."""
@@ -144,6 +141,16 @@ class Session:
     def facts(self) -> HostFacts:
         """Probe the host. The result is not cached."""
         return probe_host(self.host, self.request)
+
+
+def public_config(config: Mapping[str, Any], path: str) -> dict[str, Any]:
+    """Return the part of the redpanda.yaml at `path` that plans depend on. It has no secrets."""
+    tuned, node = _section(config, "rpk", path), _section(config, "redpanda", path)
+    listeners = [{"address": address} for address in listen_addresses(node)]
+    return {
+        "redpanda": {"data_directory": _data_directory(node), "kafka_api": listeners},
+        "rpk": {key: tuned[key] for key in PARAMETER_KEYS if key in tuned},
+    }
 
 
 def split(args: Sequence[str] | None) -> tuple[str, ...]:

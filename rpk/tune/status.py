@@ -13,7 +13,7 @@ from rpk.config.run import current
 from rpk.out.errors import AuthError, DifferencesFound, UsageError
 from rpk.out.tables import Column, Text
 from rpk.system.host_writer import HostWriter
-from rpk.tune import drift, layout_view, summary
+from rpk.tune import drift, layout_view, summary, unit_inputs
 from rpk.tune.executors.boot import in_this_boot, set_by_boot_files
 from rpk.tune.intent_file import intent_of_boot_unit, read_intent
 from rpk.tune.journal import read_entries, readable_entries
@@ -38,6 +38,8 @@ OUTPUT = {
     "unknown": "integer",
     "layout": f"{layout_view.OUTPUT} or no IRQ tuner is applied",
     "changes": "list of {tuner, path, before, wanted, now, state, reason, survives_reboot, undo_ids}",
+    "config_copies": "list of {unit, path, original, state}; the state of the original is current, changed, missing "
+    "or unreadable",
 }
 PRIVILEGED = "with sudo, or as a member of the group that may read that path"
 COLUMNS = (
@@ -64,6 +66,8 @@ def command(
     States: in-force (the tuned value), drifted (another value), reverted (the value from before tuning), lost (reset by a
     reboot), failed (the tuner cannot run), unknown (not readable by this user; --exit-code then exits 4). SURVIVES-REBOOT
     is true for files and for values covered by --persist or by the broker's service.
+
+    If a service tunes from a copy of redpanda.yaml, a later change of the original's tuning settings counts as drift.
     """
     run = current()
     if root and not os.path.isdir(root):
@@ -90,6 +94,9 @@ def command(
     layout_views = layout_view.views(run, layout)
     disabled = intent.applied.tuners - enabled if sessions else ()
     verdict = _verdict(values, disabled, tuned=tuned, persistent=persistent)
+    copies = unit_inputs.copy_states(host)
+    outdated = [step for step, state in copies if state == unit_inputs.CHANGED]
+    notes = [_copy_note(step, state) for step, state in copies if state != unit_inputs.CURRENT]
     run.out.document(
         {
             "tuned": tuned,
@@ -100,8 +107,13 @@ def command(
             "unknown": states[drift.UNKNOWN],
             "layout": layout,
             "changes": rows,
+            "config_copies": [
+                {"unit": step.unit, "path": step.command.config, "original": step.original, "state": state}
+                for step, state in copies
+            ],
         },
         *([verdict, *layout_views] if drifted or lost else [*layout_views, verdict]),
+        *([Text(*notes)] if notes else []),
         *(
             summary.tables(run, COLUMNS, rows, change=("now", "wanted"), heading="NOW -> WANTED")
             if rows
@@ -110,10 +122,22 @@ def command(
     )
     if exit_code and (drifted or lost):
         raise DifferencesFound(f"{drifted + lost} of {len(rows)} tuned values drifted or were reset")
+    if exit_code and outdated:
+        raise DifferencesFound(
+            f"{outdated[0].original} has changed since it was copied for root", hint=outdated[0].repeat
+        )
     if exit_code and (unknown := next((each for each in values if each.state == drift.UNKNOWN), None)):
         raise AuthError(
             f"cannot verify tuner {unknown.tuner}", cause=unknown.reason, hint=f"run the command {PRIVILEGED}"
         )
+
+
+def _copy_note(step: unit_inputs.RootStep, state: str) -> str:
+    """Describe a copy that is not known to match its original."""
+    uses = f"{os.path.basename(step.unit)} tunes from its copy, {step.command.config}"
+    if state == unit_inputs.CHANGED:
+        return f"{step.original} has changed, but {uses}. Review the change, then run {step.repeat}"
+    return f"{step.original} is {state}; {uses}."
 
 
 def _is_active(values: Sequence[drift.Value], in_effect: Collection[str]) -> bool:

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
-from rpk.tune import persist
+from rpk.tune import config_copy, persist
 from rpk.tune.actions import Action, Directory, WriteFile, WriteValue, canonical
 from rpk.tune.executors.apply import apply_step
 from rpk.tune.executors.boot import move_to_this_boot, own_bans
@@ -32,6 +32,7 @@ REVERTED, ALREADY_REVERTED, LOST, REFUSED, FAILED = (
     "refused",
     "failed",
 )
+_STILL_READ = f"{persist.UNIT} still reads it"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,6 +56,8 @@ def plan_revert(
     An entry that several tuners share is undone with the last of them.
     """
     entries = [_only_own_bans(host, entry) for entry in entries]
+    # Copies are undone last, after the unit that reads them.
+    entries.sort(key=lambda entry: not config_copy.is_of_boot_unit(entry.action.target))
     names, edits = boot_file_edits(host, entries, names)
     if names is None:
         return [], entries[::-1]
@@ -113,10 +116,15 @@ def boot_file_edits(
     """
     if names is None or persist.NAME in names:
         return names, []
-    journaled = {entry.action.target: entry for entry in entries if entry.action.target in persist.FILES}
+    journaled = {
+        path: entry
+        for entry in entries
+        if (path := entry.action.target) in persist.FILES or config_copy.is_of_boot_unit(path)
+    }
     files = {path: file for path in journaled if (file := snapshot(host, path)) is not None}
     writes = persist.plan_removal(files, names, systemd=host.is_directory("/run/systemd/system"))
-    if files and sum(write.new is None for write in writes) == len(files):
+    boot_files = files.keys() & persist.FILES
+    if boot_files and boot_files <= {write.path for write in writes if write.new is None}:
         return {*names, persist.NAME}, []
     return names, [replace(journaled[write.path], action=write.inverse()) for write in writes]
 
@@ -151,11 +159,20 @@ def _edit(
     if externally_changed_value(host, edit) is not None and not forced:
         reason = "edited after tuning; use --force to remove the tuner from it"
         return RevertResult(entry=edit, state=REFUSED, now=now, after=now, reason=reason)
+    if _deletes_needed_copy(host, edit):
+        return RevertResult(entry=edit, state=REFUSED, now=now, after=now, reason=_STILL_READ)
     step = Step(tuner=edit.tuner, action=edit.action.inverse(), owners=edit.owners)
     (step_id,) = journal.intend(boot_id, [step])
     result = apply_step(host, step, step_id, journal, timeout_s=timeout_s)
     state = REVERTED if result.verified else FAILED
     return RevertResult(entry=edit, state=state, now=now, after=result.after, reason=result.reason)
+
+
+def _deletes_needed_copy(host: HostReader, entry: Entry) -> bool:
+    """Return whether undoing the entry would delete a file that the boot unit reads, because the unit was not reverted."""
+    path = entry.action.target
+    is_deleted = entry.action.old is None and config_copy.is_of_boot_unit(path)
+    return is_deleted and path in persist.copies_of(host.read(persist.UNIT) or "")
 
 
 def externally_changed_value(host: HostReader, entry: Entry) -> str | None:
@@ -191,6 +208,8 @@ def _undo(host: HostWriter, entry: Entry, boot_id: str, *, forced: bool, timeout
     if other is not None and not forced:
         reason = f"changed to {other} after tuning; use --force to restore {action.before}"
         return RevertResult(entry=entry, state=REFUSED, now=now, after=now, reason=reason)
+    if _deletes_needed_copy(host, entry):
+        return RevertResult(entry=entry, state=REFUSED, now=now, after=now, reason=_STILL_READ)
     try:
         if not reading.is_old:
             perform(host, _inverse(action, now), timeout_s=timeout_s)

@@ -13,6 +13,7 @@ import pytest
 from rpk.redpanda import reserved_ports
 from rpk.redpanda.service_status import failure_cause
 from rpk.redpanda.service_unit import unit_text
+from rpk.tune.config_copy import OF_SERVICE
 
 RPK = Path(sys.executable).with_name("rpk")
 QUOTED_RPK = shlex.quote(str(RPK))
@@ -117,17 +118,13 @@ esac
 """
 
 
-@pytest.mark.root
-def test_install_prepares_the_host_idempotently(tmp_path):
-    """Runs in mount and network namespaces with private /etc, /run and /var/lib, and a systemctl that logs its calls."""
+def on_private_host(tmp_path, commands):
+    """Run in mount and network namespaces with private /etc, /run and /var/lib, and a systemctl that logs its calls."""
     tools = tmp_path / "bin"
     tools.mkdir()
     (tools / "systemctl").write_text(SYSTEMCTL)
     (tools / "systemctl").chmod(0o755)
     (tmp_path / "redpanda.yaml").write_text(CONFIG.format("/var/lib/redpanda/data"))
-    install = (
-        f"{QUOTED_RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
-    )
     script = f"""
 set -e
 {expose_python_script()}
@@ -138,6 +135,47 @@ mount -t tmpfs none /run; mount -t tmpfs none /var/lib
 mkdir -p /run/systemd/system /etc/systemd/system
 mkdir -m 700 /etc/redpanda; install -m 600 {tmp_path}/redpanda.yaml /etc/redpanda
 export PATH={tools}:$PATH
+{commands}
+"""
+    done = subprocess.run(
+        ["unshare", "-mn", "sh", "-c", script], capture_output=True, text=True, check=False, timeout=120
+    )
+    if "mount:" in done.stderr or "unshare:" in done.stderr:
+        pytest.skip(f"no private mounts here: {done.stderr.strip()}")
+    return done
+
+
+@pytest.mark.root
+def test_root_reads_a_copy_only_while_another_user_can_modify_the_file(tmp_path):
+    config = "/etc/redpanda/redpanda.yaml"
+    install = f"{QUOTED_RPK} redpanda service install --config {config} >/dev/null"
+    show = (
+        "grep -o 'tune all.*' /etc/systemd/system/redpanda.service; find /etc -maxdepth 1 -name 'rpk-tune-*'"
+    )
+    script = f"""
+chmod 660 {config}; {install}; {show}; stat -c '%U:%G %a' {config}
+chown redpanda {config}; {install}; {show}; stat -c '%U:%G %a' {OF_SERVICE}
+echo 'rpk: {{smp: 1}}' >>{config}; {QUOTED_RPK} redpanda tune status --exit-code >/dev/null || echo $?
+chown root {config}; {install}; {show}
+chown redpanda {config}; {install}
+{QUOTED_RPK} redpanda service remove --yes >/dev/null; test ! -e {OF_SERVICE}
+rm -r /var/lib/redpanda; ln -s /run/unmounted/redpanda /var/lib/redpanda; {install}
+"""
+    done = on_private_host(tmp_path, script)
+    assert done.stdout.splitlines() == [
+        *(f"tune all --config {config}", "root:redpanda 640"),
+        *(f"tune all --config {OF_SERVICE}", OF_SERVICE, "root:root 644", "11"),
+        f"tune all --config {config}",
+    ], done.stderr
+    assert "cannot follow the link /var/lib/redpanda" in done.stderr
+
+
+@pytest.mark.root
+def test_install_prepares_the_host_idempotently(tmp_path):
+    install = (
+        f"{QUOTED_RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
+    )
+    script = f"""
 {install}
 {install}
 stat -c '%U %a' /var/lib/redpanda/data; stat -c '%U:%G %a' /etc/redpanda/redpanda.yaml
@@ -151,11 +189,7 @@ mkdir -m 700 /var/lib/private; install -m 600 {tmp_path}/redpanda.yaml /var/lib/
 {install.replace("/etc/redpanda/", "/var/lib/private/")} || true
 stat -c '%U:%G %a' /var/lib/private /var/lib/private/redpanda.yaml
 """
-    done = subprocess.run(
-        ["unshare", "-mn", "sh", "-c", script], capture_output=True, text=True, check=False, timeout=120
-    )
-    if "mount:" in done.stderr or "unshare:" in done.stderr:
-        pytest.skip(f"no private mounts here: {done.stderr.strip()}")
+    done = on_private_host(tmp_path, script)
     lines = done.stdout.splitlines()
     first, second, *owners, removed = [json.loads(line) if line[0] == "{" else line for line in lines[:5]]
     assert (first["changed"], second["changed"]) == (True, False), done.stderr
