@@ -21,7 +21,7 @@ from rpk.config.scalars import as_bool
 from rpk.config.yaml_file import parse_mapping, read_mapping
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Text
-from rpk.redpanda import default_addresses, engine_flags, engines, preparation
+from rpk.redpanda import default_addresses, engine_flags, engines, preparation, start_check
 from rpk.redpanda.listeners import parse, parse_list, parse_seeds
 from rpk.redpanda.ports import KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
 from rpk.system import paths
@@ -236,6 +236,8 @@ def command(
         if join_token_file is not None:
             arguments.append(f"--join-token-file={os.path.abspath(join_token_file)}")
         line = engines.bundled_command(path, [*unsaved, *arguments])
+        if dry_run and (user := run.environment.get(start_check.USER_VARIABLE)):
+            start_check.check_as(run, user, [f"--redpanda-cfg={path}", *unsaved_flags(file), *arguments])
     if dry_run:
         show(run, file, line)
     else:
@@ -363,11 +365,16 @@ def save(run: Run, file: NodeFile, engine: str) -> list[str]:
     except OperationFailed as error:
         if engine == engines.BUNDLED and os.access(file.path, os.R_OK):
             run.out.warning(f"cannot write {file.path}: the flags apply to this start only")
-            return [f"--set={each['key']}={json.dumps(each['new'])}" for each in unsaved_changes(file)]
+            return unsaved_flags(file)
         elsewhere = "specify another file with --config FILE"
         error.hint = f"{error.hint}; {elsewhere}" if error.hint else elsewhere
         raise
     return []
+
+
+def unsaved_flags(file: NodeFile) -> list[str]:
+    """Return the bundled engine's flags for the changes that the file on disk lacks."""
+    return [f"--set={each['key']}={json.dumps(each['new'])}" for each in unsaved_changes(file)]
 
 
 def unsaved_changes(file: NodeFile) -> list[dict[str, object]]:
