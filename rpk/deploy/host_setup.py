@@ -6,7 +6,8 @@ import json
 import os
 import shlex
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
 from rpk.config.scalars import as_int
@@ -49,12 +50,21 @@ class HostSetup:
         self.server = server
         self._host = server.remote
         self._program = shlex.quote(program)
+        self._has_program = bool(program)
         self._rpk = f"{self._program} --no-input"
         self._data = shlex.quote(server.data_directory)
 
     def stop(self) -> None:
         """Stop the service."""
         self._host.run("systemctl stop redpanda", timeout_s=STEP_S)
+
+    def restart(self, preparation: str) -> None:
+        """Run a script, restart the service and wait until the broker is ready, or else raise with its status."""
+        status = f"{self._program} redpanda service status >/dev/null"
+        self._host.run(
+            f"{preparation} && systemctl reset-failed redpanda && systemctl restart redpanda || {{ {status}; exit 1; }}",
+            timeout_s=START_S,
+        )
 
     def configure(self, changes: Mapping[str, object], join_secret: str) -> None:
         """Write the keys from `host_config.changes` to redpanda.yaml, atomically."""
@@ -112,10 +122,22 @@ else usage=$({mode} --help) && ! echo "$usage" | grep -q -e --smp; fi
 
     def _edit(self, values: Mapping[str, object]) -> None:
         new = f"{CONFIG}.new"
-        self._host.run(
+        self._host.run(f"{self._copy_command(values, new)} && mv {new} {CONFIG}", timeout_s=STEP_S)
+
+    @contextmanager
+    def draft(self, values: Mapping[str, object]) -> Iterator[str]:
+        """Provide the path of a temporary copy of redpanda.yaml in which `values` are set."""
+        new = f"{CONFIG}.new"
+        try:
+            self._host.run(self._copy_command(values, new), timeout_s=STEP_S)
+            yield new
+        finally:
+            self._host.run(f"rm -f {new}", timeout_s=STEP_S)
+
+    def _copy_command(self, values: Mapping[str, object], new: str) -> str:
+        return (
             f"cp -p {CONFIG} {new} && {self._set_command(values, new)} && "
-            f"chown --reference {CONFIG} {new} && chmod --reference {CONFIG} {new} && mv {new} {CONFIG}",
-            timeout_s=STEP_S,
+            f"chown --reference {CONFIG} {new} && chmod --reference {CONFIG} {new}"
         )
 
     def write_first_properties(self, text: str) -> None:
@@ -199,11 +221,22 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
             for shard in ("", "shards/*/")
             for name in ("tls", "cluster_secret*")
         )
+        # The programs of a removed cluster are gone, and so is its service.
+        remove = f"{self._rpk} redpanda service remove --yes" if self._has_program else "true"
         self._host.run(
-            f": >{REMOVED} && {self._rpk} redpanda service remove --yes &&\n"
+            f": >{REMOVED} && {remove} &&\n"
             f"{{ [ ! -e {AGENT_VARIABLES} ] || ! systemctl cat {AGENT_UNIT} >/dev/null 2>&1 || "
             f"systemctl disable --now --quiet {AGENT_UNIT}; }} &&\n"
             f"rm -rf {keys} {JOIN_SECRET} {host_logins.PATH} {AGENT_VARIABLES} {AGENT_CA}",
+            timeout_s=STEP_S,
+        )
+
+    def remove_agent(self) -> None:
+        """Remove the service of an agent that uses the host's login, and so can manage only this cluster."""
+        unit = f"{os.path.dirname(service_unit.PATH)}/{AGENT_UNIT}"
+        self._host.run(
+            f"[ ! -e {AGENT_VARIABLES} ] || ! grep -qsF {AGENT_VARIABLES} {unit} || "
+            f"{{ systemctl disable --now --quiet {AGENT_UNIT} && rm -f {unit} && systemctl daemon-reload; }}",
             timeout_s=STEP_S,
         )
 

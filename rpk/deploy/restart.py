@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import shlex
 from collections.abc import Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -14,8 +13,8 @@ from typer import Option
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import rolling, servers
-from rpk.deploy.host_setup import START_S, STEP_S
+from rpk.deploy import rolling, servers, start_check
+from rpk.deploy.reconnection import restart_broker, run_script
 from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.servers import Server, run_on_all
 from rpk.deploy.stages import Stages, plan_table
@@ -49,6 +48,8 @@ def command(
     other host transfers its leadership and restarts once the cluster is healthy. Clients keep working, except on
     topics with too few replicas; the command warns about those and continues, so check with --dry-run first.
 
+    No broker is stopped unless all could start again with their redpanda.yaml and certificates.
+
     If the command fails or is interrupted, run it again. Within an hour, it skips the hosts that it has restarted,
     unless their settings have changed since.
     """
@@ -58,12 +59,13 @@ def command(
     stages = Stages(run)
     with nullcontext() if dry_run else servers.locked(targets):
         inspected = stages.do("reach the servers", lambda: rolling.inspect_members(run, targets))
-        run_on_all(inspected, _check_config)
         progress = _Progress(run, inspected)
         stopped = [each for each in inspected if each.state != "active"]
         running = [each for each in inspected if each not in stopped and not progress.has(each)]
         done = [each for each in inspected if each not in stopped and each not in running]
         if dry_run:
+            start_check.warn(run, stopped)
+            start_check.require(run, running)
             if not stopped:  # otherwise the risks change once they have started
                 warn_about_risks(run)
             actions = ((done, "nothing: already restarted"), (stopped, "start"), (running, "restart"))
@@ -74,6 +76,8 @@ def command(
             run.out.notice(f"{server.name} was restarted by the unfinished previous run")
         if stopped:
             stages.do("start stopped brokers", lambda: _restart(run, progress, stopped, 0))
+        if running:
+            stages.do("check the next start", lambda: start_check.require(run, running))
         expected = rolling.prepare(run, RESUME_HEALTHY_S)
         steps = [
             (f"restart {each.name}", partial(_restart, run, progress, [each], expected)) for each in running
@@ -87,21 +91,14 @@ def command(
     )
 
 
-def _check_config(server: Server) -> None:
-    """Raise if the host's own rpk rejects its redpanda.yaml, with which the broker would not start again."""
-    program = shlex.quote(server.service_program or "rpk")
-    server.remote.run(
-        f"{program} redpanda service install --dry-run --config {servers.CONFIG}", timeout_s=STEP_S
-    )
-
-
 class _Progress:
     """The hosts that have been restarted with their current settings."""
 
     def __init__(self, run: Run, inspected: Sequence[Server]) -> None:
+        self._run = run
         self._host = min(inspected, key=lambda server: server.address).remote
         script = f"find {PROGRESS} -mmin -{RESUME_MINUTES} -exec cat {{}} + 2>/dev/null; true"
-        self._done = set(self._host.run(script, timeout_s=STEP_S).split())
+        self._done = set(run_script(run, self._host, script).split())
         with admin.connect(run) as client:
             self._properties = sorted(client.config.values(defaults=False).items())
 
@@ -113,19 +110,14 @@ class _Progress:
 
     def add(self, restarted: Sequence[Server]) -> None:
         self._done.update(map(self._line, restarted))
-        self._host.run(f"cat >{PROGRESS}", timeout_s=STEP_S, stdin="\n".join(self._done))
+        run_script(self._run, self._host, f"cat >{PROGRESS}", stdin="\n".join(self._done))
 
     def clear(self) -> None:
-        self._host.run(f"rm -f {PROGRESS}", timeout_s=STEP_S)
+        run_script(self._run, self._host, f"rm -f {PROGRESS}")
 
 
 def _restart(run: Run, progress: _Progress, hosts: Sequence[Server], expected: int) -> None:
-    def restart(server: Server) -> None:
-        server.remote.run(
-            rolling.restart_command(shlex.quote(server.service_program or "rpk")), timeout_s=START_S
-        )
-
-    run_on_all(hosts, restart)
+    run_on_all(hosts, lambda each: restart_broker(run, each, each.service_program or "rpk"))
     progress.add(hosts)
     rolling.wait_healthy(run, expected, rolling.HEALTHY_S)
     wait_in_sync(run)

@@ -102,12 +102,6 @@ def prepare(run: Run, limit_s: float = 0) -> int:
     return len(overview["all_nodes"])
 
 
-def restart_command(program: str) -> str:
-    """Return a command that restarts the service and waits until the broker is ready, or else exits with its status."""
-    status = f"{program} redpanda service status >/dev/null"
-    return f"systemctl reset-failed redpanda && systemctl restart redpanda || {{ {status}; exit 1; }}"
-
-
 def wait_healthy(run: Run, expected: int, limit_s: float) -> Json:
     """Wait until the cluster is healthy and return its overview; raise Unhealthy on timeout."""
     for _ in Polling(limit_s, POLL_S, run.is_out_of_time):

@@ -15,8 +15,9 @@ import engine
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import outdated_build, release, servers
-from rpk.deploy.host_setup import START_S, STEP_S
+from rpk.deploy import outdated_build, release, servers, start_check
+from rpk.deploy.host_setup import STEP_S
+from rpk.deploy.reconnection import restart_broker, run_script
 from rpk.deploy.release import PACKAGED_PROGRAM, Release
 from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.rolling import (
@@ -25,7 +26,6 @@ from rpk.deploy.rolling import (
     find_hosts,
     inspect_members,
     prepare,
-    restart_command,
     wait_healthy,
 )
 from rpk.deploy.servers import Server, run_on_all
@@ -33,7 +33,7 @@ from rpk.deploy.stages import RESUME_HINT, Stages, plan_table
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
-from rpk.system.remote import Local, Remote
+from rpk.system.remote import ConnectionLost, Local
 
 EXAMPLES = (
     ("rpk cluster upgrade --to dist/rpk --dry-run", "show the current releases and the restart order"),
@@ -71,6 +71,8 @@ def command(
     cluster afterwards. Clients keep working, except on topics with too few replicas; the command warns about those and
     continues, so check with --dry-run first.
 
+    No broker is stopped unless all could start the new release with their redpanda.yaml and certificates.
+
     If a broker fails to restart, it is rolled back and the command stops. To roll back the whole cluster, pass the
     previous release in --to; see docs/upgrading.md for the limits. If interrupted, run the command again to resume.
     """
@@ -92,6 +94,7 @@ def command(
             if dry_run:
                 if remaining:
                     warn_about_risks(run)
+                    start_check.warn(run, remaining)  # the new release is not on the hosts yet
                 show_plan(run, inspected, target)
                 return
             if remaining:
@@ -125,7 +128,7 @@ def _numbers(version: str) -> list[int]:
 
 
 def roll(run: Run, stages: Stages, remaining: Sequence[Server], target: Release) -> None:
-    """Copy the release where it is missing, then restart the brokers one at a time."""
+    """Copy the release where it is missing, check that it can start, then restart the brokers one at a time."""
     expected = prepare(run)
     if lacking := [server for server in remaining if not server.has(target)]:
         stages.do(
@@ -134,10 +137,27 @@ def roll(run: Run, stages: Stages, remaining: Sequence[Server], target: Release)
                 lacking, lambda each: release.install(each.remote, target, each.program(target) + NEW_SUFFIX)
             ),
         )
+    stages.do("check the next start", lambda: check_start(run, remaining, target))
     steps = [
         (f"upgrade {server.name}", partial(upgrade, run, server, target, expected)) for server in remaining
     ]
     stages.do_all("restarting brokers", steps, f"{RESUME_HINT}, or see docs/upgrading.md to roll back")
+
+
+def check_start(run: Run, remaining: Sequence[Server], target: Release) -> None:
+    """Raise OperationFailed, and delete the copies of the release, if a running broker could not start with it."""
+
+    def program(server: Server) -> str:
+        return server.program(target) + ("" if server.has(target) else NEW_SUFFIX)
+
+    try:
+        start_check.require(run, remaining, program)
+    except OperationFailed:
+        run_on_all(
+            (each for each in remaining if not each.has(target)),
+            lambda each: each.remote.run(f"rm -f {shlex.quote(program(each))}", timeout_s=STEP_S),
+        )
+        raise
 
 
 def update_packages(run: Run, stages: Stages, inspected: Sequence[Server], target: Release) -> None:
@@ -164,48 +184,59 @@ def is_upgraded(server: Server, target: Release) -> bool:
 
 
 def upgrade(run: Run, server: Server, target: Release, expected: int) -> None:
-    """Upgrade one broker. On failure, roll it back if the cluster still accepts that, and raise UpgradeFailed."""
-    host, program = server.remote, shlex.quote(server.program(target))
-    swap = (
-        ""
-        if server.has(target)
-        else f"ln -f {program} {program}{PREVIOUS_SUFFIX} && mv {program}{NEW_SUFFIX} {program} && "
-    )
+    """Upgrade one broker. On failure, roll it back if the cluster still accepts that, and raise UpgradeFailed.
+
+    Raises ConnectionLost, and leaves the host as it is, if it stays unreachable.
+    """
+    host, path = server.remote, server.program(target)
+    swap = "true" if server.has(target) else _swap_command(path, NEW_SUFFIX, PREVIOUS_SUFFIX)
     version = cluster_version(run)
     try:
-        host.run(swap + restart_command(program), timeout_s=START_S)
+        restart_broker(run, server, path, swap)
         wait_healthy(run, expected, HEALTHY_S)
+    except ConnectionLost:
+        raise
     except RpkError as error:
         # The cluster version rises as soon as the last broker runs the new release, and then excludes the previous one.
         is_final = version is not None and (cluster_version(run) or 0) > version
         outcome = (
-            "keeps it, because the cluster already uses its formats" if is_final else roll_back(host, program)
+            "keeps it, because the cluster already uses its formats"
+            if is_final
+            else roll_back(run, server, path)
         )
         raise UpgradeFailed(
             f"{host.name} did not recover with the new release and {outcome}",
             cause=error.message if error.cause is None else f"{error.message}: {error.cause}",
             hint="check journalctl -u redpanda on that host",
         ) from error
-    host.run(f"rm -f {program}{PREVIOUS_SUFFIX}", timeout_s=STEP_S)
+    run_script(run, host, f"rm -f {shlex.quote(path)}{PREVIOUS_SUFFIX}")
     wait_in_sync(run)
 
 
-def roll_back(host: Remote, program: str) -> str:
+def _swap_command(path: str, incoming: str, outgoing: str) -> str:
+    """Return a repeatable command that replaces a program by its sibling with one suffix, and keeps it under another."""
+    program = shlex.quote(path)
+    swap = f"ln -f {program} {program}{outgoing} && mv {program}{incoming} {program}"
+    return f"{{ [ ! -e {program}{incoming} ] || {{ {swap}; }}; }}"
+
+
+def roll_back(run: Run, server: Server, path: str) -> str:
     """Restart a broker with its previous release, and describe the outcome."""
-    swap = f"ln -f {program} {program}{NEW_SUFFIX} && mv {program}{PREVIOUS_SUFFIX} {program}"
-    if not host.run(
-        f"[ ! -e {program}{PREVIOUS_SUFFIX} ] || {{ {swap} && echo swapped; }}", timeout_s=STEP_S
-    ):
+    host, program = server.remote, shlex.quote(path)
+    if not run_script(run, host, f"[ ! -e {program}{PREVIOUS_SUFFIX} ] || echo present"):
         return "has no previous release to return to"
+    run_script(run, host, _swap_command(path, PREVIOUS_SUFFIX, NEW_SUFFIX))
     try:
-        host.run(f"{restart_command(program)}; rm -f {program}{NEW_SUFFIX}", timeout_s=START_S)
+        restart_broker(run, server, path)
     except OperationFailed:
         # The data directory may be in the new format although the cluster version could not be read.
-        host.run(
+        run_script(
+            run,
+            host,
             f"mv {program}{NEW_SUFFIX} {program}; systemctl reset-failed redpanda; systemctl restart --no-block redpanda",
-            timeout_s=STEP_S,
         )
         return "keeps it, because the previous release does not start either"
+    run_script(run, host, f"rm -f {program}{NEW_SUFFIX}")
     return "was rolled back"
 
 
