@@ -5,14 +5,16 @@ The file is `deployments/CLUSTER-UUID.json` next to rpk.yaml:
     {"version": 1, "ssh_config": "/path or null", "hosts": {"10.0.0.1": "root@a", "10.0.0.2": null}}
 
 `hosts` maps a broker address to the host's SSH name, or to null for the local host. The file only supplies
-names: the cluster itself lists its hosts.
+names: the cluster itself lists its hosts. `remove-host --all` stops the cluster, so it first records all hosts and their
+`client_addresses`, and sets `removed` once their data is deleted.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from rpk.config.run import Run
@@ -28,6 +30,8 @@ class Inventory(NamedTuple):
 
     hosts: dict[str, str | None]
     ssh_config: str | None
+    client_addresses: Sequence[str] = ()
+    is_removed: bool = False
 
     def connect(self, addresses: Mapping[str, str], ssh_config: str | None) -> list[Remote]:
         """Return the host at each broker address. One that was not recorded is reached at the mapped address."""
@@ -45,7 +49,12 @@ def load(run: Run, cluster: str) -> Inventory:
         return Inventory({}, None)
     try:
         data = json.loads(text)
-        return Inventory(dict(data["hosts"]), data["ssh_config"])
+        return Inventory(
+            dict(data["hosts"]),
+            data["ssh_config"],
+            data.get("client_addresses", ()),
+            bool(data.get("removed")),
+        )
     except (ValueError, KeyError, TypeError) as error:
         raise ConfigError(
             f"{path} is corrupt",
@@ -56,14 +65,43 @@ def load(run: Run, cluster: str) -> Inventory:
 def record(run: Run, cluster: str, hosts: Iterable[Remote], ssh_config: str | None) -> None:
     """Add hosts to a cluster's inventory, or update their addresses."""
     known = load(run, cluster)
-    names = {host.address: None if isinstance(host, Local) else host.name for host in hosts}
-    data = {
-        "version": FORMAT_VERSION,
-        "ssh_config": os.path.abspath(ssh_config) if ssh_config else known.ssh_config,
-        "hosts": {address: name for address, name in known.hosts.items() if name not in names.values()}
-        | names,
-    }
-    files.write_text(_path(run, cluster), json.dumps(data, indent=2) + "\n")
+    names = _names(hosts)
+    kept = {address: name for address, name in known.hosts.items() if name not in names.values()}
+    _save(run, cluster, Inventory(kept | names, _absolute(ssh_config) or known.ssh_config))
+
+
+def record_all(
+    run: Run, cluster: str, hosts: Iterable[Remote], ssh_config: str | None, client_addresses: Iterable[str]
+) -> None:
+    """Replace the hosts of a cluster's inventory, and add addresses at which clients reach them."""
+    known = load(run, cluster)
+    clients = sorted({*known.client_addresses, *client_addresses})
+    _save(run, cluster, Inventory(_names(hosts), _absolute(ssh_config) or known.ssh_config, clients))
+
+
+def mark_removed(run: Run, cluster: str) -> None:
+    """Record that nothing is left of a cluster, so that a repeated removal leaves its former hosts alone."""
+    _save(run, cluster, load(run, cluster)._replace(is_removed=True))
+
+
+def clusters(run: Run) -> list[str]:
+    """Return the UUIDs of the clusters that have an inventory."""
+    return sorted(path.stem for path in Path(_path(run, "")).parent.glob("*.json"))
+
+
+def _names(hosts: Iterable[Remote]) -> dict[str, str | None]:
+    return {host.address: None if isinstance(host, Local) else host.name for host in hosts}
+
+
+def _absolute(path: str | None) -> str | None:
+    return os.path.abspath(path) if path else None
+
+
+def _save(run: Run, cluster: str, known: Inventory) -> None:
+    data = {"version": FORMAT_VERSION, "ssh_config": known.ssh_config, "hosts": known.hosts}
+    optional = {"client_addresses": known.client_addresses, "removed": known.is_removed}
+    text = json.dumps(data | {key: value for key, value in optional.items() if value}, indent=2)
+    files.write_text(_path(run, cluster), text + "\n")
 
 
 def _path(run: Run, cluster: str) -> str:

@@ -15,11 +15,13 @@ from rpk.client.hosts import id_ranges
 from rpk.cluster.decommission import set_decommission, wait_until_removed
 from rpk.cluster.targets import Target, find_host
 from rpk.config.endpoints import join_host_port
+from rpk.config.parameters import NAMES
 from rpk.config.run import Run, current
 from rpk.config.settings import split_address
 from rpk.config.shared_flags import SshConfig
 from rpk.deploy import host_logins, inventory, rolling, saved_addresses, servers
 from rpk.deploy.host_setup import HostSetup
+from rpk.deploy.remove_cluster import remove_cluster
 from rpk.deploy.servers import CONFIG, Server, run_on_all
 from rpk.deploy.stages import Stages, Step, plan_table
 from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError, UsageError
@@ -33,10 +35,11 @@ DESTRUCTIVE = True
 EXAMPLES = (
     ("rpk cluster remove-host d --dry-run", "inspect the host and show the plan"),
     ("rpk cluster remove-host d --delete-data", "remove the host, and empty its data directory"),
+    ("rpk cluster remove-host --all --delete-data", "undo a trial: remove the whole cluster and its data"),
 )
 OUTPUT = {
     **DONE_FIELDS,
-    "brokers": "list of integers, the brokers that were decommissioned",
+    "brokers": "list of integers, the brokers that were removed",
     "cleaned": "boolean, whether the host's service and keys were removed",
     "stages": "list of {stage, seconds}",
     "plan": "list of {host, does}; with --dry-run only",
@@ -46,7 +49,21 @@ POLL_S = 0.5
 
 
 def command(
-    host: Annotated[str, Argument(metavar="HOST", help="SSH host, or the address of its brokers.")],
+    host: Annotated[
+        str | None, Argument(metavar="HOST", help="SSH host, or the address of its brokers.")
+    ] = None,
+    every_host: Annotated[
+        bool, Option("--all", help="Remove the whole cluster, and rpk itself from its hosts.")
+    ] = False,
+    hosts: Annotated[
+        list[str] | None,
+        Option(
+            "--hosts",
+            metavar="LIST",
+            help="With --all: the SSH hosts or localhost; defaults to those of the selected cluster.",
+        ),
+        NAMES,
+    ] = None,
     delete_data: Annotated[
         bool, Option("--delete-data", help="Also delete its data and redpanda.yaml.")
     ] = False,
@@ -60,8 +77,26 @@ def command(
 
     A host that is down leaves the cluster too, but keeps its keys; run the command again when it is back. The same
     resumes an interrupted run.
+
+    --all removes the service, keys, tuning and installed programs of every host, even if the cluster is down. With
+    --delete-data it also deletes the cluster's profile and CA on this machine, and the hosts can be deployed again.
     """
     run = current()
+    if every_host:
+        if host is not None:
+            raise UsageError(f"--all cannot be combined with the host {host}", hint="omit one of them")
+        remove_cluster(run, hosts, ssh_config, delete_data=delete_data, dry_run=dry_run)
+    elif host is None:
+        raise UsageError(
+            "missing argument HOST", hint="name a host, or pass --all to remove the whole cluster"
+        )
+    elif hosts:
+        raise UsageError("--hosts requires --all", hint="to remove one host, omit --hosts")
+    else:
+        _remove_one(run, host, ssh_config, delete_data=delete_data, dry_run=dry_run)
+
+
+def _remove_one(run: Run, host: str, ssh_config: str | None, *, delete_data: bool, dry_run: bool) -> None:
     stages = Stages(run)
     removal = stages.do("reach the servers", lambda: _Removal(run, host, ssh_config))
     removal.check()
@@ -126,7 +161,7 @@ class _Removal:
         if not self._remaining:
             raise OperationFailed(
                 f"{name} is the only host of the cluster",
-                hint="to end the cluster, run rpk redpanda service remove there",
+                hint="to remove the whole cluster, run rpk cluster remove-host --all",
             )
         self.others: list[Server] = []
         for other, result in inspected.items():

@@ -77,6 +77,26 @@ def replace(run: Run, cluster: str, hosts: Mapping[str, str | None], selected: s
         file.save()
 
 
+def forget(run: Run, cluster: str) -> list[str]:
+    """Delete the journal and CA of a cluster that no longer exists, and the profile that it wrote. Return its name.
+
+    A profile that trusts another CA by now is kept.
+    """
+    deleted = []
+    for each in journals(begin.directory_of(run), cluster):
+        file, name = rpk_yaml.load(run.settings.path), each.data.get("profile", "")
+        profile = file.profile(name)
+        if profile and ((profile.get("admin_api") or {}).get("tls") or {}).get("ca_file") == each.ca_file:
+            file.profiles.remove(profile)
+            file.data |= {
+                key: "" for key in ("current_profile", "previous_profile") if file.data.get(key) == name
+            }
+            file.save()
+            deleted.append(name)
+        each.delete()
+    return deleted
+
+
 def _lists(profile: Mapping[str, Any] | None) -> Iterator[tuple[list[str], int]]:
     for section, key, port in _LISTS:
         if isinstance(known := ((profile or {}).get(section) or {}).get(key), list):

@@ -1,0 +1,144 @@
+"""`rpk cluster remove-host --all` for a cluster that is down. See tests/servers for real hosts."""
+
+import subprocess
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from rpk.config.run import Run
+from rpk.deploy import installed_programs, inventory, rolling, servers
+from rpk.deploy.host_setup import HostSetup
+from rpk.out.errors import TransientError
+from rpk.security.rollout import journal
+from rpk.system.remote import ConnectionLost
+from tests.rpk.deploy.hosts import HEADER, member
+
+pytestmark = pytest.mark.integration
+STEPS = ["remove_service", "revert_tuning", "delete_data", "programs"]
+PROFILES = """\
+version: 7
+current_profile: secure
+profiles:
+  - {{name: other}}
+  - {{name: secure, admin_api: {{addresses: ['10.0.0.1:9644'], tls: {{ca_file: {ca}}}}}}}
+"""
+
+
+@pytest.fixture
+def cluster(invoke, home, monkeypatch):
+    """Three recorded hosts, whose changes are only logged. A host that is not in `hosts` is unreachable."""
+    hosts = {f"host{number}": member(number) for number in (1, 2, 3)}
+    done = {name: [] for name in hosts}
+    run, profiles = Run(), home / "rpk.yaml"
+    run.options.config = str(profiles)
+    own = journal.load(str(home / "security"), "c1")
+    own.data["profile"] = "secure"
+    own.save()
+    profiles.write_text(PROFILES.format(ca=own.ca_file))
+    inventory.record(run, "c1", [each.remote for each in hosts.values()], None)
+
+    def inspect(host):
+        if host.name not in hosts:
+            raise ConnectionLost(f"cannot connect to {host.name} over SSH")
+        return hosts[host.name]
+
+    def down(_):
+        raise TransientError("no broker responds")
+
+    monkeypatch.setattr(rolling, "inspect_member", inspect)
+    monkeypatch.setattr(rolling, "cluster_uuid", down)
+    monkeypatch.setattr(servers, "authenticate_locally", lambda *_: None)
+    monkeypatch.setattr(servers, "locked", lambda _: servers.enter_all([]))
+    monkeypatch.setattr(installed_programs, "remove", lambda host, _: done[host.name].append("programs"))
+    monkeypatch.setattr(HostSetup, "remove_agent", lambda _: None)
+    for step in STEPS[:3]:
+        monkeypatch.setattr(HostSetup, step, lambda self, step=step: done[self.server.name].append(step))
+
+    def remove(*flags):
+        return invoke("cluster", "remove-host", "--all", "--config", profiles, *flags)
+
+    def is_known():
+        return ("secure" in profiles.read_text(), (home / "security/c1").exists())
+
+    return SimpleNamespace(hosts=hosts, done=done, remove=remove, is_known=is_known, run=run)
+
+
+def test_nothing_changes_without_consent(cluster):
+    assert "delete the data in /var/lib/redpanda/data" in cluster.remove("--delete-data", "--dry-run").stdout
+    asked = cluster.remove("--delete-data")
+    assert (asked.status, "host2: remove the service" in asked.stderr) == (2, True)
+    assert not any(cluster.done.values())
+
+
+def test_kept_data_keeps_its_credentials(cluster):
+    assert cluster.remove("--yes").status == 0
+    assert cluster.done["host3"] == ["remove_service", "revert_tuning", "programs"]
+    assert cluster.is_known() == (True, True)
+
+
+def test_an_unreachable_host_is_removed_by_a_later_run(cluster):
+    away = cluster.hosts.pop("host2")
+    first = cluster.remove("--yes", "--delete-data")
+    assert (first.status, "run the same command again" in first.stderr) == (3, True)
+    assert (cluster.done["host3"], cluster.is_known()) == (STEPS, (True, True))
+    cluster.hosts["host2"] = away
+    assert cluster.remove("--yes", "--delete-data").status == 0
+    assert "already removed" in cluster.remove("--yes", "--delete-data").stdout
+    assert (cluster.done["host2"], cluster.is_known()) == (STEPS, (False, False))
+
+
+def test_a_repeated_run_never_picks_another_cluster(cluster):
+    inventory.record(cluster.run, "c2", [member(7).remote], None)
+    assert cluster.remove("--yes", "--delete-data").status == 0
+    again = cluster.remove("--yes", "--delete-data")
+    assert (again.status, "--hosts host7" in again.stderr) == (3, True)
+
+
+def test_a_host_that_joined_another_cluster_is_left_alone(cluster):
+    cluster.hosts["host2"] = replace(cluster.hosts["host2"], cluster="c2")
+    assert "host2 has another broker" in cluster.remove("--yes", "--delete-data").stderr
+    assert (cluster.done["host1"], cluster.done["host2"]) == (STEPS, [])
+
+
+def test_named_hosts_must_be_the_whole_cluster(cluster):
+    done = cluster.remove("--yes", "--hosts", "host1=10.0.0.1,host2=10.0.0.2")
+    assert (done.status, "does not include 10.0.0.3" in done.stderr) == (1, True)
+    assert not any(cluster.done.values())
+
+
+def remove_programs(root, files):
+    """Create files below `root`, run the removal there, and return the remaining files and the warnings."""
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    (root / "usr/sbin").mkdir(parents=True)
+    (root / "usr/sbin/rpk").symlink_to(root / "usr/local/bin/rpk")
+    script = installed_programs.removal_script(str(root))
+    done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
+    return {str(each.relative_to(root)) for each in root.rglob("*") if not each.is_dir()}, done.stderr
+
+
+OURS = dict.fromkeys(
+    ("usr/local/bin/rpk", "usr/local/bin/rpk.former", "opt/rpk/bin/rpk", "opt/rpk/1/.done", "opt/rpk/.lock",
+     "opt/rpk/tune/rpk", "opt/rpk/tune/2/.done"), HEADER,
+)  # fmt: skip
+
+
+def test_all_installed_programs_are_deleted(tmp_path):
+    assert remove_programs(tmp_path / "root", OURS) == (set(), "")
+    assert not (tmp_path / "root/opt/rpk").exists()
+
+
+def test_files_of_others_are_kept_and_named(tmp_path):
+    others = {"usr/local/bin/rpk": "#!/usr/bin/python\n", "opt/rpk/notes/a": "", "usr/bin/rpk": HEADER}
+    left, warnings = remove_programs(tmp_path / "root", OURS | others)
+    assert left == {*others, "usr/sbin/rpk"}
+    assert "opt/rpk/notes was kept" in warnings
+    assert "apt-get remove rpk" in warnings
+
+
+def test_programs_of_an_enabled_unit_are_kept(tmp_path):
+    unit = {"etc/systemd/system/a.target.wants/own.service": f"ExecStart={tmp_path}/root/usr/local/bin/rpk\n"}
+    left, warnings = remove_programs(tmp_path / "root", OURS | unit)
+    assert (left >= set(OURS), "own.service runs them" in warnings) == (True, True)
