@@ -7,10 +7,12 @@ from typing import NamedTuple
 
 from rpk.client.fan_out import fan_out
 from rpk.config.run import Run
+from rpk.config.scalars import as_int
 from rpk.config.settings import split_address
 from rpk.deploy import inventory, rolling, saved_addresses, servers
 from rpk.deploy.servers import Server
 from rpk.out.errors import NotFound, OperationFailed, RpkError
+from rpk.redpanda.ports import RPC_PORT
 from rpk.security.rollout import begin
 from rpk.system.remote import LOCAL, Local, Remote, remotes
 
@@ -48,7 +50,10 @@ def find(run: Run, names: Sequence[str] | None, ssh_config: str | None) -> Clust
         elif isinstance(found, Server) and _is_foreign(found, cluster, addresses):
             if listed:
                 raise _not_installed(found)
-            run.out.warning(f"{host.name} has another broker by now, and is skipped")
+            if found.cluster == cluster.replace("-", ""):
+                own[host] = _not_installed(found)  # it keeps the cluster's data, so the removal is incomplete
+            else:
+                run.out.warning(f"{host.name} has another broker by now, and is skipped")
         else:
             own[host] = found
     return _collect(cluster, own)
@@ -103,6 +108,11 @@ def _is_foreign(server: Server, cluster: str, addresses: set[str]) -> bool:
         return True
     if server.was_removed or server.config is None:
         return False
+    if server.cluster and server.service_program is None:
+        # Its service was removed by hand. A broker that runs without one could not be stopped.
+        rpc = server.setting("redpanda.rpc_server")
+        port = as_int(rpc.get("port")) if isinstance(rpc, dict) else None
+        return any(each.port == (port or RPC_PORT) for each in server.listeners)
     is_deployed = server.service_program is not None or server.is_unfinished
     return not is_deployed or (
         not server.cluster and bool(server.seeds) and addresses.isdisjoint(server.seeds)

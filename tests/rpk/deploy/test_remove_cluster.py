@@ -101,6 +101,15 @@ def test_a_host_that_joined_another_cluster_is_left_alone(cluster):
     assert (cluster.done["host1"], cluster.done["host2"]) == (STEPS, [])
 
 
+def test_a_host_without_its_service_is_cleaned_unless_its_broker_runs(cluster):
+    cluster.hosts["host1"] = replace(cluster.hosts["host1"], service_program=None)
+    running = [servers.Listener("10.0.0.2", 33145, "python")]
+    cluster.hosts["host2"] = replace(cluster.hosts["host2"], service_program=None, listeners=running)
+    cluster.remove("--yes", "--delete-data")
+    assert (cluster.done["host1"], cluster.done["host2"]) == (STEPS, [])
+    assert cluster.is_known() == (True, True)
+
+
 def test_named_hosts_must_be_the_whole_cluster(cluster):
     done = cluster.remove("--yes", "--hosts", "host1=10.0.0.1,host2=10.0.0.2")
     assert (done.status, "does not include 10.0.0.3" in done.stderr) == (1, True)
