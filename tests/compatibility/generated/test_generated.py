@@ -10,7 +10,7 @@ from tests.compatibility.cluster_versions import PREVIOUS
 from tests.compatibility.generated.comparison import differences
 from tests.compatibility.program import released_source
 from tests.support.brokers.broker import ROOT
-from tests.support.seeds import FIRST_SEED
+from tests.support.seeds import FIRST_SEED, chunks
 
 pytestmark = pytest.mark.timeout(1500)
 
@@ -51,10 +51,16 @@ def test_many_inputs_match_the_previous_release(subject, start, tmp_path):
 @pytest.mark.soak
 def test_the_generator_finds_a_released_regression(subject, tmp_path):
     old, new = map(released_source, REGRESSED)
-    found = differences(subject, old, new, range(FIRST_SEED, FIRST_SEED + CHUNK), tmp_path)
-    regressions = list(filter(subject.known_regression, found))
-    assert regressions, f"none of {len(found)} differences is the known regression"
-    print(f"{len(regressions)} of {len(found)} differences, such as {regressions[0]}")
+    found = (
+        difference
+        for first in chunks(SOAK_INPUTS, subject.sample)
+        for difference in differences(
+            subject, old, new, range(first, first + subject.sample), tmp_path / str(first)
+        )
+    )
+    regression = next(filter(subject.known_regression, found), None)
+    assert regression, f"{SOAK_INPUTS} inputs do not show the known regression"
+    print(regression)
 
 
 def test_the_release_notes_name_every_correction(subject):
