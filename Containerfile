@@ -15,7 +15,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends curl inotify-to
 COPY --from=build /opt/rpk /opt/rpk
 # Where scripts and test libraries written for Redpanda's image look for them.
 COPY tools/entrypoint.sh /entrypoint.sh
-RUN ln -s /opt/rpk/bin/rpk /usr/bin/rpk && mkdir -p /etc/redpanda /var/lib/redpanda/data
+RUN chmod 755 /entrypoint.sh && ln -s /opt/rpk/bin/rpk /usr/bin/rpk && mkdir -p /etc/redpanda /var/lib/redpanda/data
 # The sections keep both services on when a script adds Kafka listeners with "rpk redpanda config set".
 RUN printf 'pandaproxy: {}\nschema_registry: {}\n' > /etc/redpanda/redpanda.yaml
 # An arbitrary UID, as OpenShift assigns, belongs to group 0.
