@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from rpk.config.keys import KEYS
 from rpk.config.run import Run
-from rpk.deploy import servers
+from rpk.deploy import privileges, servers
 from rpk.deploy.bootstrap import choose_hosts
 from rpk.deploy.cluster_setup import ClusterSetup
 from rpk.deploy.release import open_release
@@ -103,7 +103,7 @@ class Rollout:
 
     def execute(self) -> None:
         """Bring the hosts to this commit's broker, compiled if that is possible."""
-        servers.authenticate_locally(self._run, self._targets)
+        privileges.authenticate(self._run, self._targets)
         if (ROOT / "engine" / "VERSION").read_text().strip() != self._version:
             compilation.reinstall(RPK_NO_COMPILE="1")  # git pull does not update the installed version
         members = self._members()
@@ -254,7 +254,7 @@ class Rollout:
         return f"{build} && {shlex.join(command)}"
 
     def _upgrade(self) -> None:
-        servers.authenticate_locally(self._run, self._targets)  # sudo's timestamp may have expired
+        privileges.authenticate(self._run, self._targets)  # sudo's timestamp may have expired
         members = self._members()
         self._require_this_commit(members, servers.run_on_all(members, installed_on))
         run = self._connect(members)

@@ -14,7 +14,7 @@ from rpk.config.run import Run
 from rpk.declarative import releases
 from rpk.declarative.state import HOSTS
 from rpk.declarative.steps import CREATE, UPDATE, Change, Step
-from rpk.deploy import preflight, rolling, servers, upgrade
+from rpk.deploy import preflight, privileges, rolling, servers, upgrade
 from rpk.deploy.cluster_setup import ClusterSetup
 from rpk.deploy.deployment import Deployment
 from rpk.deploy.options import Options
@@ -64,7 +64,7 @@ class HostPlan:
         self.error: RpkError | None = None
         """Why the hosts cannot be changed. The other sections do not wait for that."""
         try:
-            servers.authenticate_locally(run, self._hosts)
+            privileges.authenticate(run, self._hosts)
             inspected = self._inspect()
             with open_release(run, releases.fetch(run, section.release, ca_file), _KEY) as release:
                 plan = self._plan(inspected, release)

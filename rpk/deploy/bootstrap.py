@@ -13,7 +13,7 @@ from rpk.config.lists import comma_separated
 from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import release, report, servers
+from rpk.deploy import privileges, release, report, servers
 from rpk.deploy.addresses import is_loopback
 from rpk.deploy.deployment import Deployment, checked_plan
 from rpk.deploy.options import Options
@@ -133,7 +133,7 @@ def command(
     with release.open_release(run, file, "--file") as opened:
         chosen = release.for_preview(run, opened, targets) if dry_run else opened
         release.require_portable(chosen, targets, "--file")
-        servers.authenticate_locally(run, targets)
+        privileges.authenticate(run, targets)
         stages = Stages(run)
         with nullcontext() if dry_run else servers.locked(targets):
             plan = checked_plan(run, stages, targets, chosen, options)

@@ -9,7 +9,7 @@ from rpk.client.fan_out import fan_out
 from rpk.config.run import Run
 from rpk.config.scalars import as_int
 from rpk.config.settings import split_address
-from rpk.deploy import inventory, rolling, saved_addresses, servers
+from rpk.deploy import inventory, privileges, rolling, saved_addresses
 from rpk.deploy.servers import Server
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 from rpk.redpanda.ports import RPC_PORT
@@ -82,7 +82,7 @@ def _named(run: Run, names: Sequence[str], ssh_config: str | None) -> ClusterHos
 
 
 def _inspect(run: Run, hosts: Sequence[Remote]) -> dict[Remote, Server | RpkError]:
-    servers.authenticate_locally(run, hosts)
+    privileges.authenticate(run, hosts)
     return fan_out(hosts, rolling.inspect_member)
 
 

@@ -11,7 +11,17 @@ from engine.security.authority import new_authority
 from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE, decode_authority, encode_authority
 from rpk.config.passwords import new_password
 from rpk.config.run import Run
-from rpk.deploy import host_config, host_logins, inventory, preflight, readiness, release, rolling, servers
+from rpk.deploy import (
+    host_config,
+    host_logins,
+    inventory,
+    preflight,
+    readiness,
+    release,
+    rolling,
+    servers,
+    start_check,
+)
 from rpk.deploy.addresses import has_lost_address
 from rpk.deploy.cluster_setup import ClusterSetup
 from rpk.deploy.host_setup import HostSetup, wait_active
@@ -182,6 +192,7 @@ class Deployment:
     def _move(self) -> None:
         """Move hosts that are out of service together, and then the others one at a time."""
         plan = self.plan
+        start_check.require_for_move(self._run, plan.moving)
         # A host's own file is changed last, because only it tells a resumed run the old addresses.
         addresses, old = [each.address for each in plan.hosts], {each.configured[0] for each in plan.moving}
         self._run_on_hosts(plan.members, lambda host: host.update_seeds(addresses, old))

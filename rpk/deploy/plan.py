@@ -116,6 +116,12 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
     is_new = not members or any(server.first_user for server in members)
     addresses = {server.address for server in inspected}
     _check_same_cluster(members)
+    if members and all(server.was_removed for server in members):
+        names = ",".join(server.name for server in members)
+        raise OperationFailed(
+            f"{names} left a cluster, and its data is still there",
+            hint=f"to delete it, run rpk cluster remove-host --all --hosts {names} --delete-data",
+        )
     if not options.upgrades_first:
         _check_release(members, release)
     for server in inspected:

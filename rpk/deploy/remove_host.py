@@ -19,7 +19,7 @@ from rpk.config.parameters import NAMES
 from rpk.config.run import Run, current
 from rpk.config.settings import split_address
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import host_logins, inventory, rolling, saved_addresses, servers
+from rpk.deploy import host_logins, inventory, privileges, rolling, saved_addresses, servers
 from rpk.deploy.host_setup import HostSetup
 from rpk.deploy.remove_cluster import remove_cluster
 from rpk.deploy.servers import CONFIG, Server, run_on_all
@@ -128,7 +128,7 @@ class _Removal:
             self._brokers: Sequence[Json] = client.brokers.all()
         host = _find(name, known, addresses, ssh_config)
         others = [each for each in known.connect(addresses, ssh_config) if each.address != host.address]
-        servers.authenticate_locally(run, [host, *others])
+        privileges.authenticate(run, [host, *others])
         inspected = fan_out([host, *others], self._inspect)
         found = inspected.pop(host)
         self.server = found if isinstance(found, Server) else None

@@ -13,7 +13,7 @@ from typer import Option
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import rolling, servers, start_check
+from rpk.deploy import privileges, rolling, servers, start_check
 from rpk.deploy.reconnection import restart_broker, run_script
 from rpk.deploy.restart_checks import wait_in_sync, warn_about_risks
 from rpk.deploy.servers import Server, run_on_all
@@ -55,7 +55,7 @@ def command(
     """
     run = current()
     targets = rolling.find_hosts(run, hosts, ssh_config)
-    servers.authenticate_locally(run, targets)
+    privileges.authenticate(run, targets)
     stages = Stages(run)
     with nullcontext() if dry_run else servers.locked(targets):
         inspected = stages.do("reach the servers", lambda: rolling.inspect_members(run, targets))

@@ -16,9 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
-from rpk.config.run import Run
 from rpk.config.yaml_file import parse_mapping
-from rpk.deploy import privileges
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
 from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
@@ -326,11 +324,6 @@ def run_on_all(targets: Iterable[Target], action: Callable[[Target], T]) -> list
     with ThreadPoolExecutor(HOSTS_AT_ONCE) as pool:
         running = [pool.submit(action, target) for target in targets]
     return [each.result() for each in running]
-
-
-def authenticate_locally(run: Run, hosts: Iterable[Remote]) -> None:
-    """Prompt on the terminal for the sudo passwords that `hosts` need."""
-    privileges.authenticate(run, hosts)
 
 
 @contextmanager

@@ -15,7 +15,7 @@ import engine
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import outdated_build, release, servers, start_check
+from rpk.deploy import outdated_build, privileges, release, servers, start_check
 from rpk.deploy.host_setup import STEP_S
 from rpk.deploy.reconnection import restart_broker, run_script
 from rpk.deploy.release import PACKAGED_PROGRAM, Release
@@ -83,7 +83,7 @@ def command(
     with release.open_release(run, to, "--to") as target:
         targets = find_hosts(run, hosts, ssh_config)
         release.require_portable(target, targets, "--to")
-        servers.authenticate_locally(run, targets)
+        privileges.authenticate(run, targets)
         stages = Stages(run)
         # The lock comes first: another run may change the hosts until it is held.
         with nullcontext() if dry_run else servers.locked(targets):

@@ -64,7 +64,9 @@ def test_commits_create_grow_and_upgrade_the_cluster(lan, program, tmp_path):
     commit(3, program)
     assert agent() == ([], None)
 
-    broken = other_release(program, tmp_path / "broken", 'case "$*" in *"nda start"*) exit 2;; esac')
+    broken = other_release(
+        program, tmp_path / "broken", 'case "$*" in *--dry-run*) ;; *"nda start"*) exit 2;; esac'
+    )
     commit(4, broken)
     assert agent() == ([], "OPERATION_FAILED")
     commit(4, broken, "payments")

@@ -127,7 +127,7 @@ def test_upgrade_and_downgrade_under_load_lose_no_records(lan, admin, program, t
 
 
 def test_release_that_fails_to_start_is_rolled_back(admin, program, tmp_path):
-    line = 'case "$*" in *"nda start"*) echo "error: no" >&2; exit 2;; esac'
+    line = 'case "$*" in *--dry-run*) ;; *"nda start"*) echo "error: no" >&2; exit 2;; esac'
     bad = other_release(program, tmp_path / "rpk", line)
     done = admin.rpk("cluster", "upgrade", "--to", str(bad), *admin.ssh, check=False)
     assert done.returncode == 1

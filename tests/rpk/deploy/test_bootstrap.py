@@ -399,3 +399,9 @@ def test_scripts_reach_sh_unchanged_through_any_login_shell(tools, shell):
     (tools / "id").chmod(0o755)
     text = "a\\\\b \\c '!1' \"$x\" %s\n2 é"
     assert remotes(["a=10.0.0.1"], None)[0].run(f"printf %s {shlex.quote(text)}", timeout_s=60) == text
+
+
+def test_the_kept_data_of_a_removed_cluster_is_refused_with_the_command_that_deletes_it():
+    with pytest.raises(OperationFailed) as raised:
+        roles(member(1, was_removed=True), member(2, was_removed=True), server(3))
+    assert "remove-host --all --hosts host1,host2 --delete-data" in raised.value.hint

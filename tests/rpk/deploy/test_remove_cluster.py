@@ -48,7 +48,7 @@ def cluster(invoke, home, monkeypatch):
 
     monkeypatch.setattr(rolling, "inspect_member", inspect)
     monkeypatch.setattr(rolling, "cluster_uuid", down)
-    monkeypatch.setattr(servers, "authenticate_locally", lambda *_: None)
+    monkeypatch.setattr("rpk.deploy.privileges.authenticate", lambda *_: None)
     monkeypatch.setattr(servers, "locked", lambda _: servers.enter_all([]))
     monkeypatch.setattr(installed_programs, "remove", lambda host, _: done[host.name].append("programs"))
     monkeypatch.setattr(HostSetup, "remove_agent", lambda _: None)
