@@ -38,8 +38,8 @@ OUTPUT = {
     "unknown": "integer",
     "layout": f"{layout_view.OUTPUT} or no IRQ tuner is applied",
     "changes": "list of {tuner, path, before, wanted, now, state, reason, survives_reboot, undo_ids}",
-    "config_copies": "list of {unit, path, original, state}; the state of the original is current, changed, missing "
-    "or unreadable",
+    "config_copies": "list of {unit, path, original, state}, if a service tunes from a copy; the state of the "
+    "original is current, changed, missing or unreadable",
 }
 PRIVILEGED = "with sudo, or as a member of the group that may read that path"
 COLUMNS = (
@@ -97,6 +97,10 @@ def command(
     copies = unit_inputs.copy_states(host)
     outdated = [step for step, state in copies if state == unit_inputs.CHANGED]
     notes = [_copy_note(step, state) for step, state in copies if state != unit_inputs.CURRENT]
+    copy_rows = [
+        {"unit": step.unit, "path": step.command.config, "original": step.original, "state": state}
+        for step, state in copies
+    ]
     run.out.document(
         {
             "tuned": tuned,
@@ -107,10 +111,7 @@ def command(
             "unknown": states[drift.UNKNOWN],
             "layout": layout,
             "changes": rows,
-            "config_copies": [
-                {"unit": step.unit, "path": step.command.config, "original": step.original, "state": state}
-                for step, state in copies
-            ],
+            **({"config_copies": copy_rows} if copy_rows else {}),
         },
         *([verdict, *layout_views] if drifted or lost else [*layout_views, verdict]),
         *([Text(*notes)] if notes else []),
