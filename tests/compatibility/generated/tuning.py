@@ -216,6 +216,17 @@ def warned_about_kept_cpus(difference: Difference) -> bool:
     ]
 
 
+def named_a_kept_device(difference: Difference) -> bool:
+    """The only changes are the notice that an absent device stays stored, and possibly the warning about kept CPUs."""
+    if difference.changed != {"messages"}:
+        return False
+    messages = difference.new.facts["messages"]
+    rest = [line for line in messages if " is not on this host, and stays in the stored tuning;" not in line]
+    return rest != messages and difference.old.facts["messages"] == [
+        line for line in rest if not line.startswith("warning: the broker keeps CPUs")
+    ]
+
+
 def broker_kept_the_replaced_set(difference: Difference) -> bool:
     """The old release moved the broker to a named device's new set, and the new one adds a set of no device."""
     step = _step(difference)
@@ -234,6 +245,7 @@ SUBJECT = Subject(
         "`tune --cpu-set` drops a set that no device has": dropped_an_unused_cpu_set,
         "`tune` for stored devices keeps absent ones": kept_an_absent_device,
         "`tune --cpu-set` warns about CPUs outside the set": warned_about_kept_cpus,
+        "`tune` names an absent device that it keeps": named_a_kept_device,
     },
     known_regression=broker_kept_the_replaced_set,
     sample=40,
