@@ -36,12 +36,12 @@ def unit_text(
 
     program: the argv that starts rpk, beginning with an absolute path. config: the absolute path of
     redpanda.yaml. root_program, root_config: what root uses instead of `program` and `config`. other_paths: the
-    paths besides the data directory whose disks must be mounted.
+    paths besides the data directory whose disks the service waits for, but can start without.
     """
     rpk = unit_line(program)
     file = unit_word(config)
     host = HostReader()
-    mounts = Mounts.of(required=mount_paths(host, [data_directory, *other_paths]))
+    mounts = Mounts.of(required=mount_paths(host, [data_directory]), awaited=mount_paths(host, other_paths))
     return f"""\
 {HEAD}
 # To override settings, run: systemctl edit {NAME}

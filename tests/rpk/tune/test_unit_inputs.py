@@ -191,7 +191,8 @@ def test_the_brokers_unit_follows_links_and_gives_root_a_copy(invoke, tmp_path):
     config.chmod(0o666)
     done = invoke("redpanda", "service", "install", "--dry-run", "--config", config)
     unit = dict(line.split("=", 1) for line in done.stdout.splitlines() if "=" in line)
-    assert {"/usr/local/unmounted $disk/data", "/mnt/spare/b"} <= set(shlex.split(unit["RequiresMountsFor"]))
+    assert "/usr/local/unmounted $disk/data" in shlex.split(unit["RequiresMountsFor"])
+    assert ("spare" in unit["RequiresMountsFor"], "mnt-spare.mount" in unit["After"]) == (False, True)
     assert unit["ProtectSystem"] == "no"
     assert shlex.split(unit["ExecStartPre"])[-1] == config_copy.OF_SERVICE
     assert shlex.split(unit["ExecStart"])[-1] == str(config)
