@@ -19,12 +19,11 @@ from rpk.system.host import HostReader
 from rpk.system.program import program
 from rpk.tune import config_copy, layout_view, root_program, summary, unit_inputs, view
 from rpk.tune import parameters as defaults
-from rpk.tune.absent_devices import kept_devices
 from rpk.tune.boot_unit import BootCommand
 from rpk.tune.execution import execute, rejected_selections
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import Selection, with_devices_of
+from rpk.tune.intent import with_devices_of
 from rpk.tune.irq.modes import MODES
 from rpk.tune.plan import Plan
 from rpk.tune.run_warnings import run_warnings
@@ -223,8 +222,7 @@ def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], giv
         is_persisted = device in session.intent.persisted.devices
         advice = "; add --persist to remove it from the boot service too" if is_persisted else ""
         run.out.notice(f"this run forgets {device.name}, which is no longer on this host{advice}")
-    running = [Selection.of(name, given, "") for name in names if name in session.parameters.enabled]
-    for device in kept_devices(session.host, session.intent, running):
+    for device in session.kept:
         tuners = ",".join(
             dict.fromkeys(each.tuner for each in session.intent.applied.selections if device in each.devices)
         )

@@ -20,7 +20,7 @@ from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import config_copy
 from rpk.tune import parameters as defaults
-from rpk.tune.absent_devices import absent_devices, devices_to_forget
+from rpk.tune.absent_devices import absent_devices, devices_to_forget, kept_devices
 from rpk.tune.facts.cpu import probe_cpu
 from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
@@ -68,6 +68,8 @@ class Session:
     """The mode and CPU sets after this run, with the selections in effect before it."""
     forgotten: frozenset[Device]
     """The absent devices that this run removes. `intent` already lacks them."""
+    kept: Sequence[Device]
+    """The absent devices that stay stored although this run names others of their kind. It does not fail on them."""
 
     @property
     def stored_config_path(self) -> str:
@@ -92,8 +94,7 @@ class Session:
         placing = IRQ_TUNERS & self.parameters.enabled
         if not (self.changes_layout and placing.intersection(names)):
             return named
-        stored = Tuning(selections=tuple(self.intent.in_effect()))
-        present = stored.without_devices(absent_devices(self.host, stored.selections))
+        present = Tuning(selections=tuple(self.intent.in_effect())).without_devices(self.kept)
         placed = (replace(each, config=config) for each in present.selections if each.tuner in placing)
         return [*(each for each in placed if each not in named), *named]
 
@@ -266,6 +267,7 @@ def _session(
         flags=choices,
         layout=layout,
         forgotten=forgotten,
+        kept=kept_devices(host, intent, running),
     )
     if choices.cpu_set:
         layout = _layout_with_cpu_set(session, running, persist=persist)

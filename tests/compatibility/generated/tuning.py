@@ -217,14 +217,21 @@ def warned_about_kept_cpus(difference: Difference) -> bool:
 
 
 def named_a_kept_device(difference: Difference) -> bool:
-    """The only changes are the notice that an absent device stays stored, and possibly the warning about kept CPUs."""
+    """The only changes are the notice that an absent device stays stored, and possibly the warning about kept CPUs.
+
+    The notice may replace an error about that device, from a boot command for other ones.
+    """
     if difference.changed != {"messages"}:
         return False
-    messages = difference.new.facts["messages"]
-    rest = [line for line in messages if " is not on this host, and stays in the stored tuning;" not in line]
-    return rest != messages and difference.old.facts["messages"] == [
-        line for line in rest if not line.startswith("warning: the broker keeps CPUs")
-    ]
+    notice = " is not on this host, and stays in the stored tuning;"
+    old, new = list(difference.old.facts["messages"]), difference.new.facts["messages"]
+    kept = [line.partition(notice)[0] for line in new if notice in line]
+    for line in new:
+        if line in old:
+            old.remove(line)
+        elif notice not in line and not line.startswith("warning: the broker keeps CPUs"):
+            return False
+    return bool(kept) and all(any(f" {name} not found" in line for name in kept) for line in old)
 
 
 def broker_kept_the_replaced_set(difference: Difference) -> bool:
