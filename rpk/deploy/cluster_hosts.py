@@ -56,6 +56,8 @@ def find(run: Run, names: Sequence[str] | None, ssh_config: str | None) -> Clust
                 run.out.warning(f"{host.name} has another broker by now, and is skipped")
         else:
             own[host] = found
+            if isinstance(found, Server) and not listed:  # another administrator may have added hosts
+                _require_seeds(found, addresses, "the cluster is down, and this machine does not know")
     return _collect(cluster, own)
 
 
@@ -71,14 +73,18 @@ def _named(run: Run, names: Sequence[str], ssh_config: str | None) -> ClusterHos
     for server in found.servers:
         if _is_foreign(server, cluster, addresses):
             raise _not_installed(server)
-        if server.is_member and not server.was_removed and (missing := set(server.seeds) - addresses):
-            raise OperationFailed(
-                f"--hosts does not include {', '.join(sorted(missing))}, in the seed_servers of {server.name}",
-                hint="add each as HOST=ADDRESS; to remove only one host, omit --all",
-            )
+        _require_seeds(server, addresses, "--hosts does not include")
     recorded = (each for each in inventory.clusters(run) if each.replace("-", "") == cluster)
     # A bootstrap that failed has recorded nothing, and the hosts store the UUID without hyphens.
     return found._replace(cluster=next(recorded, cluster))
+
+
+def _require_seeds(server: Server, addresses: set[str], problem: str) -> None:
+    if server.is_member and not server.was_removed and (missing := set(server.seeds) - addresses):
+        raise OperationFailed(
+            f"{problem} {', '.join(sorted(missing))}, in the seed_servers of {server.name}",
+            hint="list every host in --hosts, as HOST=ADDRESS; to remove only one host, omit --all",
+        )
 
 
 def _inspect(run: Run, hosts: Sequence[Remote]) -> dict[Remote, Server | RpkError]:

@@ -73,6 +73,8 @@ def _actions(run: Run, server: Server, *, delete_data: bool) -> list[_Action]:
         )
     program = server.installed_program or server.service_program or ""
     host, is_configured = HostSetup(server, program), server.config is not None
+    if delete_data and is_configured:
+        servers.require_own_data(server)
 
     def warn(text: str) -> None:
         run.out.warning(f"{server.name}: {text}")

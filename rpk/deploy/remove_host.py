@@ -191,6 +191,8 @@ class _Removal:
         )
         steps.append(("update the seed servers and the profile", self._forget))
         if self.server:
+            if delete_data:
+                servers.require_own_data(self.server)
             host = HostSetup(self.server, self.server.installed_program)
             steps += [
                 ("remove the service and keys", host.remove_service),

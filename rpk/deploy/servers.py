@@ -45,6 +45,7 @@ HOSTS_AT_ONCE = 16
 TOOLS = ("awk", "bash", "find", "findmnt", "flock", "getent", "grep", "ip", "sed", "sha256sum", "ss", "timeout", "useradd", "xargs")  # fmt: skip
 """The programs that the scripts of a deployment run."""
 UNPACKING_TOOLS = ("gzip", "tar")
+_BROKER_ENTRIES = ("lock", "wal", "shards", "joining")
 # A broker of `rpk container start` runs in a subdirectory of its cluster's directory.
 _INSPECT_LISTENERS = """
 ss -Hltnp 2>/dev/null | while read -r _ _ _ endpoint _ users; do
@@ -216,6 +217,8 @@ class Server:
     data_directory: str = DATA_DIRECTORY
     has_data: bool = False
     """Whether the data directory holds anything other than lost+found and the ballast file."""
+    has_foreign_data: bool = False
+    """Whether it has data, but none of the files that a broker creates first or that a deletion removes last."""
     is_member: bool = False
     """Whether the data directory belongs to a cluster."""
     cluster: str = ""
@@ -444,10 +447,12 @@ def _with_data(server: Server, directory: str) -> Server:
         "user": SERVICE_USER,
     }
     facts = _facts(server.remote, _INSPECT_DATA, **variables)
+    entries = set(facts.get("entry", ())) - {LOST_AND_FOUND, BALLAST_NAME}
     return replace(
         server,
         data_directory=directory,
-        has_data=bool(set(facts.get("entry", ())) - {LOST_AND_FOUND, BALLAST_NAME}),
+        has_data=bool(entries),
+        has_foreign_data=bool(entries) and "member" not in facts and entries.isdisjoint(_BROKER_ENTRIES),
         is_member="member" in facts,
         cluster=facts.get("cluster", [""])[0],
         node_ids=frozenset(map(int, facts.get("node", ()))),
@@ -466,6 +471,15 @@ def _facts(host: Remote, script: str, **variables: str) -> dict[str, list[str]]:
         key, _, value = line.partition("=")
         facts.setdefault(key, []).append(value)
     return facts
+
+
+def require_own_data(server: Server) -> None:
+    """Raise OperationFailed unless the data directory is a broker's, and so may be emptied."""
+    if server.has_foreign_data:
+        raise OperationFailed(
+            f"{server.data_directory} on {server.name} has files, but no broker's data, so it is not emptied",
+            hint=f"correct redpanda.data_directory in its {CONFIG}, or omit --delete-data",
+        )
 
 
 def require_tools(hosts: Iterable[Server], tools: Sequence[str]) -> None:

@@ -12,7 +12,7 @@ from rpk.deploy.host_setup import HostSetup
 from rpk.out.errors import TransientError
 from rpk.security.rollout import journal
 from rpk.system.remote import ConnectionLost
-from tests.rpk.deploy.hosts import HEADER, member
+from tests.rpk.deploy.hosts import HEADER, config, member
 
 pytestmark = pytest.mark.integration
 STEPS = ["remove_service", "revert_tuning", "delete_data", "programs"]
@@ -151,3 +151,17 @@ def test_programs_of_an_enabled_unit_are_kept(tmp_path):
     unit = {"etc/systemd/system/a.target.wants/own.service": f"ExecStart={tmp_path}/root/usr/local/bin/rpk\n"}
     left, warnings = remove_programs(tmp_path / "root", OURS | unit)
     assert (left >= set(OURS), "own.service runs them" in warnings) == (True, True)
+
+
+def test_a_directory_that_is_not_a_brokers_stops_the_deletion_before_any_change(cluster):
+    cluster.hosts["host2"] = replace(
+        cluster.hosts["host2"], is_member=False, cluster="", has_foreign_data=True
+    )
+    assert "no broker's data" in cluster.remove("--yes", "--delete-data").stderr
+    assert not any(cluster.done.values())
+
+
+def test_a_seed_that_this_machine_does_not_know_stops_the_removal(cluster):
+    cluster.hosts["host1"] = replace(cluster.hosts["host1"], config=config(1, 2, 3, 4))
+    assert "does not know 10.0.0.4" in cluster.remove("--yes", "--delete-data").stderr
+    assert not any(cluster.done.values())
