@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import grp
 import os
 import pwd
 import stat
@@ -21,7 +22,11 @@ def ensure(user: str, *, home: str) -> None:
     try:
         pwd.getpwnam(user)
     except KeyError:
-        argv = ["useradd", "--system", "--user-group", "--no-create-home", "--home-dir", home]
+        try:
+            group = f"--gid={grp.getgrnam(user).gr_gid}"
+        except KeyError:
+            group = "--user-group"
+        argv = ["useradd", "--system", group, "--no-create-home", "--home-dir", home]
         for shell in ("/usr/sbin/nologin", "/sbin/nologin"):
             if os.path.exists(shell):
                 argv += ["--shell", shell]
