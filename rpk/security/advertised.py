@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from rpk.client import admin
 from rpk.config.endpoints import join_host_port
-from rpk.config.node_check import entries
+from rpk.config.node_check import WILDCARD_ADDRESSES, entries
 from rpk.config.run import Run
 from rpk.config.settings import Settings, is_on_this_host, split_address
 from rpk.out.errors import RpkError
@@ -30,15 +30,18 @@ def portable_settings(run: Run) -> Settings:
     if not all(is_on_this_host(each) or split_address(each)[0] in own for each in settings.brokers):
         return settings  # the file's rpk section names them
     advertised = entries(config.get("advertised_kafka_api") or config.get("kafka_api"))
-    bound = [join_host_port(each["address"], each["port"]) for each in entries(config.get("admin"))]
     hosts = dict.fromkeys(each.get("public_address") or each["internal_rpc_address"] for each in brokers)
     if not advertised or any(is_on_this_host(join_host_port(host, 1)) for host in hosts):
         return settings
     ports = {"brokers": advertised[0]["port"]}
-    if not all(map(is_on_this_host, bound)):
-        ports["admin.hosts"] = split_address(settings.admin_addresses[0])[1]
-        if settings.values["registry.hosts"].source == settings.node_source:
-            ports["registry.hosts"] = split_address(settings.registry_addresses[0])[1]
+    # An API on another interface than Kafka's is not reached at the advertised address.
+    shared = {*WILDCARD_ADDRESSES, *(each for each in own if not is_on_this_host(join_host_port(each, 1)))}
+    if listener := next((each for each in entries(config.get("admin")) if each["address"] in shared), None):
+        ports["admin.hosts"] = listener["port"]
+    if settings.values["registry.hosts"].source == settings.node_source:
+        address, port = split_address(settings.registry_addresses[0])
+        if address == split_address(settings.brokers[0])[0]:
+            ports["registry.hosts"] = port
     return with_values(
         settings, {key: ",".join(join_host_port(host, port) for host in hosts) for key, port in ports.items()}
     )

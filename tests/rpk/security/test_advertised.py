@@ -16,11 +16,11 @@ BROKERS = [
 ]
 
 
-def portable(home, monkeypatch, bind, brokers, **variables):
+def portable(home, monkeypatch, bind, brokers, admin=(), **variables):
     node = {
         "kafka_api": [{"address": bind, "port": 9092}],
         "advertised_kafka_api": [{"address": brokers[0]["internal_rpc_address"], "port": 19092}],
-        "admin": [{"address": bind, "port": 9644}],
+        "admin": [{"address": address, "port": port} for address, port in admin or [(bind, 9644)]],
     }
     registry = {"schema_registry_api": [{"address": bind, "port": 8081}]}
     (home / "redpanda.yaml").write_text(yaml.safe_dump({"redpanda": node, "schema_registry": registry}))
@@ -45,3 +45,14 @@ def test_given_addresses_and_those_of_a_loopback_cluster_stay(home, monkeypatch)
         portable(home, monkeypatch, "127.0.0.1", [{"internal_rpc_address": "127.0.0.1"}])[0]
         == "127.0.0.1:9092"
     )
+
+
+@pytest.mark.parametrize(
+    ("admin", "expected"),
+    [
+        ([("10.8.0.1", 9644)], "10.8.0.1:9644"),
+        ([("127.0.0.1", 9644), ("10.0.0.1", 19644)], "box1:19644,b.test:19644"),
+    ],
+)
+def test_only_an_admin_api_on_the_interface_of_kafka_is_advertised(home, monkeypatch, admin, expected):
+    assert portable(home, monkeypatch, "10.0.0.1", BROKERS, admin)[1] == expected
