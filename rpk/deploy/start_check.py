@@ -15,7 +15,7 @@ from rpk.out.errors import ConfigError, InternalError, OperationFailed, RpkError
 from rpk.redpanda import service_unit
 from rpk.redpanda.start_check import USER_VARIABLE
 
-_DROP_IN_DIRECTORIES = ("/etc/systemd/system", "/run/systemd/system")
+_DROP_IN_DIRECTORIES = ("/etc/systemd/system", "/run/systemd/system", "/usr/lib/systemd/system")
 _UNREPRODUCED = (
     "AmbientCapabilities", "Bind", "DynamicUser", "Environment", "ExecStart", "ExecStop", "Group", "ImportCredential",
     "JoinsNamespaceOf", "LoadCredential", "NetworkNamespacePath", "Requires", "Root", "RuntimeDirectory",
@@ -32,14 +32,15 @@ class Service(NamedTuple):
     arguments: Sequence[str]
     """The arguments of `rpk redpanda start`."""
     overrides: Sequence[str]
-    """The settings of drop-ins that the check cannot reproduce."""
+    """The added settings that the check cannot reproduce."""
 
 
 def parse_service(unit: str, drop_ins: str) -> Service:
     """Read the texts of a unit that rpk wrote, and of its drop-ins."""
     settings = dict(_settings(unit))
     own = _settings(service_unit.FIRST_START_DROP_IN_TEXT)
-    added = [each for each in _settings(drop_ins) if each not in own]
+    edited = [(key, value) for key, value in _settings(unit) if not _is_generated(key, value)]
+    added = [each for each in (*edited, *_settings(drop_ins)) if each not in own]
     overrides = {key for key, value in added if value and key.startswith(_UNREPRODUCED)}
     words = settings.get("ExecStart", "").partition(" redpanda start ")[2]
     try:
@@ -49,6 +50,15 @@ def parse_service(unit: str, drop_ins: str) -> Service:
     if not arguments:
         arguments, overrides = ["--config", CONFIG], {*overrides, "ExecStart"}
     return Service(settings.get("User") or "root", arguments, sorted(overrides))
+
+
+def _is_generated(key: str, value: str) -> bool:
+    """Return whether rpk writes this line of the unit, which `systemctl edit --full` can change too."""
+    return (
+        key in ("User", "Group", "ExecStart", "RequiresMountsFor")
+        or (key, value) in (("Wants", "network-online.target"), ("Environment", "PYTHONFAULTHANDLER=1"))
+        or (key == "ExecStartPre" and " redpanda tune all " in value)
+    )
 
 
 def _settings(text: str) -> list[tuple[str, str]]:
@@ -123,7 +133,7 @@ def _check(run: Run, server: Server, program: str | None, draft: str = "") -> No
         if service.overrides and not _rejects_file(server, rpk, config, service):
             run.out.warning(
                 f"the broker on {server.name} may not start again, unless {', '.join(service.overrides)} "
-                f"of its unit's drop-ins provides for this: {cause}"
+                f"of its unit provides for this: {cause}"
             )
             return
         raise OperationFailed(

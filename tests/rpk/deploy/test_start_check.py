@@ -123,3 +123,12 @@ def test_upgrade_checks_with_the_new_release_before_any_restart(host, home, monk
     assert "too old" in raised.value.cause
     assert not (home / "restarted").exists()
     assert not (home / "program.next").exists()
+
+
+@pytest.mark.parametrize("line", ["", "AmbientCapabilities=CAP_NET_BIND_SERVICE", "Environment=A=1"])
+def test_a_line_added_to_the_unit_itself_counts_like_a_drop_in(line):
+    unit = service_unit.unit_text(
+        program=["/bin/rpk"], config="/c.yaml", user="redpanda", data_directory="/d"
+    )
+    overrides = start_check.parse_service(f"{unit}{line}\n", "").overrides
+    assert overrides == line.split("=")[:1] * bool(line)
