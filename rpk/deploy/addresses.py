@@ -69,7 +69,12 @@ def listener_changes(server: Server) -> dict[str, object]:
 def with_public_listeners(server: Server, setting: public_listeners.Setting) -> dict[str, object]:
     """Return the keys with which the client APIs also listen on a public address that the host itself has."""
     bind, own = bind_address(server.address, server.resolved), server.client_ip_addresses
-    return public_listeners.added(setting, bind, own[0]) if own and bind not in own else {}
+    if not own or bind in own:
+        return {}
+    used = {each.port for each in server.listeners if each.address == own[0]}
+    return public_listeners.added(
+        setting, bind, own[0], used - public_listeners.ports_at(server.setting, own[0])
+    )
 
 
 def preset(server: Server) -> tuple[str, str]:

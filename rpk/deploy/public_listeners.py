@@ -6,10 +6,11 @@ listener stays unnamed, because Kafka clients are sent to the listener of the sa
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from rpk.config.node_check import WILDCARD_ADDRESSES, entries
+from rpk.config.scalars import as_int
 from rpk.redpanda.config_bootstrap import listener_host
 from rpk.redpanda.default_addresses import ADMIN, KAFKA, PROXY, REGISTRY
 
@@ -21,15 +22,18 @@ Setting = Callable[[str], object]
 """Returns the value of SECTION.NAME in redpanda.yaml."""
 
 
-def added(setting: Setting, private: str, public: str) -> dict[str, object]:
+def added(setting: Setting, private: str, public: str, taken: Collection[int]) -> dict[str, object]:
     """Return the keys with which each API that listens only on the IP address `private` also listens on `public`.
 
-    Listeners that the user named, or gave their own certificates, stay as they are.
+    Listeners that the user named, or gave their own certificates, stay as they are. So do those whose port is
+    `taken` on the public address, where a forwarder then serves the clients.
     """
     values: dict[str, object] = {}
     for key, tls in _TLS.items() if public and private not in (public, *WILDCARD_ADDRESSES) else ():
         own = _listeners(setting, key)
         if len(own) != 1 or own[0].get("name") or listener_host(own) != private or setting(tls):
+            continue
+        if as_int(own[0].get("port")) in taken:
             continue
         values[key] = [{**own[0], "name": PRIVATE}, {**own[0], "address": public}]
         if key in ADVERTISED and (advertised := _listeners(setting, ADVERTISED[key])):
@@ -48,6 +52,12 @@ def removed(setting: Setting) -> dict[str, object]:
         if key in ADVERTISED and (advertised := _listeners(setting, ADVERTISED[key])):
             values[ADVERTISED[key]] = [each for each in advertised if each.get("name") != PRIVATE]
     return values
+
+
+def ports_at(setting: Setting, address: str) -> set[int | None]:
+    """Return the ports on which the client APIs listen at exactly this address."""
+    own = (each for key in _TLS for each in _listeners(setting, key))
+    return {as_int(each.get("port")) for each in own if listener_host(each) == address}
 
 
 def _listeners(setting: Setting, key: str) -> list[dict[str, Any]]:

@@ -72,6 +72,12 @@ def test_the_public_listeners_follow_a_new_address(public, expected):
     assert bound(moved, host_config.ADVERTISED_KAFKA) == [public] * len(expected)
 
 
+def test_a_forwarder_keeps_its_port_on_the_public_address():
+    forwarded = server(ip_addresses=[PRIVATE, PUBLIC], listeners=[servers.Listener(PUBLIC, 9092, "haproxy")])
+    host = deployed(forwarded, PUBLIC, shards=1)
+    assert (bound(host, KAFKA), bound(host, ADMIN)) == ([PRIVATE], [PRIVATE, PUBLIC])
+
+
 def test_a_running_host_keeps_its_listeners():
     behind_nat = deployed(server(ip_addresses=[PRIVATE]), PUBLIC, shards=1)
     (running,) = make_plan(
@@ -89,9 +95,9 @@ def check(monkeypatch, host, options, refused=()):
 
 
 def test_the_checks_cover_the_planned_listeners(monkeypatch):
-    options = Options(public_addresses={"host1": PUBLIC})
-    host = server(ip_addresses=[PRIVATE, PUBLIC], listeners=[servers.Listener(PUBLIC, 8081, "nginx")])
-    with pytest.raises(OperationFailed, match="port 8081 of host1 is in use by nginx"):
+    options = Options(public_addresses={"host1": PUBLIC}, shards=2)
+    host = server(ip_addresses=[PRIVATE, PUBLIC], listeners=[servers.Listener(PUBLIC, 9102, "nginx")])
+    with pytest.raises(OperationFailed, match="port 9102 of host1 is in use by nginx"):
         check(monkeypatch, host, options)
     named = {"redpanda": {"kafka_api": [{"name": "inside", "address": PRIVATE, "port": 9092}]}}
     with pytest.raises(OperationFailed, match=f"host1 has no listener at {PUBLIC} on TCP port 9092"):
