@@ -14,6 +14,7 @@ from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 from rpk.out.output import DONE_FIELDS
+from rpk.redpanda.copied_config import warn_if_outdated
 from rpk.redpanda.default_addresses import in_container, set_key
 from rpk.system import paths
 
@@ -69,6 +70,8 @@ def command(
     for remark in check_edit(file, [key for key, _ in edits]):
         run.out.warning(remark)
     changed = False if dry_run else file.save()
+    if changed:
+        warn_if_outdated(run.out, file.path)
     verb = "Would change" if dry_run else ("Changed" if changed else "Nothing to change in")
     if dry_run:
         run.out.changes(changes)

@@ -11,6 +11,7 @@ from rpk.config.node_file import NodeFile
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 from rpk.out.output import DONE_FIELDS
+from rpk.redpanda.copied_config import warn_if_outdated
 from rpk.system import files, paths
 from rpk.tune.tuners.table import TUNERS
 
@@ -58,6 +59,7 @@ def command(
         # World-readable, because the broker runs as another user.
         files.make_directory(os.path.dirname(os.path.abspath(file.path)))
         file.save()
+        warn_if_outdated(run.out, file.path)
     if not changes:
         sentence = f"{file.path} is already in {name} mode ({mode})."
     else:

@@ -114,13 +114,20 @@ def copy_states(host: HostReader) -> list[tuple[RootStep, str]]:
     return [(step, _state(host, step)) for step in steps.values()]
 
 
+def _effective(config: Mapping[str, Any], path: str) -> dict[str, Any]:
+    settings = public_config(config, path)
+    if not as_bool(settings["rpk"].get(TUNERS["net"].key)):
+        settings["redpanda"]["kafka_api"] = []  # the listeners only select the NICs
+    return settings
+
+
 def _state(host: HostReader, step: RootStep) -> str:
     try:
         config = read_mapping(host.at(step.original))
         if config is None:
             return MISSING
         copied = config_copy.read_settings(host, step.command.config) or {}
-        now, then = (config_copy.render("", public_config(each, step.original)) for each in (config, copied))
+        now, then = (config_copy.render("", _effective(each, step.original)) for each in (config, copied))
     except OperationFailed:
         return UNREADABLE
     except (ConfigError, UsageError):

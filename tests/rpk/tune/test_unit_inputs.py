@@ -1,5 +1,6 @@
 """What the units depend on at boot: the configuration that root reads, and the mounts that they wait for."""
 
+import io
 import json
 import os
 import shlex
@@ -9,7 +10,9 @@ import pytest
 import yaml
 
 from rpk.doctor.unit_checks import unit_findings
+from rpk.out.output import Output
 from rpk.redpanda import service_unit
+from rpk.redpanda.copied_config import warn_if_outdated
 from rpk.system.host import HostReader
 from rpk.tune import config_copy, persist
 from rpk.tune.boot_unit import Mounts
@@ -197,3 +200,17 @@ def test_the_brokers_unit_follows_links_and_gives_root_a_copy(invoke, tmp_path):
     assert shlex.split(unit["ExecStartPre"])[-1] == config_copy.OF_SERVICE
     assert shlex.split(unit["ExecStart"])[-1] == str(config)
     assert config_copy.OF_SERVICE in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("section", "key", "value", "is_reported"),
+    [("rpk", "tune_swappiness", False, True), ("redpanda", "kafka_api", [{"address": "10.0.0.1"}], False)],
+)
+def test_an_edit_that_the_copy_lacks_is_reported_if_a_tuner_uses_it(host, section, key, value, is_reported):
+    host.tune("all", "--persist", config=ORIGINAL)
+    config = yaml.safe_load(host.real(ORIGINAL).read_text())
+    config[section][key] = value
+    host.file(ORIGINAL, yaml.safe_dump(config))
+    out = Output(stderr=io.StringIO(), environment={})
+    warn_if_outdated(out, host.root + ORIGINAL, host.root)
+    assert ("tunes from a copy of this file" in out.stderr.getvalue()) == is_reported
