@@ -1,4 +1,4 @@
-"""Asks for the sudo passwords that the hosts of a command need."""
+"""Prompts for the sudo passwords that the hosts of a command need."""
 
 from __future__ import annotations
 

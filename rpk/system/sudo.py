@@ -16,7 +16,7 @@ from typing import Any
 from rpk.out.errors import OperationFailed
 
 PIPE_VARIABLE = "_RPK_SUDO_PIPE"
-"""The descriptor from which rpk reads the passwords that its parent process asked for."""
+"""The descriptor from which rpk reads the passwords that its parent process prompted for."""
 _INPUT_START = "-- rpk input --"
 # If sudo needed no password after all, the script must not take it for its input.
 _SKIP_PASSWORD = f"""while IFS= read -r line && [ "$line" != '{_INPUT_START}' ]; do :; done; unset line\n"""
