@@ -16,6 +16,7 @@ from rpk.deploy.stages import Stages, plan_table
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.tables import Text
 from rpk.out.wording import counted
+from rpk.system.sudo import SudoFailed
 
 SERVICE, TUNING, DATA, PROGRAMS = (
     "remove the service and keys",
@@ -42,6 +43,11 @@ def remove_cluster(
     """Show the plan, ask, and clean up every host that responds. Raises RpkError afterwards if one remains."""
     stages = Stages(run)
     found = stages.do("reach the servers", lambda: cluster_hosts.find(run, names, ssh_config))
+    for error in found.errors:
+        if isinstance(
+            error, SudoFailed
+        ):  # unlike a dead host, it can be corrected before the cluster is broken up
+            raise error
     if found.errors and not found.servers:
         raise _incomplete(run, found.errors)
     actions = [each for server in found.servers for each in _actions(run, server, delete_data=delete_data)]

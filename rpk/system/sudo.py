@@ -24,7 +24,11 @@ _NO_PASSWORD = ("a password is required", "no tty present and no askpass")
 _WRONG_PASSWORD = ("incorrect password attempt", "no password was provided", "Sorry, try again")
 
 
-class PasswordNeeded(OperationFailed):
+class SudoFailed(OperationFailed):
+    """The host responds, but sudo did not run the script."""
+
+
+class PasswordNeeded(SudoFailed):
     """sudo got no password, or a wrong one."""
 
 
@@ -71,13 +75,13 @@ def preamble(password: str | None, *, has_input: bool) -> bytes:
     return os.fsencode(f"{password}\n{_INPUT_START}\n" if has_input else f"{password}\n")
 
 
-def failure(host: str, lines: Sequence[str]) -> OperationFailed | None:
+def failure(host: str, lines: Sequence[str]) -> SudoFailed | None:
     """Return the error for a script's lines of stderr if it was sudo that failed."""
     if not lines or "sudo: " not in lines[-1]:
         return None
     message, text = f"cannot become root on {host}", "\n".join(lines)
     if "must have a tty" in text:
-        return OperationFailed(
+        return SudoFailed(
             message,
             cause=f"its sudoers file sets requiretty ({lines[-1]})",
             hint="add Defaults:USER !requiretty there with visudo, or connect as root",
@@ -89,4 +93,4 @@ def failure(host: str, lines: Sequence[str]) -> OperationFailed | None:
             hint="run the command on a terminal to enter the password; otherwise connect as root, or as a user "
             "who may run sudo without a password",
         )
-    return OperationFailed(message, cause=lines[-1], hint="connect as root, or as a user who may run sudo")
+    return SudoFailed(message, cause=lines[-1], hint="connect as root, or as a user who may run sudo")

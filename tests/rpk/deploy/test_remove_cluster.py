@@ -12,6 +12,7 @@ from rpk.deploy.host_setup import HostSetup
 from rpk.out.errors import TransientError
 from rpk.security.rollout import journal
 from rpk.system.remote import ConnectionLost
+from rpk.system.sudo import PasswordNeeded
 from tests.rpk.deploy.hosts import HEADER, config, member
 
 pytestmark = pytest.mark.integration
@@ -41,6 +42,8 @@ def cluster(invoke, home, monkeypatch):
     def inspect(host):
         if host.name not in hosts:
             raise ConnectionLost(f"cannot connect to {host.name} over SSH")
+        if isinstance(hosts[host.name], Exception):
+            raise hosts[host.name]
         return hosts[host.name]
 
     def down(_):
@@ -164,4 +167,10 @@ def test_a_directory_that_is_not_a_brokers_stops_the_deletion_before_any_change(
 def test_a_seed_that_this_machine_does_not_know_stops_the_removal(cluster):
     cluster.hosts["host1"] = replace(cluster.hosts["host1"], config=config(1, 2, 3, 4))
     assert "does not know 10.0.0.4" in cluster.remove("--yes", "--delete-data").stderr
+    assert not any(cluster.done.values())
+
+
+def test_a_host_whose_sudo_refuses_stops_the_removal_before_any_change(cluster):
+    cluster.hosts["host2"] = PasswordNeeded("cannot become root on host2")
+    assert "cannot become root on host2" in cluster.remove("--yes").stderr
     assert not any(cluster.done.values())
