@@ -16,6 +16,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from setuptools import Extension, setup
+from setuptools.command.bdist_wheel import bdist_wheel
 from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 from setuptools.command.sdist import sdist
@@ -211,8 +212,22 @@ class SdistWithVersion(sdist):
         stamp(Path(base_dir), BUILD)
 
 
+class WheelWithFixedModes(bdist_wheel):
+    """Gives the files modes that depend neither on the clone's umask nor on the build's."""
+
+    def write_wheelfile(self, *arguments, **options):
+        super().write_wheelfile(*arguments, **options)  # the last file before the tree is archived
+        for path in Path(self.bdist_dir).rglob("*"):
+            path.chmod(0o755 if path.stat().st_mode & 0o100 else 0o644)
+
+
 setup(
     version=BUILD.version,
     ext_modules=extensions(),
-    cmdclass={"build_ext": BuildExtensions, "build_py": BuildWithVersion, "sdist": SdistWithVersion},
+    cmdclass={
+        "build_ext": BuildExtensions,
+        "build_py": BuildWithVersion,
+        "sdist": SdistWithVersion,
+        "bdist_wheel": WheelWithFixedModes,
+    },
 )

@@ -5,6 +5,8 @@ import re
 import shutil
 import subprocess
 import sys
+import zipfile
+from pathlib import Path
 
 import pytest
 
@@ -63,3 +65,15 @@ def test_rebuilds_follow_the_contents_and_a_failure_keeps_no_module(tree):
 @pytest.mark.parametrize(("compiler", "status"), [("false", 1), ("no-such-compiler", 0)])
 def test_release_build_fails_with_its_compiler_but_not_without_one(tree, compiler, status):
     assert build(tree, CC=compiler, RPK_MUST_COMPILE="1").returncode == status
+
+
+def test_modes_in_the_wheel_do_not_depend_on_the_umask(tree):
+    subprocess.run(["chmod", "-R", "go=", tree], check=True)  # as in a clone that was made under it
+    hook = "import setuptools.build_meta as backend; backend.build_wheel('dist')"
+    environment = {"PATH": os.environ["PATH"], "RPK_NO_COMPILE": "1"}
+    subprocess.run([sys.executable, "-c", hook], cwd=tree, env=environment, umask=0o077, check=True)
+    with zipfile.ZipFile(next(tree.glob("dist/*.whl"))) as wheel:
+        modes = {Path(each.filename).name: each.external_attr >> 16 & 0o7777 for each in wheel.infolist()}
+    del modes["RECORD"]  # setuptools sets its mode
+    assert modes.keys() >= {"first.py", "VERSION", "METADATA", "LICENSE", "WHEEL"}
+    assert set(modes.values()) == {0o644}
