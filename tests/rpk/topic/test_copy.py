@@ -379,6 +379,9 @@ def test_a_header_name_that_is_not_text_is_copied_and_otherwise_refused(rpk, her
     subprocess.run(line, input=b"x\n", check=True, timeout=100)
     rpk(f"topic copy {name} {other}")
     assert "is not UTF-8" in rpk(f"topic consume {other} -o :end", 1).stderr
+    many = rpk.topic()  # enough records for the interpreter to specialize the call that reads headers
+    subprocess.run([*line[:5], many, *line[6:]], input=b"x\n" * 200, check=True, timeout=100)
+    assert rpk(f"topic consume {many} -o :end --use-schema-registry=key -f value").stdout == "x\n" * 200
     assert rpk(f"topic consume {other} -o :end --use-schema-registry=key -f value").stdout == "x\n"
     assert "is not UTF-8" in rpk(f"topic consume {other} -o :end --use-schema-registry=key", 1).stderr
     assert "is not UTF-8" in rpk(f'topic query from"{other}"', 1).stderr
