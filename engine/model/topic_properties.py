@@ -48,7 +48,7 @@ class EarlierMinimum:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
-    """What happens to a config in operations that do not name it."""
+    """The rules for a config in operations that do not name it."""
 
     on_replace: Literal["reset", "keep", "protection", "tiering"] = "reset"
     """In an AlterConfigs request that omits it.

@@ -46,7 +46,7 @@ def ports_of(server: Server, options: Options) -> HostPorts:
 def endpoints_of(completed: Server, ports: HostPorts) -> list[tuple[str, int]]:
     """Return the IP addresses on which a host's completed redpanda.yaml has these ports, sorted by port.
 
-    The address for brokers stands in for a name, and for loopback, where nothing else is meant to connect.
+    A listener on a host name or on loopback is replaced by the address for brokers.
     """
     default = bind_address(completed.address, completed.resolved)
     shards = {KAFKA: ports.kafka, ADMIN: ports.admin, RPC: ports.rpc}

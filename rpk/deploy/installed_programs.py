@@ -16,7 +16,7 @@ from rpk.tune import root_program
 def removal_script(root: str = "") -> str:
     """Return a repeatable script that deletes only what it recognizes, and warns of what it leaves.
 
-    `root` is the directory that stands for /.
+    `root` is prefixed to every path.
     """
     program, launcher, packaged, link, directory, copy = (
         root + path for path in (PROGRAM, LAUNCHER, PACKAGED_PROGRAM, SUDO_LINK, DIRECTORY, root_program.COPY)

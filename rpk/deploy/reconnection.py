@@ -54,7 +54,7 @@ def restart_broker(run: Run, server: Server, program: str, preparation: str = "t
     _, _, old_process = run_script(run, host, _LOOK).strip().partition(" ")
 
     def look_and_continue() -> None:
-        # systemd completes a restart that it has accepted, whatever happens to the session that asked for it.
+        # systemd completes a restart that it has accepted, whatever happens to the session that requested it.
         state, _, process = host.run(_LOOK, timeout_s=STEP_S).strip().partition(" ")
         is_underway = state == "deactivating" or (state == "activating" and process == "0")
         if is_underway or process not in (old_process, "0", ""):

@@ -104,7 +104,7 @@ def _actions(run: Run, server: Server, *, delete_data: bool) -> list[_Action]:
             server.service_program or (is_configured and (program or not server.was_removed)),
         ),
         (TUNING, revert, program),
-        # Without redpanda.yaml, nothing says that the directory is a broker's.
+        # Without redpanda.yaml, the directory is not known to be a broker's.
         (DATA, host.delete_data, delete_data and is_configured),
         (PROGRAMS, partial(installed_programs.remove, server.remote, warn), True),
     ]

@@ -21,7 +21,7 @@ _UNREPRODUCED = (
     "JoinsNamespaceOf", "LoadCredential", "NetworkNamespacePath", "Requires", "Root", "RuntimeDirectory",
     "SetCredential", "StateDirectory", "SupplementaryGroups", "User", "Wants", "WorkingDirectory",
 )  # fmt: skip
-"""Prefixes of the settings with which a drop-in can give the broker flags, files or rights that the check lacks."""
+"""Prefixes of the settings with which a drop-in can give the broker flags, files or privileges that the check lacks."""
 _DROP_INS = "-- drop-ins --"
 
 

@@ -9,7 +9,7 @@ from rpk.out.output import Output
 
 
 def warn_if_outdated(out: Output, path: str, root: str = "") -> None:
-    """Warn of each unit whose copy of the file at `path` has other tuning settings. `root` stands for /."""
+    """Warn of each unit whose copy of the file at `path` has other tuning settings. `root` is a fake tree."""
     if not glob.glob(f"{glob.escape(root)}/etc/rpk-tune-*.yaml"):
         return  # most hosts have none, and skip the slow import
     from rpk.system.host import HostReader
