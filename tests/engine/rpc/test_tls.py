@@ -235,13 +235,15 @@ def test_closed_links_are_freed_without_the_collector(run, untrusted):
             for node_id in (1, 2)
         )
         with tls_objects(caller.client, callee.listener.context) as objects:
-            node1, node2 = await cluster.add(1, caller), await cluster.add(2, callee)
+            # No retry is in flight at the close: uvloop keeps a handshake that is cancelled as it starts.
+            one_attempt = RpcConfig(backoff_min_ms=600_000, backoff_max_ms=600_000)
+            node1, node2 = await cluster.add(1, caller, one_attempt), await cluster.add(2, callee)
             if untrusted is None:
                 assert await echo_succeeds(node1, 2)
             else:
-                with pytest.raises(RpcError):
-                    await node1.call(2, 6, (), timeout_ms=100)
-            await until(lambda: objects.created >= 2)
+                node1.send(2, 5, ())
+                await until(lambda: node1.tls_fault_of(2))
+            assert objects.created == 2
             await node1.close()
             await node2.close()
             await until(lambda: not objects.alive)
