@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from fnmatch import translate
 
 from rpk.out.errors import UsageError
-from rpk.out.records.view import RecordView
+from rpk.out.records.view import RecordView, headers_of
 
 Predicate = Callable[[RecordView], bool]
 
@@ -47,7 +47,7 @@ def _header(name: str, pattern: re.Pattern[bytes]) -> Predicate:
     def matches(record: RecordView) -> bool:
         return any(
             header == name and value is not None and pattern.search(value) is not None
-            for header, value in record.headers() or ()
+            for header, value in headers_of(record) or ()
         )
 
     return matches

@@ -16,6 +16,7 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import Topic, TopicPartition
 from rpk.config.run import Run, current
 from rpk.out.errors import OperationFailed, UsageError
+from rpk.out.records.view import headers_of
 from rpk.topic.offsets import END, OffsetRange, parse_offset_range
 from rpk.topic.query_result import print_result
 from rpk.topic.query_tables import NEEDS_EXTENSION, TopicTables, quoted
@@ -143,7 +144,7 @@ def _decoder(run: Run) -> Decode:
     def decode(record: Any) -> bytes | None:  # noqa: ANN401 - a record of the client
         value: bytes | None = record.value()
         try:
-            return None if value is None else records.decode(value, record.headers())
+            return None if value is None else records.decode(value, headers_of(record))
         except ValueError as error:
             where = f"{record.topic()}/{record.partition()} at offset {record.offset()}"
             raise OperationFailed(
@@ -224,7 +225,7 @@ def _records(
                     max(kind - 1, 0),
                     record.key(),
                     value,
-                    record.headers() or (),
+                    headers_of(record) or (),
                 )
                 rows[key].append(row)
                 sizes[key] += len(row.key or b"") + len(row.value or b"")

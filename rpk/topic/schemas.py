@@ -9,11 +9,11 @@ from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from engine.schemas.cell_types import typed_row
 from rpk.client.record_display import Display
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
-from rpk.client.records.header_names import checked_headers, text_header_names
+from rpk.client.records.header_names import text_header_names
 from rpk.config.lists import comma_separated
 from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.out.records.errors import InputError
-from rpk.out.records.view import RecordProxy
+from rpk.out.records.view import RecordProxy, headers_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -229,7 +229,7 @@ class Decoder:
         """Return the record with its key and value decoded to JSON, where possible."""
         try:
             with text_header_names():
-                headers = checked_headers(record)
+                headers = headers_of(record)
         except OperationFailed as fault:  # an error only where headers are shown
             return self._decoded(record, None, fault)
         return self._decoded(record, headers, None)

@@ -2,14 +2,10 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from operator import methodcaller
 
 from rpk.out.errors import OperationFailed
 
 CAUSE = "the Kafka protocol defines header names as text"
-checked_headers = methodcaller("headers")
-"""Calls `record.headers()`. The client returns with its exception pending, which a direct call stops noticing once the
-interpreter has specialized it."""
 
 
 def check_header_name(name: str) -> None:

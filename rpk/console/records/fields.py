@@ -15,6 +15,7 @@ from rpk.config.run import Run
 from rpk.console.records.filters import RecordsParams
 from rpk.console.records.reader import Record
 from rpk.out.errors import OperationFailed
+from rpk.out.records.view import headers_of
 
 __all__ = [
     "Decoder",
@@ -176,7 +177,7 @@ def _is_tagged(field: Field) -> bool:
 def exact_headers(record: Record) -> Headers:
     """Return a record's headers. Raises OperationFailed if a name is not UTF-8."""
     with text_header_names():
-        headers: Headers = record.headers() or ()
+        headers: Headers = headers_of(record) or ()
     for name, _ in headers:
         check_header_name(name)
     return headers
@@ -185,7 +186,7 @@ def exact_headers(record: Record) -> Headers:
 def readable_headers(record: Record) -> Headers:
     """Return a record's headers, or none if a name is not UTF-8; the record's details then show the error."""
     try:
-        return record.headers() or ()
+        return headers_of(record) or ()
     except SystemError:
         return ()
 

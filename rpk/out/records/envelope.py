@@ -10,7 +10,7 @@ import base64
 from collections.abc import Callable, Sequence
 from json import encoder
 
-from rpk.out.records.view import Headers, RecordView, Render
+from rpk.out.records.view import Headers, RecordView, Render, headers_of
 
 _GO_ESCAPES = {ord(char): f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"}
 _TERMINAL_CONTROLS = (*range(0x7F, 0xA0), *range(0x202A, 0x202F), *range(0x2066, 0x206A))
@@ -99,7 +99,7 @@ class EnvelopeWriter:
                         out.append(value_name + quote(value.decode()))
                     except UnicodeDecodeError:
                         out.append(comma + self._encoded("value", value, comma))
-            headers = record.headers()
+            headers = headers_of(record)
             if headers:
                 out.append(comma + self._headers(headers))
             if self._value_errors:

@@ -20,7 +20,7 @@ from rpk.out.records.losses import Losses
 from rpk.out.records.numbers import DECIMAL_NAMES, WRITERS, largest, writer
 from rpk.out.records.scanner import Modifier, Token, Verb, scan
 from rpk.out.records.unpack import compile_unpack
-from rpk.out.records.view import Headers, Render
+from rpk.out.records.view import Headers, Render, headers_of
 
 TEXT = {"t": "topic_bytes[m.topic()]", "k": "m.key()", "v": "m.value()"}
 LENGTH = {"T": "len(topic_bytes[m.topic()])", "K": "len(m.key() or b'')", "V": "len(m.value() or b'')"}
@@ -31,7 +31,7 @@ NUMBER = {
     "e": "epoch(m.leader_epoch())",
     "x": "m.producer_id()",
     "y": "m.producer_epoch()",
-    "H": "len(m.headers() or ())",
+    "H": "len(headers_of(m) or ())",
     "i": "next_index()",
     "D": "0",
     **LENGTH,
@@ -86,6 +86,7 @@ class _Compiler:
             "topic_bytes": _TopicBytes(),
             "epoch": _epoch,
             "header_name": _header_name,
+            "headers_of": headers_of,
             "next_index": count(1).__next__,
         }
         self.verbs: set[str] = set()
@@ -152,7 +153,7 @@ class _Compiler:
         if letter == "a":
             attribute = self.name(compile_attribute(modifier.name if modifier else ""))
             return b"%b", f"{attribute}(m.attributes())"
-        return b"%b", f"{self.name(self._headers(verb))}(m.headers())"
+        return b"%b", f"{self.name(self._headers(verb))}(headers_of(m))"
 
     def _header_verb(self, verb: Verb) -> tuple[bytes, str]:
         letter = verb.letter

@@ -12,7 +12,7 @@ import base64
 from collections.abc import Sequence
 
 from rpk.out.records.envelope import quoter
-from rpk.out.records.view import Headers, RecordView, Render
+from rpk.out.records.view import Headers, RecordView, Render, headers_of
 
 TIMESTAMP_TYPES = ("unknown", "create", "logappend")
 
@@ -45,7 +45,7 @@ def kcat_formatter(*, terminal: bool = False) -> Render:
         out: list[str] = []
         for record in records:
             kind, timestamp = record.timestamp()
-            headers = record.headers()
+            headers = headers_of(record)
             listed = header_fields(headers) if headers else ""
             out.append(
                 f'{{"topic":{quote(record.topic() or "")},"partition":{record.partition()},"offset":{record.offset()},'

@@ -7,6 +7,7 @@ stdout.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from operator import methodcaller
 from typing import Protocol
 
 Headers = Sequence[tuple[str, bytes | None]]
@@ -39,6 +40,11 @@ class RecordView(Protocol):
 
     def leader_epoch(self) -> int | None:
         """Return the epoch of the leader that wrote the batch, or None where unknown."""
+
+
+headers_of: Callable[[RecordView], Headers | None] = methodcaller("headers")
+"""Calls `record.headers()`. For a name that is not UTF-8, librdkafka's client returns with its exception pending, which
+a direct call stops noticing once the interpreter has specialized it."""
 
 
 class BatchView(RecordView, Protocol):

@@ -390,6 +390,17 @@ def test_a_header_name_that_is_not_text_is_copied_and_otherwise_refused(rpk, her
     assert "is not UTF-8" in rpk(f"topic produce {name} -f json", 1, stdin=shown).stderr
 
 
+@pytest.mark.skipif(shutil.which("kcat") is None, reason="kcat is not installed")
+def test_a_header_name_that_is_not_text_is_refused_after_many_ordinary_records(rpk, here):
+    name = rpk.topic()
+    for header, count in ((b"n=v", 200), (b"n\xff=v", 1)):
+        line = ["kcat", "-b", here.bootstrap, "-P", "-t", name, "-H", header]
+        subprocess.run(line, input=b"x\n" * count, check=True, timeout=100)
+    for flags in ("", "-f %H", "-f %h{%k}", "--grep h:n=v -f value"):
+        assert "is not UTF-8" in rpk(f"topic consume {name} -o :end {flags}", 1).stderr
+    assert "is not UTF-8" in rpk(f'topic query from"{name}"', 1).stderr
+
+
 MASK = 'export default (record) => ({ ...record, value: "-" + record.value, headers: [["masked", "yes"]] })'
 
 
