@@ -27,6 +27,11 @@ def entries(value: object) -> list[Any]:
     return [] if value is None else value if isinstance(value, list) else [value]
 
 
+def mappings(value: object) -> list[dict[str, Any]]:
+    """Return the mappings of a setting that holds one or a list, such as listeners."""
+    return [each for each in entries(value) if isinstance(each, dict)]
+
+
 def default_advertised(listeners: object, advertised: object) -> list[dict[str, object]]:
     """Return a loopback address for each Kafka listener that binds every address and advertises none."""
     names = [each.get("name") for each in entries(advertised) if isinstance(each, dict)]

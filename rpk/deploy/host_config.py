@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from rpk.config.node_check import WILDCARD_ADDRESSES, entries
+from rpk.config.node_check import WILDCARD_ADDRESSES, entries, mappings
 from rpk.config.scalars import as_bool, as_int
 from rpk.deploy.addresses import listener_changes, with_public_listeners
 from rpk.deploy.options import Options
@@ -101,7 +101,7 @@ def seed_entries(addresses: Sequence[str]) -> list[dict[str, object]]:
 
 def listeners(server: Server, key: str) -> list[dict[str, Any]]:
     """Return the listeners at a key, which may hold one or a list."""
-    return [each for each in entries(server.setting(key)) if isinstance(each, dict)]
+    return mappings(server.setting(key))
 
 
 def ports(server: Server, key: str, default: int) -> list[int]:

@@ -7,9 +7,8 @@ listener stays unnamed, because Kafka clients are sent to the listener of the sa
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import Any
 
-from rpk.config.node_check import WILDCARD_ADDRESSES, entries
+from rpk.config.node_check import WILDCARD_ADDRESSES, mappings
 from rpk.config.scalars import as_int
 from rpk.redpanda.config_bootstrap import listener_host
 from rpk.redpanda.default_addresses import ADMIN, KAFKA, PROXY, REGISTRY
@@ -30,13 +29,13 @@ def added(setting: Setting, private: str, public: str, taken: Collection[int]) -
     """
     values: dict[str, object] = {}
     for key, tls in _TLS.items() if public and private not in (public, *WILDCARD_ADDRESSES) else ():
-        own = _listeners(setting, key)
+        own = mappings(setting(key))
         if len(own) != 1 or own[0].get("name") or listener_host(own) != private or setting(tls):
             continue
         if as_int(own[0].get("port")) in taken:
             continue
         values[key] = [{**own[0], "name": PRIVATE}, {**own[0], "address": public}]
-        if key in ADVERTISED and (advertised := _listeners(setting, ADVERTISED[key])):
+        if key in ADVERTISED and (advertised := mappings(setting(ADVERTISED[key]))):
             values[ADVERTISED[key]] = [*advertised, {**advertised[0], "name": PRIVATE}]
     return values
 
@@ -45,20 +44,16 @@ def removed(setting: Setting) -> dict[str, object]:
     """Return the keys that undo `added`."""
     values: dict[str, object] = {}
     for key in _TLS:
-        own = _listeners(setting, key)
+        own = mappings(setting(key))
         if [each.get("name") or "" for each in own] != [PRIVATE, ""]:
             continue
         values[key] = [{**own[1], "address": listener_host(own)}]
-        if key in ADVERTISED and (advertised := _listeners(setting, ADVERTISED[key])):
+        if key in ADVERTISED and (advertised := mappings(setting(ADVERTISED[key]))):
             values[ADVERTISED[key]] = [each for each in advertised if each.get("name") != PRIVATE]
     return values
 
 
 def ports_at(setting: Setting, address: str) -> set[int | None]:
     """Return the ports on which the client APIs listen at exactly this address."""
-    own = (each for key in _TLS for each in _listeners(setting, key))
+    own = (each for key in _TLS for each in mappings(setting(key)))
     return {as_int(each.get("port")) for each in own if listener_host(each) == address}
-
-
-def _listeners(setting: Setting, key: str) -> list[dict[str, Any]]:
-    return [each for each in entries(setting(key)) if isinstance(each, dict)]
