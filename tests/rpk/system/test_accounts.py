@@ -1,10 +1,12 @@
 """Tests of creating the data directory for a service account."""
 
+import grp
 import os
 
 import pytest
 
 from rpk.out.errors import OperationFailed
+from rpk.system import accounts
 from rpk.system.accounts import ensure_owned_directory
 
 pytestmark = [
@@ -26,3 +28,14 @@ def test_parent_directories_get_mode_755_regardless_of_umask(tmp_path):
         0o755,
         0o750,
     ]
+
+
+def test_user_joins_an_existing_group_of_its_name(tmp_path, monkeypatch):
+    useradd = tmp_path / "useradd"
+    useradd.write_text(f'#!/bin/sh\necho "$@" >{tmp_path}/arguments\n')
+    useradd.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    accounts.ensure("tty", home="/nonexistent")  # a group without a user
+    arguments = (tmp_path / "arguments").read_text().split()
+    assert f"--gid={grp.getgrnam('tty').gr_gid}" in arguments
+    assert "--user-group" not in arguments
