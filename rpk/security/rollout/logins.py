@@ -220,6 +220,10 @@ class EnforceAcls(Step):
         if acls:
             with access.kafka() as client:
                 _raise_first(client.acls.create(acls))
+            access.run.out.warning(
+                f"these users had no ACLs, and now have access to all topics and groups: {', '.join(before['users'])}; "
+                "narrow it with rpk security acl delete"
+            )
         if before["bound"]:
             access.run.out.warning(
                 f"these users are now limited to their existing ACLs: {', '.join(before['bound'])}; check their access with rpk security acl explain"

@@ -138,7 +138,9 @@ def test_enable_grants_wildcard_acls_only_to_users_without_acls(broker, invoke):
         assert invoke("security", "role", "assign", "readers", "--principal", "bob").status == 0
         assert invoke("security", "acl", "create", "--allow-role", "readers", *topic).status == 0
         assert invoke("security", "acl", "create", "--allow-principal", "alice", *topic).status == 0
-        assert invoke("security", "enable").status == 0
+        enabled = invoke("security", "enable")
+        assert enabled.status == 0
+        assert "now have access to all topics and groups: carol;" in enabled.stderr
         acls = json.loads(invoke("security", "acl", "list", "--format", "json").stdout)["matches"]
         allowed = {acl["principal"] for acl in acls if acl["resource_name"] == "*"}
         assert allowed == {"User:carol"}
