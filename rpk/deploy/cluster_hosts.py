@@ -144,7 +144,7 @@ def _recorded_cluster(run: Run, error: RpkError) -> str:
     if matching and len(remaining) <= 1:
         return (remaining or matching)[0]
     lists = (
-        ",".join(name or LOCAL for name in each.hosts.values())
+        ",".join(sorted(name or LOCAL for name in each.hosts.values()))
         for each in known.values()
         if not each.is_removed
     )

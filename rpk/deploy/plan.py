@@ -190,6 +190,11 @@ def _check_data(server: Server) -> None:
             cause=f"{FSTAB} lists it, and the data directory {server.data_directory} is on it",
             hint=f"run mount {server.unmounted} there; if that disk is gone, correct {FSTAB}",
         )
+    if server.has_foreign_data and server.config is None:
+        raise OperationFailed(
+            f"the data directory {server.data_directory} on {server.name} is not empty",
+            hint="move its files elsewhere, or choose another directory with --data-dir",
+        )
     if server.has_data and server.config is None:
         raise OperationFailed(
             f"{server.name} has data from a previous broker in {server.data_directory} but no {CONFIG}",

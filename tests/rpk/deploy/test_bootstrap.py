@@ -188,6 +188,7 @@ def test_flags_that_a_member_ignores_are_reported():
         ([server(unresolved_host="b")], "cannot resolve host b"),
         ([server(free_kib=10)], "less than 1 GB"),
         ([server(has_data=True)], "data from a previous broker"),
+        ([server(has_data=True, has_foreign_data=True)], "is not empty"),
         ([emptied(1)], "belongs to another cluster: its seed_servers are 10.0.0.1, 10.0.0.2, 10.0.0.3"),
         ([member(1), emptied(2, config=config(8, 9))], "host2 belongs to another cluster"),
         ([member(1), member(2, cluster="c2")], "host2 belongs to another cluster than host1"),
