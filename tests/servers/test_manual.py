@@ -17,8 +17,10 @@ SKIPPED_COMMANDS = {
 }
 SKIPPED_SECTIONS = {
     "Benchmark disks (rpk iotune)": "takes ten minutes",
+    "Replace a lost workstation": "needs another machine",
     "Add a host or replace a disk": "needs other hosts",
     "Remove a host": "needs other hosts",
+    "Remove a cluster": "asks first; test_mixed_hosts.py runs it",
     "Restart": "configures needrestart",
     "Use more cores after a resize": "needs eight cores",
     "Upgrade": "needs another release",
