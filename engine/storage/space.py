@@ -19,7 +19,7 @@ from engine.storage.errors import StorageError, StorageFailed, StorageFull
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
 
 _FREE_AFTER_NO_SPACE_BYTES = 4 * MIB
-"""After ENOSPC, clients' appends resume once this much is free (or the configured minimum, if larger)."""
+"""After ENOSPC, the reported free space decides again once it is at least this much."""
 _FLOOR_BYTES = 64 * MIB
 """Required batches leave this much free (or a quarter of the configured minimum, if smaller)."""
 _REPORT_WAIT_S = 0.5
@@ -207,12 +207,12 @@ class Space(Backlog):
             missing, self.usage = 0, None
             if not report_cause(error, f"reading the free space of {context.directory}"):
                 logger.warning("cannot read the free space of %s: %s", context.directory, error)
-        has_space = self.free_bytes >= max(context.config.min_free_bytes, _FREE_AFTER_NO_SPACE_BYTES)
-        if has_space:
+        if self.free_bytes >= _FREE_AFTER_NO_SPACE_BYTES:
             self._no_space = False
-            if self._was_out_of_bytes:  # otherwise inodes ran out, which free bytes say nothing about
-                NO_SPACE.clear()
-        self._was_out_of_bytes = not has_space
+        is_out_of_bytes = self._no_space or self.free_bytes < context.config.min_free_bytes
+        if self._was_out_of_bytes and not is_out_of_bytes:  # free bytes say nothing about inodes
+            NO_SPACE.clear()
+        self._was_out_of_bytes = is_out_of_bytes
         self._refused_share = PROTECTED_FROM_CLIENTS  # the next append tries again
         self.update()
         if self._reported_full:

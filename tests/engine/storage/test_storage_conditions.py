@@ -79,6 +79,17 @@ async def test_offsets_that_used_up_their_reserve_do_not_block_the_controller(si
     assert refused == [True, True, False]
 
 
+async def test_required_batches_are_stored_above_the_floor_after_enospc(simulated_disk):
+    disk = simulated_disk()
+    storage = await open_simulated(disk, StorageConfig(min_free_bytes=1 << 30))
+    storage.space.no_space_for("orders")
+    disk.space = 1 << 29
+    await storage.space.refresh()
+    assert storage.space.refusal("orders") is not None
+    assert storage.space.refusal("orders", is_required=True) is None
+    await storage.close()
+
+
 async def test_low_space_and_a_read_only_file_system_are_reported_while_they_last(simulated_disk):
     disk = simulated_disk()
     storage = await open_simulated(disk, StorageConfig(min_free_bytes=1 << 30))

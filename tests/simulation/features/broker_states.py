@@ -23,7 +23,7 @@ class State(StrEnum):
     STARTING = auto()
     """Restarted after a kill, and held just before its Kafka listener opens."""
     FULL = auto()
-    """Half of `storage_min_free_bytes` is free."""
+    """Writes fail with ENOSPC until `delete_ballast`. Then half of `storage_min_free_bytes` is free."""
     FAILING = auto()
     """Every write and sync fails with EIO."""
     FENCED = auto()
@@ -40,9 +40,10 @@ class BrokerStates(Environment):
         self.states = (State.HEALTHY,) * 3
         self._has_ended = asyncio.Event()
         self._starts = []
+        self._has_ballast = True
         self.disk.free_bytes = lambda _: MIN_FREE_BYTES // 2 if self._is(State.FULL) else 100 * MIN_FREE_BYTES
         for name in WRITING_CALLS:
-            setattr(self.disk, name, self._fallible(getattr(self.disk, name)))
+            setattr(self.disk, name, self._fallible(name, getattr(self.disk, name)))
 
     def nodes(self, *states):
         return [node for node, state in enumerate(self.states) if state in states]
@@ -69,6 +70,9 @@ class BrokerStates(Environment):
         for node in self.nodes(State.FULL):
             await brokers[node].run(self.loop.create_task, brokers[node].cluster._storage.space.refresh())
 
+    def delete_ballast(self):
+        self._has_ballast = False
+
     async def end(self):
         """End the faults. Only the brokers that are down are started."""
         self.trace("== the faults end")
@@ -83,10 +87,12 @@ class BrokerStates(Environment):
     def _is(self, state):
         return self.states[CURRENT.get().node] is state
 
-    def _fallible(self, call):
+    def _fallible(self, name, call):
         def checked(*arguments):
             if self._is(State.FAILING):
                 raise OSError(errno.EIO, "Input/output error")
+            if self._is(State.FULL) and self._has_ballast and name in ("write", "write_durable"):
+                raise OSError(errno.ENOSPC, "No space left on device")
             return call(*arguments)
 
         return checked

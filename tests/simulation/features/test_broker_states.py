@@ -65,7 +65,7 @@ SAMPLE = [
     (FAILING, FAILING, FAILING),
     (DOWN, HEALTHY, FULL),
 ]
-SETTLE_S, ATTEMPT_S, DEADLINE_S, RECOVERY_S = 5, 2, 15, 60
+ENOSPC_S, SETTLE_S, ATTEMPT_S, DEADLINE_S, RECOVERY_S = 1, 5, 2, 15, 60
 
 
 def is_promised(operation, states, replicas=NODES):
@@ -196,6 +196,8 @@ class Scenario:
         self._phase = "during"
         await environment.begin(states)
         await for_each_partition(self._write_unreplicated)
+        await asyncio.sleep(ENOSPC_S)
+        environment.delete_ballast()
         # Only a change of the metadata fences a broker.
         if is_promised("create", states):
             await self._require("create", "change", num_partitions=1, replication_factor=1)
