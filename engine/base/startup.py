@@ -26,7 +26,7 @@ _FIXES = {
     errno.ENOSPC: "free some disk space",
     errno.EROFS: "use a writable data directory",
     errno.EISDIR: "a file is expected there: move the directory away",
-    errno.EIO: "the disk cannot read it: see the kernel log, and restore the data from another disk or broker",
+    errno.EIO: "the disk failed: see the kernel log, and start again; if it keeps failing, restore the data from another disk or broker",
     errno.EMFILE: "raise the limit of open files (ulimit -n)",
 }
 

@@ -35,7 +35,7 @@ from engine.storage.context import StorageContext
 from engine.storage.directory_lock import DirectoryLock
 from engine.storage.disk import Disk, HostDisk, error_of
 from engine.storage.epochs import EpochCache
-from engine.storage.errors import DiskFailure, StorageError, StorageFailed, StorageFull
+from engine.storage.errors import DiskFailure, StorageError, StorageFailed, StorageFull, SyncFailed
 from engine.storage.file_watch import FileWatch, status_of
 from engine.storage.flush import FlushResult
 from engine.storage.flusher import Flusher
@@ -247,13 +247,21 @@ class Storage:
         disk.make_directory(f"{path}/{layout.TRASH_DIRECTORY}")
         lock = DirectoryLock(disk, path)
         files = OpenFiles(disk, config.open_files_max, config.descriptors_max)
-        indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
         background, storage = Background(loop), None
+
+        def recover() -> tuple[IndexCache, Recovered]:
+            indexes = IndexCache(disk, files, config.index_interval_bytes, config.index_bytes_max)
+            scanner = SegmentScanner(files, indexes, config.index_interval_bytes, stamp_ms(clock))
+            return indexes, Recovery(disk, path, scanner).recover()
+
         try:
-            recovery = Recovery(
-                disk, path, SegmentScanner(files, indexes, config.index_interval_bytes, stamp_ms(clock))
-            )
-            recovered = await background.run(recovery.recover)
+            try:
+                indexes, recovered = await background.run(recover)
+            except SyncFailed as error:
+                # The kernel reports an earlier process's failed write-back once. A mere second sync would trust
+                # pages that a new error has dropped.
+                logger.warning("recovery: a sync failed, so the logs are read from the disk again: %s", error)
+                indexes, recovered = await background.run(recover)
             storage = cls(
                 path, config, clock, loop, disk, lock, files, indexes, background, recovered, flusher
             )

@@ -10,7 +10,7 @@ from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, consume_clean_marker, read_checkpoint
 from engine.storage.compaction import mark_compacted
 from engine.storage.disk import FREE_STEP_BYTES, Disk
-from engine.storage.errors import CorruptFile
+from engine.storage.errors import CorruptFile, SyncFailed
 from engine.storage.formats import refuse_newer
 from engine.storage.key_value import decode_changes
 from engine.storage.lost_logs import Tail, record_missing_wal
@@ -64,7 +64,7 @@ class Recovery:
         self._report = RecoveryReport()
 
     def recover(self) -> Recovered:
-        """Find and repair everything. Raises `UnsupportedVersion`, `OSError`.
+        """Find and repair everything. Raises `UnsupportedVersion`, or `OSError` such as `SyncFailed`.
 
         The caller must write a new checkpoint before it appends or deletes the old write-ahead files.
         """
@@ -88,7 +88,7 @@ class Recovery:
 
         logs = [(planned, self._apply(planned)) for planned in plans]
         if not clean:
-            sync_each(self._sync_log, plans)
+            self._sync_logs(plans)
         # Without a checkpoint, `wal_lost` also counts the files that were recycled.
         lacks_wal = wal_lost if stored is not None else clean_number is None and not wal.headers
         record_missing_wal(checkpoint.others, states if lacks_wal else (), checkpoint.lost_logs)
@@ -261,10 +261,22 @@ class Recovery:
         self._report.warnings += planned.warnings
         return read_newest(self._disk, log.directory, planned.end_offset)
 
-    def _sync_log(self, planned: plan.LogPlan) -> None:
+    def _sync_logs(self, plans: list[plan.LogPlan]) -> None:
+        """Raise `SyncFailed` only after trying every file, because each can hold an error from before this start."""
+        failures = [each for failures in sync_each(self._sync_log, plans) for each in failures]
+        if failures:
+            raise failures[0]
+
+    def _sync_log(self, planned: plan.LogPlan) -> list[SyncFailed]:
+        failures = []
         for segment in planned.segments:
             if segment.synced_bytes < segment.size:
                 file = self._files.get(segment.path)  # the reference keeps it open
-                self._disk.sync(file.fd)
-                segment.synced_bytes = segment.size
+                try:
+                    self._disk.sync(file.fd)
+                except OSError as error:
+                    failures.append(SyncFailed(error.errno, error.strerror, segment.path))
+                else:
+                    segment.synced_bytes = segment.size
         self._disk.sync_directory(planned.files.directory)
+        return failures

@@ -24,6 +24,11 @@ class _File:
         self.synced = bytearray()  # the contents that survive any power cut
         self.writes = []  # (position, bytes) or ("size", n) since the last sync
         self.has_dropped_pages = False  # whether `data` may have bytes that no sync will write
+        self.unreported_error = None  # the errno for the next sync, by whichever process
+
+    def drop_dirty_pages(self):
+        self.writes = [*(each for each in self.writes if each[0] == "size"), ("size", len(self.data))]
+        self.has_dropped_pages = True
 
     def written_back(self):
         """Return the contents on the disk after a successful sync."""
@@ -242,15 +247,24 @@ class SimulatedDisk:
             if self.step("sync"):
                 raise PowerCut
             file = self.handles[handle]
+            if code := file.unreported_error:
+                file.unreported_error = None
+                raise OSError(code, "an earlier write-back failed")
             file.synced = file.written_back()
             file.writes = []
 
     def drop_dirty_pages(self, handle):
         """Mark the file's dirty pages as clean without writing them. They stay readable until `evict`."""
         with self.lock_:
-            file = self.handles[handle]
-            file.writes = [*(each for each in file.writes if each[0] == "size"), ("size", len(file.data))]
-            file.has_dropped_pages = True
+            self.handles[handle].drop_dirty_pages()
+
+    def fail_write_back(self, suffix=".log"):
+        """Fail the kernel's own write-back of these files. Each reports that once, to its next sync."""
+        with self.lock_:
+            for path, file in self.tree.items():
+                if path.endswith(suffix) and file.writes:
+                    file.drop_dirty_pages()
+                    file.unreported_error = errno.EIO
 
     def evict(self, handle, position, length):
         with self.lock_:

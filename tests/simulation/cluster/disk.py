@@ -60,8 +60,10 @@ class HostDisk(SimulatedDisk):
     def after_kill(self) -> "HostDisk":
         """Return the disk for the next process; what was not synced stays in the page cache.
 
-        A full disk is freed, because a broker needs space to start.
+        A full disk is freed, because a broker needs space to start. The segments' write-back may fail meanwhile.
         """
+        if self.random.random() < 0.25:
+            self.fail_write_back()
         after = HostDisk(self)
         after.free()
         after.steps_left, after.handles = None, {}
