@@ -37,3 +37,23 @@ def system_failure(error: OSError) -> StartFailed:
     if error.filename:
         text = f"{error.filename}: {text}"
     return StartFailed(f"{text}; {_FIXES.get(error.errno or 0, 'see the log lines above')}")
+
+
+_PASSING = {
+    errno.EIO,
+    errno.ESTALE,
+    errno.ETIMEDOUT,
+    errno.ENOTCONN,
+    errno.EMFILE,
+    errno.ENFILE,
+    errno.ENOMEM,
+}
+
+
+def config_failure(error: Exception, message: str = "") -> StartFailed:
+    """Convert an error in a setting or its file. A service manager restarts the broker only if the error can pass."""
+    cause: BaseException | None = error
+    while cause is not None and not isinstance(cause, OSError):
+        cause = cause.__context__
+    can_pass = cause is not None and cause.errno in _PASSING
+    return StartFailed(message or str(error), ExitCode.FAILED if can_pass else ExitCode.USAGE)

@@ -22,7 +22,7 @@ from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
-from engine.base.startup import StartFailed, system_failure
+from engine.base.startup import StartFailed, config_failure, system_failure
 from engine.base.tasks import end_tasks
 from engine.config.errors import ConfigError
 from engine.controller.errors import RegistrationRefused
@@ -281,7 +281,7 @@ def _raise_start_failure(start: "asyncio.Task[Serving]") -> None:
     if error is None:
         return
     if isinstance(error, ConfigError):
-        raise StartFailed(str(error), ExitCode.USAGE) from error
+        raise config_failure(error) from error
     if isinstance(error, OSError):
         raise system_failure(error) from error
     if isinstance(error, OperatingError):

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from engine.base.conditions import Kind
 from engine.base.exit_codes import ExitCode
-from engine.base.startup import StartFailed
+from engine.base.startup import StartFailed, config_failure
 from engine.config.cluster_config import PROPERTY_NAMES
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig, load_node_config
@@ -43,7 +43,7 @@ def load_node_file(arguments: Arguments) -> NodeConfig:
         )
         reject_unsupported(config)
     except ConfigError as error:
-        raise StartFailed(str(error), ExitCode.USAGE) from error
+        raise config_failure(error) from error
     return config
 
 

@@ -18,7 +18,7 @@ from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
-from engine.base.startup import StartFailed
+from engine.base.startup import StartFailed, config_failure
 from engine.config.node_config import NodeConfig
 from engine.config.text_file import decode_text
 from engine.controller.members.formation import is_loopback
@@ -179,9 +179,7 @@ def _read(path: str) -> str:
         with open(path, "rb") as file:
             return decode_text(file.read(4 * (CHARS_MAX + 2)), "replace")
     except OSError as error:
-        raise StartFailed(
-            f"--join-token-file {path} cannot be read: {error.strerror}", ExitCode.USAGE
-        ) from error
+        raise config_failure(error, f"--join-token-file {path} cannot be read: {error.strerror}") from error
 
 
 def _decode_token(text: str) -> JoinToken:

@@ -63,7 +63,7 @@ class CertificateFiles:
         if tls.require_client_auth and not tls.truststore_file:
             raise ConfigError(file, key, "require_client_auth needs a CA", "set truststore_file")
         try:
-            self._loaded = self._signature()
+            self._loaded: _Signature | None = self._signature()
             context, client = self._load()
         except (OSError, ValueError) as error:
             raise ConfigError(
@@ -96,7 +96,9 @@ class CertificateFiles:
                     self._listener_name(),
                     f"the previous ones stay in use; {error} ({', '.join(self._paths)})",
                 )
-            self._loaded, self._failed_signature = now, None
+                self._loaded = None  # a read error may pass without a change of the files
+            else:
+                self._loaded, self._failed_signature = now, None
         if contexts is not None:
             self._loaded_at = time.time()
             RELOAD_FAILED.clear(self._listener_name())

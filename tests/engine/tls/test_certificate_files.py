@@ -1,5 +1,9 @@
 """CertificateFiles logs a warning for a certificate that clients will reject."""
 
+import errno
+import os
+from unittest.mock import patch
+
 from engine.base.conditions import TABLE
 from engine.config.address import TlsConfig
 from engine.tls.files import CertificateFiles
@@ -36,4 +40,23 @@ def test_certificate_that_omits_the_advertised_host_is_logged(tmp_path, caplog):
     for source, target in zip(renewed, (certificate, key), strict=True):
         source.replace(target)
     files.poll()
+    assert TABLE.active() == []
+
+
+def test_changed_files_are_loaded_once_read_errors_end(tmp_path):
+    certificate, key = Authority().issue(tmp_path, "CN=b", "b1.example", usages=(SERVER,))
+    settings = TlsConfig(
+        name="",
+        enabled=True,
+        cert_file=str(certificate),
+        key_file=str(key),
+        truststore_file=None,
+        crl_file=None,
+        require_client_auth=False,
+    )
+    files = CertificateFiles("kafka", settings, file="redpanda.yaml", minimum="v1.2")
+    os.utime(certificate, (0, 0))
+    with patch("ssl.SSLContext.load_cert_chain", side_effect=OSError(errno.EIO, "Input/output error")):
+        assert [files.poll() for _ in range(3)] == [None] * 3
+    assert files.poll() is not None
     assert TABLE.active() == []
