@@ -24,7 +24,7 @@ from engine.partition.partition import READ_COMMITTED, READ_UNCOMMITTED, Partiti
 from engine.partition.produce_pause import ProducePause
 from engine.partition.producer_upkeep import ProducerUpkeep
 from engine.partition.read_replica_log import ReadReplicaLog
-from engine.partition.recovery import load_producers
+from engine.partition.recovery import load_only_copy, load_producers
 from engine.partition.timestamps import ListedOffset
 from engine.raft.errors import RaftRefusal
 from engine.raft.trims import replicate_trim
@@ -272,7 +272,7 @@ class PartitionManager:
             config,
             leader_epoch=LeaderEpoch(leader_epoch),
             clock=self._clock,
-            producers=await load_producers(log, self._clock),
+            producers=await (load_only_copy if voters is None else load_producers)(log, self._clock),
             replicated=voters is not None,
         )
         partition.on_leadership = self._leadership_changed

@@ -593,9 +593,12 @@ class Partition:
 
     @property
     def unrecoverable(self) -> bool:
-        """Whether this replica has corrupt records of which no other replica has an intact copy."""
+        """Whether this replica has damaged records that neither another replica nor its own disk is expected to return."""
+        log = self.log
         # After a failed sync, the write-ahead log still has them.
-        return not self.log.needs_rewrite and (self.group is None or self.group.unrecoverable)
+        if log.needs_rewrite or (log.damage and log.context.scrubber.expects_recovery(log)):
+            return False
+        return self.group is None or self.group.unrecoverable
 
     async def list_offset(
         self,
@@ -703,10 +706,12 @@ class Partition:
 
     def expire_producers(self, older_than_ms: int) -> int:
         """Expire the producers that have been idle for `older_than_ms`, and return their number."""
-        if producer_replay.has_unknown_transactions(self.producers) and (
-            not self.log.damage or self.unrecoverable
+        if producer_replay.has_regained_records(self.log, self.producers) or (
+            producer_replay.has_unknown_transactions(self.producers)
+            and (not self.log.damage or self.unrecoverable)
         ):
-            self.reload_producers()
+            with suppress(StorageError, OSError):  # the next round tries again
+                self.reload_producers()
         if self.producers.transactions is not None:
             # Deleted records of the first segment reappear if the checkpoint is lost.
             self.producers.transactions.aborted.forget_below(self.log.bases[0])
@@ -863,7 +868,11 @@ class Partition:
         """Decide what the log saves as a snapshot. Call after replacing or invalidating the producer state."""
         is_closed = self.log.transactions is not self
         source: Callable[[], bytes] | None
-        if is_closed or (self._is_stale and producer_replay.has_unknown_transactions(self.producers)):
+        # A snapshot would make the omission of unreadable records permanent.
+        is_partial = self.producers.omits_unreadable or (
+            self._is_stale and producer_replay.has_unknown_transactions(self.producers)
+        )
+        if is_closed or is_partial:
             source = None
         elif self._is_stale:
             source = self._rebuild_and_snapshot

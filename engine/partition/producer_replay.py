@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock
 from engine.partition.recovery import load_producers, restore_producers
+from engine.storage.damage import is_unreadable
 from engine.storage.snapshots import Snapshot
 
 if TYPE_CHECKING:
@@ -35,6 +36,11 @@ def _keep_deleted_producers(log: "Log", current: "ProducerStates") -> None:
         # A truncation removed the snapshots, so the producers of deleted segments are only in memory.
         state = current.before(first)
         log.snapshot = Snapshot(first, state) if state else log.snapshot
+
+
+def has_regained_records(log: "Log", producers: "ProducerStates") -> bool:
+    """Whether the state was loaded during read errors that have ended since."""
+    return producers.omits_unreadable and not is_unreadable(log.damage)
 
 
 def has_unknown_transactions(producers: "ProducerStates") -> bool:

@@ -27,6 +27,7 @@ cdef class ProducerStates:
     cdef public dict _entries
     cdef public Py_ssize_t _producers_max
     cdef public object transactions
+    cdef public bint omits_unreadable
 
     @cython.locals(entry="ProducerEntry", batch="RememberedBatch", epoch="int",
                    base_sequence="int", last_sequence="int")

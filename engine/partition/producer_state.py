@@ -109,13 +109,15 @@ def _encode_producer(producer_id: int, entry: ProducerEntry, window: bytes) -> b
 class ProducerStates:
     """All idempotent producers of one partition, least recently active first."""
 
-    __slots__ = ("_entries", "_producers_max", "transactions")
+    __slots__ = ("_entries", "_producers_max", "omits_unreadable", "transactions")
 
     def __init__(self, producers_max: int = PRODUCERS_MAX) -> None:
         self._entries: dict[int, ProducerEntry] = {}
         self._producers_max = producers_max
         self.transactions: Transactions | None = None
         """The transaction state, or None until the partition's first transaction."""
+        self.omits_unreadable = False
+        """Whether the replay skipped records that the disk may return later."""
 
     def __len__(self) -> int:
         return len(self._entries)

@@ -10,7 +10,9 @@ from functools import partial
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
+from engine.base.tasks import settle
 from engine.partition.partition import Partition
+from engine.storage.damage import Damage
 from engine.storage.replay import replay
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
@@ -112,6 +114,8 @@ class RecordLog:
         self._loop = loop
         self._waiting: list[_Append] = []
         self._waiting_bytes = 0
+        self.skipped: list[Damage] = []
+        """The damaged ranges that the last `replay` skipped."""
 
     async def append(self, records: Sequence[KeyValue]) -> int:
         """Append `records` (at least one) together; return the offset of the last once they are committed.
@@ -148,14 +152,29 @@ class RecordLog:
     async def replay(self) -> AsyncIterator[list[Entry]]:
         """Yield the (offset, key, value, timestamp in ms) of every committed record, batch by batch.
 
-        Known damage that no replica can repair is skipped, so only the damaged records are lost. Raises
+        Damage that is `Partition.unrecoverable` is skipped, so only the damaged records are lost. Raises
         `engine.storage.errors.StorageError`, `DecodeError` or `OSError` if the log cannot be read; newly
         found damage is recorded shortly afterwards.
         """
-        log = self._partition.log
+        log, self.skipped = self._partition.log, []
+        if log.damage:
+            await log.context.scrubber.retry_unreadable(log)
         for start, upto in self._intact_ranges():
             async for header, batch in replay(log, start, partial(log.all_batches, upto=upto, wait=False)):
                 yield _entries(self._partition, header, batch, start)
+
+    def has_regained_records(self) -> bool:
+        """Return whether a range that `replay` skipped is no longer damaged at all."""
+        damage = self._partition.log.damage
+        return any(
+            not any(part.start < old.end and old.start < part.end for part in damage) for old in self.skipped
+        )
+
+    async def settled(self) -> None:
+        """Wait until the records that were appended so far are committed, or are known not to be."""
+        done: asyncio.Future[ErrorCode] = self._loop.create_future()
+        self._partition.when_committed_while_leading(self._partition.end_offset, partial(settle, done))
+        await done
 
     def _intact_ranges(self) -> Iterator[tuple[int, int]]:
         partition = self._partition
@@ -170,6 +189,7 @@ class RecordLog:
                     damage.start,
                     damage.end,
                 )
+                self.skipped.append(damage)
                 if damage.start > start:
                     yield start, damage.start
                 start = damage.end

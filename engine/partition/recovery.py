@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock, stamp_ms
 from engine.partition.producer_state import ProducerStates, SnapshotError
-from engine.storage.errors import CorruptFile
+from engine.storage.damage import is_unreadable
+from engine.storage.errors import CorruptFile, StorageSuspended
 from engine.storage.replay import replay
 
 if TYPE_CHECKING:
@@ -67,6 +68,20 @@ async def load_producers(log: "Log", clock: Clock, *, skip_damage: bool = True) 
     return scan.states
 
 
+async def load_only_copy(log: "Log", clock: Clock) -> ProducerStates:
+    """Like `load_producers`, but raise `StorageSuspended` instead of skipping records that the disk may return soon."""
+    scrubber = log.context.scrubber
+    if log.damage:
+        await scrubber.retry_unreadable(log)
+    try:
+        return await load_producers(log, clock, skip_damage=False)
+    except CorruptFile as error:
+        log.raise_if_transient(error)
+        if scrubber.expects_recovery(log):
+            raise StorageSuspended(f"{log.partition} waits for its read errors to pass: {error}") from error
+    return await load_producers(log, clock)
+
+
 class _ProducerScan:
     """The producer state of a log below `offset`, starting from its snapshot."""
 
@@ -101,6 +116,7 @@ class _ProducerScan:
         log = self._log
         log.raise_if_transient(error)
         _logger.error("%s: producers in a damaged part of the log are unknown: %s", log.partition, error)
+        self.states.omits_unreadable = is_unreadable(log.damage)
         if self.offset < log.local_start_offset:
             self.states.forget_transactions()
             self.offset = log.local_start_offset

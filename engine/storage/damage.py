@@ -43,6 +43,11 @@ class Unreadable(Damage):
     __slots__ = ()
 
 
+def is_unreadable(damage: Iterable[Damage]) -> bool:
+    """Return whether any of the damage is from a read error."""
+    return any(isinstance(part, Unreadable) for part in damage)
+
+
 class MaskedFile:
     """A file whose unreadable blocks read as corrupt bytes, so that a scan finds the batches that they affect."""
 

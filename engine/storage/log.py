@@ -103,6 +103,9 @@ class LogScrubber(Protocol):
     async def retry_unreadable(self, log: "Log") -> None:
         """Clear the damage from read errors that have passed."""
 
+    def expects_recovery(self, log: "Log") -> bool:
+        """Return whether the log has read errors that are still expected to pass."""
+
     def note(self, log: "Log", damage: Damage) -> None:
         """Record corruption that checksums cannot detect."""
 

@@ -8,12 +8,21 @@ import logging
 from collections import deque
 from collections.abc import Mapping
 from functools import partial
+from math import inf
 from typing import NamedTuple
 
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.context import StorageContext
-from engine.storage.damage import Damage, MaskedFile, Unreadable, describe, merged, scan_for_damage
+from engine.storage.damage import (
+    Damage,
+    MaskedFile,
+    Unreadable,
+    describe,
+    is_unreadable,
+    merged,
+    scan_for_damage,
+)
 from engine.storage.disk import Disk
 from engine.storage.log import Log
 from engine.storage.open_files import OpenFile
@@ -29,6 +38,8 @@ SCRUB_BYTES = 64 << 20
 
 SCRUB_INTERVAL_S = 24 * 3600.0
 """The interval at which all segments are verified again, to detect corruption of data at rest."""
+UNREADABLE_WAIT_S = 60.0
+"""How long a log's readers wait for read errors to pass, before they go on without the records."""
 
 
 class _ScanResult(NamedTuple):
@@ -50,6 +61,7 @@ class Scrubber:
         """Logs that may have `unread` segments."""
         self._damaged: dict[Log, None] = {}
         """Logs that have had damage since the start."""
+        self._unreadable_since: dict[Log, float] = {}
         self._checked_for_errors: set[Segment] = set()
         self._working = False
         self._next_scrub_at = context.clock.monotonic() + SCRUB_INTERVAL_S
@@ -64,10 +76,18 @@ class Scrubber:
         """Drop a removed log."""
         self._unverified.pop(log, None)
         self._damaged.pop(log, None)
+        self._unreadable_since.pop(log, None)
 
     def damaged(self) -> list[Log]:
         """Return the logs with damage that is not repaired yet."""
         return [log for log in self._damaged if log.damage]
+
+    def expects_recovery(self, log: Log) -> bool:
+        """Return whether the log has had read errors for less than `UNREADABLE_WAIT_S`."""
+        return (
+            is_unreadable(log.damage)
+            and self._context.clock.monotonic() < self._unreadable_since.get(log, -inf) + UNREADABLE_WAIT_S
+        )
 
     def _verify_later(self, log: Log) -> None:
         for segment in log.segments:
@@ -200,6 +220,8 @@ class Scrubber:
         for part in damage:
             if part not in segment.damage:
                 logger.error("%s: %s", log.partition, describe(segment.path, part))
+        if is_unreadable(damage) and not is_unreadable(log.damage):
+            self._unreadable_since[log] = self._context.clock.monotonic()
         segment.damage = damage
         if index is None or segment is log.active:
             index = segment.index

@@ -41,6 +41,8 @@ class FakeLog:
 
         self._commits.spawn(commit())
 
+    skipped = ()
+
     async def replay(self):
         if self.failure is not None:
             raise self.failure
