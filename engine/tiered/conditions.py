@@ -10,6 +10,20 @@ logger = logging.getLogger(__name__)
 _kind = partial(Kind, area="tiered storage", logger=logger, expires_s=RECENT_S)
 _CHECK_BUCKET = "check that the bucket is reachable and that the brokers' credentials may"
 
+BUCKET_UNAVAILABLE = _kind(
+    name="bucket_unavailable",
+    summary="a broker cannot open its bucket, so it uploads nothing and reads no archived records",
+    fix="mount the bucket's directory, or correct the cloud_storage property that the cause names; the broker keeps trying",
+    log_level=logging.ERROR,
+)
+ARCHIVE_AHEAD = _kind(
+    name="archive_ahead",
+    summary="the bucket has records of {subject} that its brokers have lost; new records replace them at their offsets",
+    fix="produce the lost records again if you need them; their objects stay in the bucket, but are not served",
+    resource="topic",
+    expires_s=600.0,
+    log_level=logging.ERROR,
+)
 READ_REPLICA_STALE = _kind(
     name="read_replica_stale",
     summary="the read replica {subject} cannot sync with its source bucket",

@@ -1,18 +1,16 @@
 """Loads a partition's manifest and commits new versions through the controller."""
 
-import logging
 from dataclasses import replace
 from functools import partial
 
 from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError
 from engine.objectstore.names import ManifestName
+from engine.tiered.conditions import ARCHIVE_AHEAD
 from engine.tiered.find_topic import newest_manifest, newest_name
 from engine.tiered.manifest import PartitionManifest
 from engine.tiered.upload.ownership import begin_as_owner, check_owner
 from engine.tiered.upload.plan import common_end
 from engine.tiered.upload.state import GRACE_S, Job, ManifestChange, RecordedManifest
-
-logger = logging.getLogger(__name__)
 
 MISSING_MANIFEST_HINT = "uploads of this partition are paused until the manifest is restored; if it is permanently lost, run rpk cluster storage reset-archive --dry-run"
 MERGE_COMMIT_TIMEOUT_S = 6 * 3600.0
@@ -60,10 +58,8 @@ async def load_manifest(job: Job) -> None:
             manifest.epochs, manifest.end_offset, log.epochs.entries(), log.local_start_offset, log.end_offset
         )
         if end < manifest.end_offset:
-            logger.error(
-                "%s: object storage diverges from this log at offset %d; the divergent objects are kept but not used",
-                log.partition,
-                end,
+            ARCHIVE_AHEAD.report(
+                log.partition.topic, f"{log.partition}: object storage diverges from this log at offset {end}"
             )
             if log.config.compacted and log.local_start_offset <= manifest.start_offset:
                 manifest = empty(log.start_offset)

@@ -4,8 +4,9 @@ Loaded when object storage is on (`engine.tiered.service`).
 """
 
 import asyncio
-import logging
+import time
 from collections.abc import Iterator
+from math import inf
 from typing import TYPE_CHECKING
 
 from engine.base.errors import ChangeRefused
@@ -16,7 +17,9 @@ from engine.objectstore.names import RemoteTopic
 from engine.objectstore.settings import optional_integer, store_settings
 from engine.objectstore.store import ObjectStore, StoreSettings
 from engine.rpc.messages import WaitingUpload
+from engine.storage.failure_streak import FailureStreak
 from engine.tiered.cloud_topics.objects import shared_folder
+from engine.tiered.conditions import BUCKET_UNAVAILABLE
 from engine.tiered.manifest import TopicManifest
 from engine.tiered.status import NO_STORAGE
 from engine.tiered.upload.archiver import Archiver
@@ -35,10 +38,9 @@ if TYPE_CHECKING:
     from engine.partition.partition import Partition
     from engine.tiered.broker import BrokerServices
 
-logger = logging.getLogger(__name__)
-
 BATCH_DELAY_S = 0.2
 """Delay for batching the manifest changes of several partitions into one controller command."""
+REOPEN_S_MIN = 1.0
 
 
 def archiver_settings(config: "ClusterConfig") -> ArchiverSettings:
@@ -66,18 +68,25 @@ class Bucket:
         self._settings: StoreSettings | None = None
         self._store: ObjectStore | None = None
         self._fault = ""
+        self._failures = FailureStreak()
+        self._retry_s = -inf
 
     def store(self) -> ObjectStore | None:
-        """Return the store, or None if object storage is disabled or misconfigured."""
+        """Return the store, or None if object storage is disabled or cannot be opened yet."""
         settings = store_settings(self._config)
         if settings != self._settings:
-            self._settings, self._store = settings, None
-            if settings is not None:
-                try:
-                    self._store = ObjectStore(settings)
-                except StoreError as error:
-                    self._fault = str(error)
-                    logger.error("object storage is unavailable: %s", error)
+            self._settings, self._store, self._retry_s = settings, None, -inf
+            BUCKET_UNAVAILABLE.clear()
+        if self._store is None and settings is not None and (now_s := time.monotonic()) >= self._retry_s:
+            try:
+                self._store = ObjectStore(settings)
+            except StoreError as error:
+                self._fault = str(error)
+                self._failures.add(now_s)
+                self._retry_s = now_s + max(self._failures.backoff_s, REOPEN_S_MIN)
+                BUCKET_UNAVAILABLE.report("", self._fault)
+            else:
+                BUCKET_UNAVAILABLE.clear()
         return self._store
 
     def open(self) -> ObjectStore:

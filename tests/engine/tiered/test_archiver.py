@@ -405,6 +405,7 @@ async def test_uploaded_records_that_diverge_from_the_log_are_not_used(tmp_path)
         simulation.check()
     assert simulation.known.start_offset == 0
     assert simulation.known.end_offset == 37
+    assert [each.kind.name for each in TABLE.active()] == ["archive_ahead"]
     assert before <= set(simulation.store.objects), "older manifests are kept while the commit is unconfirmed"
     await storage.close()
 
