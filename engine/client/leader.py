@@ -272,6 +272,7 @@ class PartitionLeaders:
                     object(), lambda _buffer: aborted.filter_out(log_read.checked())
                 )
                 next_offset = log_read.next_offset
+                await partition.log.make_durable(next_offset)
         except PartitionError as error:
             return _read_error(error.code, error.message.encode())
         except (OperatingError, OSError) as error:

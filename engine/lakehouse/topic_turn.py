@@ -32,6 +32,16 @@ TABLE_GAP = Kind(
     resource="topic",
     expires_s=600.0,
 )
+TABLE_AHEAD = Kind(
+    name="iceberg_table_ahead",
+    area="iceberg",
+    summary="the table of {subject} has records that the topic has lost, so it omits new records with their offsets",
+    fix="copy the records at these offsets into the table yourself once the topic has them, or recreate the table",
+    logger=logger,
+    resource="topic",
+    critical=True,
+    expires_s=600.0,
+)
 
 INVALID_ACTION = "redpanda.iceberg.invalid.record.action"
 """Name suffix of the dead-letter table, which holds invalid records."""
@@ -157,6 +167,8 @@ class WriteCycle:
             if offsets != state.table:
                 state.table, state.next_offsets = offsets, dict(offsets)
                 state.skipped_from.clear()
+                if any(offsets.get(index, 0) > each.end_offset for index, each in ranges.items()):
+                    ranges = await self._ranges()  # the previous writer may have committed since
             state.waiting_bytes, state.is_commit_confirmed = 0, True
             self._needs_history = "needs_history" in opened
             await self._send_history([subject or f"{self._topic.name}-value"], session)
@@ -229,9 +241,15 @@ class WriteCycle:
             else:
                 state.end_offsets[index] = ranges[index].end_offset
                 state.unreadable.pop(index, None)
+                self._report_if_ahead(index, ranges[index].end_offset)
                 if index in state.skipped_from and ranges[index].start_offset < state.next_offsets[index]:
                     state.next_offsets[index] = state.skipped_from.pop(index)
         return ranges
+
+    def _report_if_ahead(self, index: int, end_offset: int) -> None:
+        topic, written = self._topic, (self._state.table or {}).get(index, 0)
+        if written > end_offset and READ_REPLICA not in topic.configs:  # a read replica's view may lag
+            TABLE_AHEAD.report(topic.name, f"offsets {end_offset} to {written - 1} of {topic.name}-{index}")
 
     def _skip_to(self, index: int, start_offset: int) -> None:
         """Pass the records that can no longer be read, so that nothing waits for them."""

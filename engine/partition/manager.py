@@ -396,6 +396,10 @@ class PartitionManager:
         if log is not None:
             self._storage.changes.add(log)
 
+    async def make_durable(self) -> None:
+        """Like `Log.make_durable`, for the committed records of all partitions."""
+        await self._storage.cached_sync.sync_now()
+
     def complete(self, partition: Partition) -> None:
         """Start serving a partition of `incomplete` that has been restored, if this shard still leads it."""
         if partition in self.incomplete:

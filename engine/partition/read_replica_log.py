@@ -58,6 +58,9 @@ class ReadReplicaLog(Log):
     def set_config(self, config: TopicConfig) -> None:
         self.config = config
 
+    async def make_durable(self, upto: int) -> None:
+        """Do nothing: the records are in the bucket."""
+
     def reload_snapshot(self) -> None:
         """Do nothing: there is no producer state."""
 

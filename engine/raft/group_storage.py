@@ -158,16 +158,6 @@ class GroupStorage:
     async def raise_purged_offset(self, offset: int) -> bool:
         """Raise `purged_offset`, and return whether it is durable."""
         self._stored.purged_offset = max(self._stored.purged_offset, offset)
-        return await self._write_purged_offset()
-
-    async def sync_cached_records(self) -> bool:
-        """Sync the records that write caching has left in the page cache, and return whether that succeeded."""
-        if not self.log.has_cached_records:
-            return True
-        # Any put syncs them. Rewrite one key, because a put without changes marks the log as replaced.
-        return await self._write_purged_offset() and self.log.failed is None
-
-    async def _write_purged_offset(self) -> bool:
         done: asyncio.Future[StorageError | None] = self._loop.create_future()
         changes = {PURGED_KEY: encode_number(self._stored.purged_offset)}
         self._storage.key_value.put(self.log.log_id, changes, partial(settle, done))

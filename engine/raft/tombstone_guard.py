@@ -20,6 +20,7 @@ from engine.rpc.errors import RpcError, UnknownMethod
 from engine.rpc.messages import ContainsRequest, EntryResponse, PurgedOffset, PurgedOffsetRequest
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
+from engine.storage.errors import StorageSuspended
 
 if TYPE_CHECKING:
     from engine.raft.interfaces import CompactedGroup
@@ -84,9 +85,11 @@ class PurgeGuard:
         if not has_log or request.offset > group.log.durable_offset:
             return EntryResponse(found=False)
         # A replica that lost confirmed records in a power cut would have to discard its log, and a majority could.
-        return EntryResponse(
-            request.offset <= group.log.recovery_offset or await group.store.sync_cached_records()
-        )
+        try:
+            await group.log.make_durable(request.offset)
+        except StorageSuspended:
+            return EntryResponse(found=False)
+        return EntryResponse(found=group.error is None)
 
     # --- before a follower appends compacted data
 

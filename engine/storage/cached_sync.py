@@ -13,8 +13,11 @@ from functools import partial
 
 from engine.storage.context import StorageContext
 from engine.storage.disk import error_of
+from engine.storage.errors import StorageSuspended
 from engine.storage.log import Log
 from engine.storage.segment_sync import FailLog, fail_logs
+
+SYNC_TIMEOUT_S = 10.0
 
 
 class CachedSync:
@@ -30,6 +33,7 @@ class CachedSync:
         self._timer: asyncio.Handle | None = None
         self._running = False
         self._executor = ThreadPoolExecutor(1, "storage-cached-sync")
+        self._requested = asyncio.Lock()
         self.syncs = 0
         """The number of sync rounds since startup."""
 
@@ -42,6 +46,21 @@ class CachedSync:
             self._sync_by(0.0)
         elif not before:
             self._sync_by(self._loop.time() + log.config.flush_ms / 1000)
+
+    async def sync_now(self) -> None:
+        """Make all records that were flushed so far survive a power cut. Raises `StorageSuspended`."""
+        wal, lsn = self._context.flusher.wal, self._context.flushed_lsn
+        if wal.is_synced(lsn):
+            return
+        try:
+            async with asyncio.timeout(SYNC_TIMEOUT_S), self._requested:
+                if self._context.closed:
+                    raise StorageSuspended("the storage is closed")
+                if not wal.is_synced(lsn):  # an earlier caller's sync may have covered it
+                    await self._loop.run_in_executor(self._executor, wal.sync)
+        except OSError as error:
+            cause = str(error) or f"no response within {SYNC_TIMEOUT_S:g} s"
+            raise StorageSuspended(f"write-cached records cannot be synced: {cause}") from error
 
     def close(self) -> None:
         """Stop scheduling syncs. A running sync finishes on its own."""

@@ -10,7 +10,7 @@ A log is created by `Storage.create_log` or recovered by `Storage.open`, and rem
 # ruff: noqa: FBT001, FBT002  # C has no keyword-only arguments
 
 from bisect import bisect_right
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
@@ -125,6 +125,7 @@ class LogContext:
     snapshots: SnapshotWriter
     truncator: LogTruncator
     scrubber: LogScrubber
+    sync_cached: Callable[[], Awaitable[None]]
     start_moved: Callable[[], None]
     """Called when the start offset of any log has changed."""
     changed: Callable[["Log"], None] = lambda _log: None
@@ -470,6 +471,14 @@ class Log:
     def has_cached_records(self) -> bool:
         """Whether a power cut may remove records below `durable_offset`."""
         return not self._flusher.wal.is_synced(self.cached_lsn)
+
+    async def make_durable(self, upto: int) -> None:
+        """Make the committed records below `upto` survive a power cut. Raises `StorageSuspended`.
+
+        Call it before anything outside the log covers them, because lost offsets are used again.
+        """
+        if upto > self.recovery_offset and self.has_cached_records:
+            await self.context.sync_cached()
 
     @property
     def settled_offset(self) -> int:

@@ -169,6 +169,7 @@ class Storage:
             snapshots=self._snapshots,
             truncator=self.truncator,
             scrubber=self.scrubber,
+            sync_cached=self.cached_sync.sync_now,
             start_moved=self._count_start_move,
             changed=self.changes.add,
         )

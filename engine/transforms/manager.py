@@ -107,7 +107,9 @@ class TransformManager:
         self.registry: Callable[[Code], RegistryCall] = lambda _code: no_registry
         self.on_write = OnWrite(self._start, partitions.worker)
         self.code = CodeStore(client, self._ensure_topic, partitions.worker)
-        self.offsets = CommittedOffsets(client, self._ensure_topic, lambda: settings().commit_interval_s)
+        self.offsets = CommittedOffsets(
+            client, self._ensure_topic, lambda: settings().commit_interval_s, partitions.make_durable
+        )
         self.logs = TransformLogs(client, self._ensure_topic, clock, int(controller.node_id), settings)
         self._context = ProcessorContext(
             client=client,

@@ -47,9 +47,17 @@ class CommittedOffsets:
     """A shard's cache of committed offsets, which commits changes periodically. Loop thread only."""
 
     def __init__(
-        self, client: Client, ensure: Callable[[str], Awaitable[object]], interval_s: Callable[[], float]
+        self,
+        client: Client,
+        ensure: Callable[[str], Awaitable[object]],
+        interval_s: Callable[[], float],
+        sync_inputs: Callable[[], Awaitable[None]],
     ) -> None:
-        """`ensure` creates a missing internal topic or raises `OperatingError`; `interval_s` is the commit interval."""
+        """`ensure` creates a missing internal topic, and `sync_inputs` makes the records that were read so far durable.
+
+        Both may raise `OperatingError`. `interval_s` is the commit interval.
+        """
+        self._sync_inputs = sync_inputs
         self._client = client
         self._ensure = ensure
         self._interval_s = interval_s
@@ -122,6 +130,7 @@ class CommittedOffsets:
         async with self._writing:
             while self._pending:
                 batch = dict(list(self._pending.items())[:RECORDS_MAX])
+                await self._sync_inputs()
                 await self._write({offset_key: b"%d" % offset for offset_key, offset in batch.items()})
                 for offset_key, offset in batch.items():
                     if self._pending.get(offset_key) == offset:

@@ -41,6 +41,7 @@ from engine.partition.manager import PartitionManager, archived_upto
 from engine.partition.partition import READ_COMMITTED, Partition
 from engine.partition.record_reads import load_records
 from engine.partition.timestamps import EARLIEST, LATEST
+from engine.storage.errors import StorageSuspended
 from engine.wire.aborted import AbortedTransactions
 from engine.wire.batch_header import parse_header
 from engine.wire.error_codes import ErrorCode
@@ -559,7 +560,7 @@ class ShareLeader:
                     state = await self._store.open(share_partition.key, share_partition.leader_epoch)
                     if state.start == NO_OFFSET:
                         state = state._replace(start=await self._first_offset(share_partition))
-                        code = await self._store.store(share_partition.key, state)
+                        code = await self._store_durably(share_partition, state)
                         if code is not ErrorCode.NONE:
                             raise CoordinatorError(code)
                 except (CoordinatorError, PartitionError) as error:
@@ -711,7 +712,7 @@ class ShareLeader:
     async def _store_with_retries(self, share_partition: _SharePartition, state: ShareState) -> ErrorCode:
         deadline = self._clock.monotonic() + STORE_SECONDS_MAX
         while True:
-            code = await self._store.store(share_partition.key, state)
+            code = await self._store_durably(share_partition, state)
             if code is ErrorCode.NONE or code in _FENCED or share_partition.is_dropped:
                 return code
             if self._clock.monotonic() > deadline:
@@ -722,6 +723,14 @@ class ShareLeader:
                 )
                 return code
             await asyncio.sleep(RETRY_SECONDS)
+
+    async def _store_durably(self, share_partition: _SharePartition, state: ShareState) -> ErrorCode:
+        partition = share_partition.partition
+        try:
+            await partition.log.make_durable(partition.high_watermark)
+        except StorageSuspended:
+            return ErrorCode.KAFKA_STORAGE_ERROR
+        return await self._store.store(share_partition.key, state)
 
 
 async def _await_acknowledgements(

@@ -63,6 +63,7 @@ async def upload_next(job: Job, offsets: tuple[int, int]) -> None:
     archive, context = job.archive, job.context
     manifest, log = archive.manifest, job.led.log
     assert manifest is not None
+    await log.make_durable(offsets[1])
     segment = await upload_range(job, *offsets, is_urgent=_is_urgent(job, offsets[1]))
     archive.manifest = manifest.add(segment, log.epochs.entries())
     archive.is_changed = True

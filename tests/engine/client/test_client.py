@@ -60,6 +60,18 @@ def with_clients(tmp_path):
     return run
 
 
+def test_write_cached_records_are_synced_before_they_are_read(with_clients):
+    async def scenario(_cluster, leader, follower, _other):
+        partition = leader.node.partition
+        partition.configure(TopicConfig(write_caching=True, flush_ms=3_600_000))
+        while not partition.log.has_cached_records:
+            await leader.append(b"cached")
+        await follower.read()
+        assert not partition.log.has_cached_records
+
+    with_clients(scenario)
+
+
 def test_append_and_read_work_from_leader_and_followers(with_clients):
     async def scenario(_cluster, leader, *others):
         for at, client in enumerate((leader, *others)):

@@ -66,3 +66,10 @@ async def test_a_new_table_lacks_nothing_that_was_deleted_before_it():
     await run_cycle(TableState(), table, (3, 5), (3, 5), (3, 3))
     assert table == {0: 5, 1: 5, 2: 3}
     assert not TABLE.active()
+
+
+async def test_a_table_that_is_ahead_of_its_log_is_reported():
+    await run_cycle(TableState(), {0: 5, 1: 2}, (0, 3), (0, 2))
+    assert [(each.kind.name, each.cause) for each in TABLE.active()] == [
+        ("iceberg_table_ahead", "offsets 3 to 4 of t-0")
+    ]

@@ -13,6 +13,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage import wal
 from engine.storage.config import StorageConfig
+from engine.storage.errors import StorageSuspended
 from engine.storage.storage import Storage
 from engine.wire.batch_header import parse_header
 from engine.wire.records import build_batch
@@ -94,6 +95,21 @@ async def test_only_a_power_cut_loses_an_unsynced_record(disk, kill_only, end):
     async with opened(disk) as (_, log):
         assert log.settled_offset < 2
         assert await survivors(disk, kill_only=kill_only) == [end]
+
+
+async def test_records_that_were_made_durable_survive_a_power_cut(disk):
+    async with opened(disk) as (_, log):
+        await log.make_durable(2)
+        assert await survivors(disk) == [2]
+
+
+async def test_making_records_durable_reports_a_failed_sync_and_can_be_repeated(disk):
+    async with opened(disk) as (_, log):
+        disk.fail_write_back(".wal")
+        with pytest.raises(StorageSuspended, match="cannot be synced"):
+            await log.make_durable(2)
+        await log.make_durable(2)
+        assert await survivors(disk) == [2]
 
 
 async def test_a_large_batch_is_acknowledged_before_its_sync(disk):

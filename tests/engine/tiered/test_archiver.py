@@ -597,3 +597,16 @@ async def test_returned_object_with_another_clusters_records_is_reported_and_not
     assert (simulation.log.start_offset, simulation.known.end_offset) == (30, 70)
     assert mixed not in simulation.manifest().segments
     await storage.close()
+
+
+async def test_write_cached_records_are_synced_before_they_are_uploaded(tmp_path):
+    clock = ManualClock()
+    storage = await open_storage(tmp_path, clock)
+    simulation = Simulation(storage, clock, 1)
+    simulation.log.set_config(replace(simulation.config, write_caching=True, flush_ms=3_600_000))
+    while not simulation.log.has_cached_records:
+        await simulation.write(1)
+    await simulation.write_and_work(0, 4)
+    assert simulation.known.end_offset == simulation.log.end_offset
+    assert not simulation.log.has_cached_records
+    await storage.close()

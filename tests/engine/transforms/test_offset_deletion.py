@@ -2,10 +2,12 @@
 
 import asyncio
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 from uuid import UUID
 
 import pytest
 
+from engine.storage.errors import StorageSuspended
 from engine.transforms.offsets import CommittedOffsets, OffsetKey
 
 
@@ -18,8 +20,21 @@ async def test_no_commit_follows_the_tombstone(commits_first):
             await asyncio.sleep(0)
         values.extend(record.value for record in records)
 
-    offsets = CommittedOffsets(SimpleNamespace(append=append), lambda _topic: asyncio.sleep(0), lambda: 1)
+    offsets = CommittedOffsets(
+        SimpleNamespace(append=append), lambda _topic: asyncio.sleep(0), lambda: 1, lambda: asyncio.sleep(0)
+    )
     offsets.note(OffsetKey(UUID(int=1), 0, 0), 5)
     steps = [offsets.commit(), offsets.forget(())]
     await asyncio.gather(*(steps if commits_first else reversed(steps)))
     assert values[-1] is None
+
+
+async def test_an_offset_is_committed_only_once_its_input_is_durable():
+    append, sync_inputs = AsyncMock(), AsyncMock(side_effect=[StorageSuspended("EIO"), None])
+    offsets = CommittedOffsets(SimpleNamespace(append=append), AsyncMock(), lambda: 1, sync_inputs)
+    offsets.note(OffsetKey(UUID(int=1), 0, 0), 5)
+    with pytest.raises(StorageSuspended):
+        await offsets.commit()
+    append.assert_not_called()
+    await offsets.commit()
+    append.assert_called_once()

@@ -189,6 +189,21 @@ def test_records_are_acquired_exclusively_and_redelivered_after_a_disconnect(wit
     with_world(scenario)
 
 
+def test_progress_is_stored_only_for_synced_records(with_world):
+    async def scenario(world):
+        partition = await partition_with_batches(
+            world, 1, config=TopicConfig(write_caching=True, flush_ms=3_600_000)
+        )
+        while not partition.log.has_cached_records:
+            await committed(partition, partition.append(build_batch([(b"k", b"v")])).next_offset)
+        member = world.member()
+        await member.fetch_until_acquired()
+        assert await member.acknowledge((0, 1, ACCEPT)) is ErrorCode.NONE
+        assert not partition.log.has_cached_records
+
+    with_world(scenario)
+
+
 @pytest.mark.parametrize("bytes_max", [1, 300, 5_000])
 def test_small_fetch_sizes_skip_no_records(with_world, bytes_max):
     """Offsets skipped between two reads would be mistaken for compacted records."""
