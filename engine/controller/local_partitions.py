@@ -93,7 +93,7 @@ class ControllerLog:
             if isinstance(error, AppendRefused) or partition.failed or partition.group or not partition.leads:
                 raise
             raise ControllerLogSuspended(
-                f"cannot write the controller log: {partition.log.suspended or error}; the outcome is unknown, try again"
+                f"cannot write the controller log: {partition.log.error or error}; the outcome is unknown, try again"
             ) from error
 
     async def read_index(self) -> int | None:

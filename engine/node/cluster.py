@@ -376,7 +376,8 @@ class Cluster:
         """Abort startup if the controller log stops: this broker could never apply its own registration."""
         while not self.expelled.done():
             partition = self.log.partition
-            if error := partition.log.failed or (partition.group and partition.group.error):
+            log, group = partition.log, partition.group
+            if error := log.error if log.state.has_stopped else group and group.error:
                 self.expelled.set_result(
                     StartFailed(f"the controller log failed: {error}; repair the disk, and start the broker")
                 )

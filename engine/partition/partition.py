@@ -765,7 +765,7 @@ class Partition:
 
     def _log_failed(self, log: "Log", error: StorageError) -> None:
         """Roll back the producer state and fail waiting requests after a full or failing disk lost appends."""
-        self.failed = self.failed or log.failed is not None
+        self.failed = self.failed or log.state.has_stopped
         self.producers.truncate(log.end_offset)
         if self.producers.transactions is None:
             self._update_snapshot_source()

@@ -314,7 +314,7 @@ class GroupStorage:
         self._retry = None
         if self.busy:  # a truncation rewrites all records at its end, but may have done so already
             self._retry = self._loop.call_later(RETRY_S, self._retry_records)
-        elif not self._closed and self.log.failed is None:
+        elif not self._closed and not self.log.state.has_stopped:
             self.rewrite()
 
     def rewrite(self) -> None:
@@ -351,17 +351,15 @@ class GroupStorage:
         try:
             while True:
                 while (  # noqa: ASYNC110  # there is no event for the end of a suspension
-                    self.log.suspended is not None and self.log.failed is None and not self._closed
+                    self.log.state.is_changing and not self.log.state.has_stopped and not self._closed
                 ):
                     await asyncio.sleep(RETRY_S / 10)
                 try:
                     await truncate()
                     break
                 except (StorageError, OSError) as error:
-                    if (
-                        self._closed
-                        or action_for(Operation.MAINTENANCE, self.log.failed or error) is Action.STOP
-                    ):
+                    is_final = action_for(Operation.MAINTENANCE, error) is Action.STOP
+                    if is_final or self._closed or self.log.state.has_stopped:
                         raise
                     if not report_cause(error, f"truncating {self.log.partition}"):
                         logger.warning("%s", error)
@@ -435,7 +433,7 @@ class GroupStorage:
     # Log callbacks.
 
     def _log_failed(self, log: "Log", error: StorageError) -> None:
-        if log.failed is not None:
+        if log.state.has_stopped:
             self._events.failed(error)
         else:
             self._report_lost_appends()

@@ -6,39 +6,39 @@ from typing import NamedTuple
 class LogBounds(NamedTuple):
     """The start offsets of one replica's log. No topic config changes them."""
 
-    on_disk_from: int
+    local_start_offset: int
     archive_start: int = 0
-    archived_upto: int = 0
-    """The controller has recorded that [archive_start, archived_upto) is in object storage."""
+    archived_offset: int = 0
+    """The controller has recorded that [archive_start, archived_offset) is in object storage."""
     trimmed_below: int = 0
     """The highest trim that this process has applied. The controller's record of it may come later."""
 
     @property
     def has_archive(self) -> bool:
         """Whether anything is in object storage."""
-        return self.archive_start < self.archived_upto
+        return self.archive_start < self.archived_offset
 
     @property
     def deleted_below(self) -> int:
         """The first offset that neither retention nor a trim has deleted."""
         if not self.has_archive:
-            return self.on_disk_from
-        return min(max(self.archive_start, self.trimmed_below), self.on_disk_from)
+            return self.local_start_offset
+        return min(max(self.archive_start, self.trimmed_below), self.local_start_offset)
 
-    def readable_from(self, *, remote_read: bool) -> int:
+    def start_offset(self, *, remote_read: bool) -> int:
         """Return the log start offset that clients see."""
-        return self.deleted_below if remote_read else self.on_disk_from
+        return self.deleted_below if remote_read else self.local_start_offset
 
     def with_disk_from(self, offset: int) -> "LogBounds":
         """Return the bounds once the local log starts at `offset`. Archived records remain."""
-        return self._replace(on_disk_from=offset, trimmed_below=min(self.trimmed_below, offset))
+        return self._replace(local_start_offset=offset, trimmed_below=min(self.trimmed_below, offset))
 
     def with_trim(self, offset: int) -> "LogBounds":
         """Return the bounds once the records below `offset` are deleted, archived or not."""
         return self._replace(
-            on_disk_from=max(self.on_disk_from, offset), trimmed_below=max(self.trimmed_below, offset)
+            local_start_offset=max(self.local_start_offset, offset), trimmed_below=max(self.trimmed_below, offset)
         )
 
     def with_archive(self, start: int, end: int) -> "LogBounds":
         """Return the bounds once the controller has recorded the archive [start, end)."""
-        return self._replace(archive_start=start, archived_upto=end)
+        return self._replace(archive_start=start, archived_offset=end)

@@ -19,6 +19,7 @@ from engine.storage.errors import StorageError
 from engine.storage.index_cache import IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.segment import Segment
 from engine.storage.segment_index import SegmentIndex
 from engine.storage.segment_sync import (
@@ -164,7 +165,7 @@ class Checkpointer:
 
     async def _run(self) -> None:
         lsn = self._context.flushed_lsn
-        unsynced = {log for log in self._logs.values() if log.failed is not None or log.needs_rewrite}
+        unsynced = {log for log in self._logs.values() if log.state.has_stopped or log.needs_rewrite}
         targets = [
             target for log in self._logs.values() if log not in unsynced and (target := self._target(log))
         ]
@@ -172,13 +173,13 @@ class Checkpointer:
         failed = await self._context.background.run(lambda: self._sync(targets)) if targets else []
         unsynced |= fail_logs(self._fail, failed)
         for target in targets:
-            if target.log not in unsynced and not target.log.deleted:
+            if target.log not in unsynced and target.log.state is not State.DELETED:
                 _advance_recovery_point(target, self._context.indexes)
         pinned = self._pin(unsynced)
         pacer = Pacer(ROWS_PER_ITERATION)
         for log in list(self._logs.values()):
             await pacer.spend(len(log.segments))
-            if not log.deleted:
+            if log.state is not State.DELETED:
                 self._row(log)  # fills the cache
         if self.before_write is not None:
             await self.before_write()
@@ -231,7 +232,7 @@ class Checkpointer:
         return {lsns for _, lsns in self._pins.values()}
 
     def _target(self, log: Log) -> _Target | None:
-        if log.deleted:
+        if log.state is State.DELETED:
             return None
         durable = log.durable_segment
         dirty = [] if log.recovery_offset == log.durable_offset else unsynced_segments(log)
@@ -287,14 +288,14 @@ class Checkpointer:
             log.pinned_lsn,
             log.cleaned_offset,
             log.segments_version,
-            log.failed is None,
+            not log.state.has_stopped,
         )
         cached = self._rows.get(log.log_id)
         if cached is not None and cached[0] == key:
             return cached[1:]
         state = log_state(log)
         state.facts = self.facts.get(log.log_id, {})
-        if log.failed is not None or log.pinned_lsn >= 0:
+        if log.state.has_stopped or log.pinned_lsn >= 0:
             state.facts = {**state.facts, FAILED_AT: log.durable_offset}
         row = state.encode()
         self._rows[log.log_id] = (key, row, state.version)
@@ -310,7 +311,7 @@ def _unsaved_bytes(target: _Target) -> int:
     log = target.log
     is_unchanged = (log.generation, log.active.base_offset) == (target.generation, target.base)
     # Without new records, the owner's state may still be that from before a truncation.
-    if not is_unchanged or target.offset <= log.recovery_offset or log.suspended or log.damage:
+    if not is_unchanged or target.offset <= log.recovery_offset or log.state.is_changing or log.damage:
         return 0
     return target.position - log.active.indexed_bytes
 

@@ -240,7 +240,7 @@ class Compactor:
     def _report_failures(self, due: set[Log]) -> None:
         for log, (cause, fix) in list(self._failures.items()):
             is_excluded = log.log_id in self.damaged and log.config.compacted
-            if not log.deleted and (is_excluded or log in due or log in self._assigned_logs):
+            if log.state is not State.DELETED and (is_excluded or log in due or log in self._assigned_logs):
                 self._survey.report(log.partition.topic, cause, fix=fix)
             else:
                 del self._failures[log]
@@ -347,7 +347,7 @@ class Compactor:
         response = await self._call_worker({"log_id": log.log_id, "job": job})
         if "damaged" not in response and "error" not in response:
             return CompactionResult.from_json(response)
-        if self._stopped or log.deleted:
+        if self._stopped or log.state is State.DELETED:
             return None
         if "damaged" in response:
             self._exclude_corrupt(log, response["damaged"])
@@ -363,7 +363,7 @@ class Compactor:
 
     async def _remove_outputs(self) -> None:
         for log in list(self._abandoned):
-            if log in self._abandoned and not log.deleted:
+            if log in self._abandoned and log.state is not State.DELETED:
                 self._abandoned[log] = self._abandoned.pop(log)  # if it fails again, the others go first
                 await self._context.background.run(partial(remove_outputs, self._context.disk, log.directory))
             self._abandoned.pop(log, None)
@@ -371,7 +371,7 @@ class Compactor:
     def _exclude_corrupt(self, log: Log, reason: str) -> None:
         """Exclude a damaged log from compaction, which would drop the damaged data or give it a valid checksum."""
         self.damaged[log.log_id] = reason
-        if not log.deleted:
+        if log.state is not State.DELETED:
             for segment in log.segments:
                 self._scrubber.check_soon(log, segment)
             self._failed(

@@ -198,7 +198,7 @@ class FileWatch:
 
     def _is_watched(self, log: Log) -> bool:
         # A suspended log has its files changed on another thread.
-        return not log.deleted and log.suspended is None and log not in self.missing
+        return not log.state.is_changing and log not in self.missing
 
     async def _check_logs(self, visits: list[tuple[Log, int]]) -> None:
         disk = self._context.disk
@@ -222,7 +222,7 @@ class FileWatch:
 
     def _expect(self, log: Log, visit: int) -> _Expected:
         active = log.active
-        count = 0 if log.failed is not None or self._context.closed else len(log.segments) - 1
+        count = 0 if log.state.has_stopped or self._context.closed else len(log.segments) - 1
         sealed = (
             log.segments[(visit * SEALED_PER_ROUND + step) % count]
             for step in range(min(count, SEALED_PER_ROUND))

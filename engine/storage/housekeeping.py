@@ -126,7 +126,7 @@ class Housekeeper:
             self._held_back.end_round()
             removed = await self._remove_trimmed(logs)
             async for log in paced(logs, LOGS_PER_ITERATION):
-                if not log.deleted and (due_ms := self._due_ms(log)) is not None:
+                if log.state is not State.DELETED and (due_ms := self._due_ms(log)) is not None:
                     self._agenda.schedule(log.log_id, due_ms)
         except BaseException:
             for log in logs:
@@ -201,7 +201,7 @@ class Housekeeper:
         if not _may_trim(log) or not log.config.deletes:
             return 0
         count = self._expired(log)
-        if log.suspended is not None:
+        if log.state.is_changing:
             count = min(count, log.segment_number(log.recovery_base))
         # Deleting the local copy of records that are readable from the bucket does not move the log's start.
         stays_readable = log.config.remote_read and log.has_archive

@@ -50,8 +50,6 @@ from engine.storage.sync_guard import SyncGuard
 from engine.wire.batch_header import BatchHeader
 from engine.wire.records import newest_timestamp
 
-_OPEN, _STOPPED, _DELETED = State.OPEN, State.STOPPED, State.DELETED  # enum lookups are slow
-_FAILED = (State.STOPPED, State.REMOVING_STOPPED)
 _CURSORS_MAX = 64
 _SHORTFALL_BYTES_MAX = 16 * 1024
 """A read may stop at an index entry that is this far below its size limit."""
@@ -251,7 +249,7 @@ class Log:
         """Incremented whenever a truncation, a rollback or a rewrite changes bytes at the end."""
         self.segments_version = 0
         self.epochs = epochs
-        self.state = _OPEN
+        self.state = State.OPEN
         self.error: StorageError | None = None
         """The error that appends raise, or None while the log is open. Only `transition` changes it and `state`."""
         self.cleaned_offset = start_offset
@@ -330,20 +328,6 @@ class Log:
         state = TRANSITIONS[self.state].get(event)
         if state is not None:
             self.state, self.error = state, error
-
-    @property
-    def failed(self) -> StorageError | None:
-        """The error of a stopped log, or None."""
-        return self.error if self.state in _FAILED else None
-
-    @property
-    def suspended(self) -> StorageError | None:
-        """The error of a log whose files are being repaired, truncated or removed, or None."""
-        return None if self.state is _STOPPED else self.error
-
-    @property
-    def deleted(self) -> bool:
-        return self.state is _DELETED
 
     @property
     def needs_rewrite(self) -> bool:
@@ -590,13 +574,13 @@ class Log:
     @property
     def archived_offset(self) -> int:
         """The offset after the last record in object storage."""
-        return self.bounds.archived_upto
+        return self.bounds.archived_offset
 
     def set_bounds(self, bounds: LogBounds) -> None:
         """Replace `bounds`, without notifying the owner."""
         self.bounds = bounds
-        self.local_start_offset = bounds.on_disk_from
-        self.start_offset = bounds.readable_from(remote_read=self.config.remote_read)
+        self.local_start_offset = bounds.local_start_offset
+        self.start_offset = bounds.start_offset(remote_read=self.config.remote_read)
 
     def _update_start_offset(self, bounds: LogBounds) -> None:
         before = self.start_offset
@@ -953,7 +937,7 @@ class Log:
     async def truncate(self, offset: int) -> None:
         """Durably drop every batch that ends after `offset`. No append may run meanwhile.
 
-        After `StorageSuspended` or `OSError`, repeat the call once the log is not `suspended`.
+        After `StorageSuspended` or `OSError`, repeat the call once the log is open again.
         """
         await self.context.truncator.truncate(self, offset)
 
@@ -970,7 +954,7 @@ def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) 
     advanced: dict[Log, None] = {}
     for chunk in chunks:
         log: Log = chunk.log  # type: ignore[assignment]  # only a `Log` queues chunks
-        if log.error is None or not (log.deleted or log.failed):
+        if log.error is None or not log.state.has_ended:
             log.flushed(chunk)
             advanced[log] = None
             if chunk.cached and not chunk.direct:

@@ -27,8 +27,8 @@ def cut(log: Log, offset: int) -> None:
 
     Raises `NotCached`, or `StorageFailed` if the log stopped while it awaited the disk, before it changes anything.
     """
-    if log.failed is not None:
-        raise type(log.failed)(*log.failed.args)
+    if log.error is not None and log.state.has_stopped:
+        raise type(log.error)(*log.error.args)
     invariant(not log.tail.has_unwritten, "a log is synced before it is cut")
     number = log.segment_number(offset)
     segment = log.segments[number]

@@ -18,7 +18,7 @@ from engine.storage.error_policy import Cause, Operation, cannot_grow, cause_of,
 from engine.storage.errors import StorageError, StorageFull, StorageSuspended
 from engine.storage.failure_streak import FailureStreak
 from engine.storage.log import Log
-from engine.storage.log_lifecycle import Event
+from engine.storage.log_lifecycle import Event, State
 from engine.storage.segment_sync import Unsynced, mark_synced, sync_each, sync_files, unsynced_segments
 from engine.storage.snapshots import drop_above
 from engine.storage.space import Space
@@ -38,7 +38,7 @@ class LogFaults:
         self._wal = wal
         self._space = space
         self.stopped: dict[Log, None] = {}
-        """The logs whose `failed` is set."""
+        """The logs in `State.STOPPED`."""
         self.suspended: dict[Log, StorageError] = {}
         """The logs that wait to be resumed, each with its latest error."""
         self._truncated: dict[Log, int] = {}
@@ -59,7 +59,7 @@ class LogFaults:
 
     def appends_lost(self, log: Log, error: StorageError) -> None:
         """Roll `log` back to its durable end, suspend or stop it according to `error`, and notify its owner."""
-        if log.deleted or log.failed is not None:
+        if log.state.has_ended:
             return
         self.drop_queued(log)
         log.context.changed(log)
@@ -79,7 +79,7 @@ class LogFaults:
         """Suspend or stop a log that a background write or sync left unsynced. Appends in flight complete unless it stops."""
         if not isinstance(error, StorageSuspended):
             self.appends_lost(log, error)
-        elif not log.deleted and log.failed is None and log not in self.suspended:
+        elif not log.state.has_ended and log not in self.suspended:
             self._suspend(log, error)
 
     async def finish_truncation(self, log: Log, snapshots_upto: int) -> None:
@@ -91,7 +91,7 @@ class LogFaults:
         self._truncated[log] = snapshots_upto
         self._invalidate_frames(log)
         await self._resume([log])
-        if (error := log.failed or self.suspended.get(log)) is not None:
+        if (error := log.error if log.state.has_stopped else self.suspended.get(log)) is not None:
             raise type(error)(*error.args) from error
 
     def drop_queued(self, log: Log) -> None:
@@ -157,7 +157,9 @@ class LogFaults:
             for step in steps:
                 # A log with a newer error starts again at the next attempt.
                 logs = [
-                    log for log in logs if self.suspended.get(log, log) is errors[log] and not log.deleted
+                    log
+                    for log in logs
+                    if self.suspended.get(log, log) is errors[log] and log.state is not State.DELETED
                 ]
                 if logs:
                     await self._run_step(step, logs)

@@ -17,6 +17,21 @@ class State(Enum):
     REMOVING_STOPPED = auto()
     DELETED = auto()
 
+    @property
+    def has_stopped(self) -> bool:
+        """Whether the log was stopped, and still exists."""
+        return self is State.STOPPED or self is State.REMOVING_STOPPED
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether nothing more is written to the log's files."""
+        return self.has_stopped or self is State.DELETED
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether the log's files are being repaired, truncated or removed."""
+        return self is not State.OPEN and self is not State.STOPPED
+
 
 class Event(Enum):
     """A reason for a log to change its state."""

@@ -25,6 +25,7 @@ from engine.storage.damage import (
 )
 from engine.storage.disk import Disk
 from engine.storage.log import Log
+from engine.storage.log_lifecycle import State
 from engine.storage.open_files import OpenFile
 from engine.storage.scan import WINDOW_BYTES
 from engine.storage.segment import Segment
@@ -157,7 +158,7 @@ class Scrubber:
         Known damage stays on record, except for `cleared`.
         """
         generation, size = log.generation, log.written_bytes(segment)
-        if log.deleted or log.failed is not None or segment not in log.segments:
+        if log.state.has_ended or segment not in log.segments:
             log.unread.discard(segment)
             return
         next_offset = segment.next_offset if size == segment.size else log.durable_offset
@@ -166,7 +167,7 @@ class Scrubber:
         result = await files.readers.run(
             self, lambda: _scan_segment(log, segment, size, next_offset, interval_bytes)
         )
-        if log.deleted or log.generation != generation or segment not in log.segments:
+        if log.state is State.DELETED or log.generation != generation or segment not in log.segments:
             return
         # A file that was renamed meanwhile may have seemed missing, and dropped pages are about to be rewritten.
         if segment.path != path or log.needs_rewrite:
@@ -190,7 +191,7 @@ class Scrubber:
                 replace_file(context.disk, segment.index_path, index.encode(min(size, saved[1])))
 
         async with context.files_lock:
-            if log.deleted or log.generation != generation or segment not in log.segments:
+            if log.state is State.DELETED or log.generation != generation or segment not in log.segments:
                 return
             try:
                 await context.background.run(correct_file)

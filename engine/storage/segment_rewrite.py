@@ -47,7 +47,7 @@ class SegmentRewrite:
             log.roll()
         if log.recovery_base <= segment.base_offset:
             await storage.checkpointer.run()
-        if log.recovery_base <= segment.base_offset or log.deleted:
+        if log.recovery_base <= segment.base_offset or log.state is State.DELETED:
             return None
         rewrite = cls(storage, log, segment)
         await storage.context.background.run(rewrite._create)
@@ -100,7 +100,7 @@ class SegmentRewrite:
         await context.background.run(lambda: disk.write_back(file.fd, 0, self._size))
         await context.background.run(lambda: disk.sync(file.fd))
         async with context.files_lock:
-            if log.deleted or log.generation != self._generation or old not in log.segments:
+            if log.state is State.DELETED or log.generation != self._generation or old not in log.segments:
                 await self.drop()
                 return False
             new = replacement_of([old], self._path, self._size)

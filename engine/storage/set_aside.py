@@ -79,7 +79,7 @@ class SetAside:
 
         def make_safe() -> str:
             # Nothing rewrites a stopped log, so an earlier failed sync must not keep it here.
-            syncs = log.syncs if log.failed is None else SyncGuard()
+            syncs = SyncGuard() if log.state.has_stopped else log.syncs
             log.tail.write()
             for path in segments:
                 file = context.files.get(path)

@@ -44,7 +44,7 @@ from engine.storage.index_cache import SAVED_SEGMENT_BYTES_MIN, IndexCache
 from engine.storage.key_value import KeyValueStore
 from engine.storage.log import Log, LogContext, advance_logs, notify_owners
 from engine.storage.log_faults import LogFaults
-from engine.storage.log_lifecycle import Event
+from engine.storage.log_lifecycle import Event, State
 from engine.storage.log_tail import Tails
 from engine.storage.lost_logs import LostLogs
 from engine.storage.open_files import OpenFiles
@@ -512,7 +512,7 @@ class Storage:
         """Durably remove several logs, sharing the disk syncs between them."""
         moves = []
         for log in logs:
-            if log.deleted:
+            if log.state is State.DELETED:
                 continue
             log.transition(Event.DELETE, StorageFailed(f"{log.partition} is deleted"))
             self.drop_queued(log)
@@ -614,7 +614,10 @@ class Storage:
         with the given reason, or deleted if that is None. Raises `OSError`, `StorageError`.
         """
         for log in logs:
-            log.transition(Event.REMOVE, log.failed or StorageFailed(f"{log.partition} is being replaced"))
+            reason = (
+                log.error if log.state.has_stopped else StorageFailed(f"{log.partition} is being replaced")
+            )
+            log.transition(Event.REMOVE, reason)
             if log.durable_offset > 0:
                 self.lost.ends[log.log_id] = max(log.durable_offset, self.lost.ends.get(log.log_id, 0))
         await self.flusher.run(lambda: list(map(self.flusher.unblock, logs)))
@@ -634,7 +637,7 @@ class Storage:
         """Move the logs' files away, adding to `trash` each directory that is to be deleted."""
         async with self.context.files_lock:
             for log, reason in logs.items():
-                if log.deleted:
+                if log.state is State.DELETED:
                     continue
                 await self.in_background(log.tail.close)
                 if reason is None:
@@ -680,12 +683,12 @@ class Storage:
         """Directories and partitions that cannot be written because of a failed call."""
         failures = [
             DiskFailure(
-                str(log.failed),
+                str(log.error),
                 str(log.partition),
-                "ENOENT" if log in self.watch.missing else errno_name(log.failed),
+                "ENOENT" if log in self.watch.missing else errno_name(log.error),
             )
             for log in self._faults.stopped
-            if not log.deleted
+            if log.state is not State.DELETED
         ]
         # A full disk has a report of its own, and a truncation has no errno.
         failures += [
@@ -735,7 +738,7 @@ class Storage:
         self.context.background.poll()
         self._report_failures()
         for log in self._grown.take_round():
-            if not log.deleted:
+            if log.state is not State.DELETED:
                 self.context.indexes.keep(log.active)
         if self.checkpointer.number >= self._removed_until and not self._moves:
             self._removed_ids.clear()
@@ -758,7 +761,7 @@ class Storage:
             report_cause(error, f"writing {log.partition}")
             self._faults.note_error(error)
         for log in islice(self._faults.stopped, FAILURES_REPORTED_MAX):
-            report_cause(log.failed, f"{log.partition} is offline until the broker restarts, because a write")
+            report_cause(log.error, f"{log.partition} is offline until the broker restarts, because a write")
 
     def _is_checkpoint_due(self) -> bool:
         """Return whether to checkpoint in this interval.
@@ -769,7 +772,7 @@ class Storage:
         self._unsynced = {
             log: None
             for log in (*self._unsynced, *self._take_changed())
-            if log.durable_offset != log.recovery_offset and not log.deleted
+            if log.durable_offset != log.recovery_offset and log.state is not State.DELETED
         }
         if not self._unsynced:
             return False

@@ -72,7 +72,7 @@ class Truncator:
         """Remove the segments that are entirely below both the saved start offset and the recovery point."""
         async with self._context.files_lock:
             # Housekeeping returns to a log whose swap is still being retried.
-            if not log.deleted and log not in self._swapper.unfinished:
+            if log.state is not State.DELETED and log not in self._swapper.unfinished:
                 await self._drop_trimmed(log)
 
     async def _drop_trimmed(self, log: Log) -> None:
@@ -91,7 +91,8 @@ class Truncator:
             self._context.indexes.forget(segment)
 
         def remove() -> None:
-            for segment in () if log.deleted else dropped:  # by a retry, another log may have the directory
+            # By a retry, another log may have the directory.
+            for segment in () if log.state is State.DELETED else dropped:
                 self._context.disk.unlink(segment.path)
                 self._context.disk.unlink(segment.index_path)
 
@@ -106,8 +107,8 @@ class Truncator:
         Then write a checkpoint that invalidates them and moves the recovery point back. Finally truncate the
         files. A crash in between leaves more of the old tail, never a hole.
         """
-        if log.failed is not None:
-            raise type(log.failed)(*log.failed.args)
+        if log.error is not None and log.state.has_stopped:
+            raise type(log.error)(*log.error.args)
         if offset >= log.end_offset:
             return
         if offset < log.local_start_offset:

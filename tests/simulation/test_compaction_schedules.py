@@ -214,6 +214,6 @@ async def test_a_rollback_during_a_swap_keeps_the_compacted_segment(cluster):
     first = log.segments[0]
     final, first.path = first.path, f"{first.path}.swap"  # the file has its final name already
     shard.process.run(shard.storage.fail, log, StorageSuspended("no descriptors"))
-    await cluster.until(lambda: log.suspended is None)
+    await cluster.until(lambda: not log.state.is_changing)
     first.path = final
     assert final in shard.disk.tree

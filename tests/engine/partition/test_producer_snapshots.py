@@ -54,7 +54,7 @@ def test_the_retry_of_a_batch_that_a_full_disk_lost_is_stored(with_cluster, save
         partition.append(batch(lost, producer_id=9, sequence=3))
         if saved_by == "shutdown":
             await node.groups.close()
-        while log.end_offset > 3 or log.suspended:  # noqa: ASYNC110  # it must precede the group's own poll
+        while log.end_offset > 3 or log.state.is_changing:  # noqa: ASYNC110  # it must precede the group's own poll
             await asyncio.sleep(0.001)
         if saved_by == "shutdown":
             await node.stop()

@@ -229,7 +229,7 @@ def test_a_marker_that_was_lost_can_be_written_again(with_local_broker):
         # The lost marker raised the epoch, which must not cause a final error.
         refused(ErrorCode.KAFKA_STORAGE_ERROR, end)
         refused(ErrorCode.KAFKA_STORAGE_ERROR, Producer(7).send, partition, [(b"k", b"v")])
-        await until(lambda: partition.log.suspended is None)
+        await until(lambda: not partition.log.state.is_changing)
         assert partition.has_open_transaction(7, 0)
         assert partition.last_stable_offset == 0
         end()

@@ -180,7 +180,7 @@ async def test_no_space_refuses_appends_until_space_returns(simulated_disk):
         put(log, b"refused")
     assert log.read(0, 1000, 1).read() == sent
     disk.space = 1 << 40
-    await until(lambda: not storage.space.refusing and log.suspended is None)
+    await until(lambda: not storage.space.refusing and not log.state.is_changing)
     sent += put(log, b"after")
     await until(lambda: log.durable_offset == 2)
     assert log.read(0, 1000, 2).read() == sent
@@ -214,7 +214,7 @@ async def test_a_missing_file_stops_the_log_and_only_it(simulated_disk):
     await until(lambda: all(log.durable_offset == 1 for log in logs))
     disk.fail_next["write kafka"] = errno.ENOENT
     put(logs[0], b"lost")
-    await until(lambda: logs[0].failed is not None)
+    await until(lambda: logs[0].state.has_stopped)
     with pytest.raises(StorageFailed):
         put(logs[0], b"refused")
     put(logs[1], b"second")

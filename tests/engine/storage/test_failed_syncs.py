@@ -103,7 +103,7 @@ async def test_a_full_thin_pool_counts_as_a_full_disk_until_the_records_are_rewr
 async def test_a_suspended_log_keeps_only_the_write_ahead_files_with_its_records(shard, log):
     disk = fail_segment_syncs(shard, errno.EIO)
     assert len(await fill_wal_files(shard, 20)) <= CONFIG.wal_files_max + 2
-    assert log.suspended
+    assert log.state.is_changing
     del disk.sync
     await asyncio.sleep(BACKOFF_MAX_S + 2)
     assert log.refusal() is None

@@ -61,11 +61,11 @@ def test_only_the_affected_log_refuses_appends(tmp_path, fault):
         other = storage.create_log(2, TopicPartition("other", 0), TopicConfig())
         await append_durably(log, b"a")
         damage(log)
-        await until(lambda: log.failed)
+        await until(lambda: log.state.has_stopped)
         with pytest.raises(StorageFailed, match=f"orders/0: .*{message}"):
             await append_durably(log, b"b")
         await append_durably(other, b"c")
-        assert storage.failures() == [(str(log.failed), str(log.partition), "ENOENT")]
+        assert storage.failures() == [(str(log.error), str(log.partition), "ENOENT")]
         await storage.delete_log(log)
         assert (storage.failures(), storage.watch.missing) == ([], {})
         await storage.close()
@@ -84,7 +84,7 @@ async def test_a_write_that_finds_the_directory_gone_fails_only_that_log(tmp_pat
     shutil.rmtree(log.directory)
     batch = build_batch([(None, b"c")], base_offset=1, timestamp_ms=2**50)
     log.append(batch, parse_header(batch))
-    await until(lambda: log.failed)
+    await until(lambda: log.state.has_stopped)
     assert log.end_offset == log.durable_offset == 1
     await append_durably(other, b"d")
     await storage.close()
@@ -103,7 +103,7 @@ async def test_the_next_start_recovers_acknowledged_records_from_the_write_ahead
     await append_durably(log, b"a", b"b")
     FAULTS[fault][0](log)
     if noticed == "while running":
-        await until(lambda: log.failed)
+        await until(lambda: log.state.has_stopped)
         await append_durably(other, b"c")
         await storage.checkpointer.run()
     await storage.close()
@@ -201,7 +201,7 @@ async def test_a_discarded_log_stays_lost_and_empty_after_a_crash(tmp_path):
     log.roll()
     await append_durably(log, b"active")
     storage.disk.unlink(log.active.path)
-    await until(lambda: log.failed)
+    await until(lambda: log.state.has_stopped)
     await storage.discard_logs({log: storage.watch.missing[log]})
     (kept,) = storage.set_aside.logs
     assert b"sealed" in (tmp_path / "a" / kept.path / Path(log.segments[0].path).name).read_bytes()

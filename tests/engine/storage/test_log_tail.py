@@ -89,7 +89,7 @@ async def test_every_reader_sees_the_same_log_wherever_its_bytes_are(tmp_path, s
         assert (await find_max_timestamp(log, end)).offset == end - 1
         await storage.scrubber.check(log, log.active)
         await storage.watch._check_logs([(log, 0)])
-        assert (log.damage, log.failed) == ((), None)
+        assert (log.damage, log.error) == ((), None)
         if draw.random() < 0.05:
             await log.truncate(end)
             del batches[end:]

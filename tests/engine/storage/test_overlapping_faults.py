@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from engine.storage.errors import StorageFailed, StorageSuspended
-from engine.storage.log_lifecycle import Event
+from engine.storage.log_lifecycle import Event, State
 from engine.storage.segment_rewrite import SegmentRewrite
 from tests.engine.storage.faulty_disk import Fault
 from tests.engine.storage.sweep.operations import write_segments
@@ -146,7 +146,7 @@ async def test_retention_frees_the_space_that_a_suspended_log_waits_for(shard, l
     await shard.storage.checkpointer.run()
     expire_sealed_segments(shard.owners["plain"])
     await shard.storage.housekeep()
-    assert log.suspended
+    assert log.state.is_changing
     assert oldest not in disk.tree
     del disk.sync
     await asyncio.sleep(3)
@@ -168,7 +168,9 @@ async def test_outputs_that_cannot_be_removed_do_not_end_the_compaction_of_other
 async def test_a_discard_that_is_repeated_after_an_error_frees_the_space(shard, log):
     await shard.owners.pop("plain").close()
     del shard.models["plain"]
-    heal = fail_calls(shard, "rename", lambda path: log.deleted and "checkpoint" in path, errno.ENOSPC)
+    heal = fail_calls(
+        shard, "rename", lambda path: log.state is State.DELETED and "checkpoint" in path, errno.ENOSPC
+    )
     with pytest.raises(OSError, match="injected"):
         await shard.storage.discard_logs({log: None})
     heal()

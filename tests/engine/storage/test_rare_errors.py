@@ -169,7 +169,7 @@ async def test_a_bug_in_a_flush_stops_the_logs_and_the_shutdown_is_not_clean(
         patch.setattr(disk, "write", Mock(side_effect=ZeroDivisionError))
         append(log, b"second")
         await until(lambda: bugs)
-    assert (type(bugs[0]), type(log.failed)) == (ZeroDivisionError, StorageFailed)
+    assert (type(bugs[0]), type(log.error)) == (ZeroDivisionError, StorageFailed)
     await storage.close()
     storage = await open_simulated(disk.crash(kill_only=True), StorageConfig())
     assert (storage.report.clean, read_values(storage.logs[1])) == (False, [b"first"])

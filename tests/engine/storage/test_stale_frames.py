@@ -52,7 +52,7 @@ async def test_frame_of_a_failed_write_does_not_overwrite_newer_data():
     disk.refusals = 3  # the retries, in fresh files, fail too
     append(log, b"lost" * 50)
     await until(lambda: failures, "the failure")
-    await until(lambda: log.suspended is None and not storage.space.refusing, "room")
+    await until(lambda: not log.state.is_changing and not storage.space.refusing, "room")
     expected = append(log, b"large, so it has no frame" * 100)
     await until(lambda: log.durable_offset == 2)
     append(log, b"last")

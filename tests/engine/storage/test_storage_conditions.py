@@ -57,7 +57,7 @@ async def test_open_file_limit_is_reported_while_a_log_is_suspended(simulated_di
     log = storage.create_log(1, PARTITION, TopicConfig())
     disk.inject(Fault(errno.EMFILE, is_lasting=True))
     append(log, b"v")
-    await until(lambda: log.suspended is not None)
+    await until(lambda: log.state.is_changing)
     TABLE.reset()
     await until(lambda: active() == [("open_file_limit", "")])
     assert (str(PARTITION), "EMFILE") in [(each.partition, each.errno) for each in storage.failures()]

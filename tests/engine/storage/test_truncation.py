@@ -97,7 +97,7 @@ class Scenario:
             log.on_durable = self.note
             for number in range(3):
                 put(log, b"new %d" % number)
-            await until(lambda: log.durable_offset == log.end_offset or log.failed is not None)
+            await until(lambda: log.durable_offset == log.end_offset or log.state.has_stopped)
         except (OperatingError, OSError):
             pass
         finally:

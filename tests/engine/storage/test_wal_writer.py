@@ -318,7 +318,7 @@ async def test_a_file_system_that_shuts_down_keeps_exactly_the_acknowledged_reco
             assert log.tail.has_unwritten
             volume.shut_down()
             append(log, b"rejected")
-            await until(lambda: log.suspended)
+            await until(lambda: log.state.is_changing)
             assert isinstance(log.refusal(), StorageSuspended)
             assert (log.durable_offset, log.end_offset) == (2, 2)
 

@@ -235,7 +235,7 @@ async def test_a_log_keeps_its_records_when_every_sync_drops_and_evicts_its_page
         with monkeypatch.context() as patch:
             patch.setattr(disk, "sync", fail)
             await put(log, 1000)
-            await until(lambda: log.suspended and log.needs_rewrite)
+            await until(lambda: log.state.is_changing and log.needs_rewrite)
         await until(lambda: log.error is None)
         assert await survivors(disk) == [3]
 

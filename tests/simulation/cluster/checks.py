@@ -62,7 +62,7 @@ class Checks:
         for log in storage.logs.values():
             log.check_invariants()
             durable = log.durable_offset
-            if log.failed is None and (log.start_offset > durable or log.cleaned_offset > durable):
+            if not log.state.has_stopped and (log.start_offset > durable or log.cleaned_offset > durable):
                 raise Violation(f"ahead of the disk: {log!r} is trimmed or compacted beyond {durable}")
             if (partition := log.transactions) is not None:
                 partition.check_invariants()

@@ -69,7 +69,7 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
 def _have_disks_recovered(world: "World") -> bool:
     """Return whether no log is suspended or failed because of an injected error. `repair` handles removed files."""
     return not any(
-        (log.failed or log.suspended) and log not in shard.storage.watch.missing
+        log.error is not None and log not in shard.storage.watch.missing
         for shard in world.ready()
         if shard.errors.has_failed
         for log in shard.storage.logs.values()

@@ -185,7 +185,7 @@ async def test_evicted_pages_give_a_retriable_error_until_they_are_rewritten(clu
     await cluster.create_topic((0,))
     await cluster.send(Batch(((b"key", b"value" * 100),)))
     cluster.inject(0, Fault(errno.ENOSPC, is_lasting=True, evicts=True))
-    await cluster.until(lambda: cluster.replica(0).log.suspended)
+    await cluster.until(lambda: cluster.replica(0).log.state.is_changing)
     for _ in range(2):
         with pytest.raises(PartitionError) as raised:
             await cluster.consume()

@@ -136,7 +136,7 @@ async def resumption(shard, owner):
     async with shard.storage.context.files_lock:
         owner.write(size=LARGE_BYTES)
         await asyncio.sleep(0.1)
-        assert owner.log.suspended
+        assert owner.log.state.is_changing
         yield
 
 

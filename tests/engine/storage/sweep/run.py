@@ -90,7 +90,7 @@ class Point:
         self.restarts["power cut after a large write"] = shard.after_power_cut()
         await shard.write_some()
         for owner in shard.owners.values():
-            if owner.log.config.compacted and not owner.log.failed:
+            if owner.log.config.compacted and not owner.log.state.has_stopped:
                 owner.partition.configure(replace(owner.log.config, segment_bytes=100_000))
                 owner.log.roll()
         await shard.storage.housekeep()
@@ -103,7 +103,7 @@ class Point:
         await shard.write_some()
         try:
             for owner, before in acknowledged.items():
-                assert not owner.log.failed, "the log needs a restart"
+                assert not owner.log.state.has_stopped, "the log needs a restart"
                 assert owner.model.acknowledged > before, "writes do not resume"
                 self._check_healed(owner)
         except AssertionError as error:

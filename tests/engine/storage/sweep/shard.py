@@ -140,7 +140,7 @@ class Shard:
         for topic, model in self.models.items():
             owner = self.owners.get(topic)
             assert model.may_exist if owner else not model.must_exist, "the log's existence"
-            if owner is None or not model.must_exist or owner.log.failed:
+            if owner is None or not model.must_exist or owner.log.state.has_stopped:
                 continue
             log = owner.log
             log.check_invariants()
