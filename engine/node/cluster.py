@@ -18,7 +18,6 @@ from engine.base.startup import StartFailed
 from engine.base.tasks import TaskSet, settle
 from engine.config.raft_timing import RaftTiming
 from engine.controller.balancer.autobalancer import Autobalancer
-from engine.controller.balancer.fitness import CANNOT_WRITE
 from engine.controller.balancer.leader_tasks import LeaderTasks
 from engine.controller.balancer.replica_reconciler import ReplicaReconciler
 from engine.controller.errors import RegistrationRefused
@@ -66,6 +65,7 @@ from engine.partition.follower_room import FollowerRoom, Room
 from engine.partition.manager import CONTROLLER_LOG_ID, PartitionManager
 from engine.partition.partition import Partition
 from engine.raft.driver import GroupManager
+from engine.raft.fitness import CANNOT_WRITE, most_severe
 from engine.raft.group import Group
 from engine.raft.ports import Assignment
 from engine.rpc.errors import HelloRefused, Refusal
@@ -163,15 +163,10 @@ class Cluster:
             address=rpc_address(local),
             found=partial(set_peer, self.network),
         )
-        self._fitness_monitor = FitnessMonitor(storage, self.controller, self.gossip)
-        self.fitness = self._fitness_monitor.fitness
+        self.fitness = self.groups.fitness
+        self._fitness_monitor = FitnessMonitor(storage, self.controller, self.gossip, self.fitness)
         self.reconciler = backend.reconciler = ReplicaReconciler(
-            self.controller,
-            self.partitions,
-            self.groups,
-            self.gossip,
-            self._controller_partition,
-            self.fitness,
+            self.controller, self.partitions, self.groups, self.gossip, self._controller_partition
         )
         self.peer_requests = PeerRequests(
             self.network, self.clock, self.controller, self.log, self.partitions, self.reconciler
@@ -217,7 +212,6 @@ class Cluster:
         partitions.is_known = self._is_known
         groups.hubs.on_links = self.gossip.set_links
         controller.leaders.on_leader.append(self._leader_announced)
-        groups.stores_records = self.fitness.stores_records
         groups.assignment = self._assignment
         partitions.has_trim_marks = lambda: controller.state.features.has(TRIM_MARKS)
         partitions.known_name = self._topic_name
@@ -479,7 +473,7 @@ class Cluster:
             drain=self.reconciler.drain,
             balancer_stalled=stalled,
             unreached_by=self.gossip.unreached_by,
-            unfit="" if monitor.cause is None else monitor.cause.value,
+            unfit=str(most_severe(monitor.causes) or ""),
             sync_ms=monitor.sync_ms,
             clean_start_ms=monitor.clean_start_ms,
             maintenance=[each.node_id for each in brokers if each.maintenance],
@@ -491,15 +485,17 @@ class Cluster:
     def _on_peer_health_changed(self) -> None:
         """Handle a change in another broker's liveness or disk space."""
         self.controller.touch()
-        full = self._peers_with_full_disks()
-        if full - self.groups.full_nodes:
+        before = self.fitness.full_nodes
+        self._fitness_monitor.publish()
+        full = self.fitness.full_nodes
+        if full - before:
             logger.warning(
                 "brokers with full disks: %s; partitions that need them for a majority refuse writes with acks=all",
                 ", ".join(map(str, sorted(full))),
             )
-        elif full != self.groups.full_nodes:
+        elif full != before:
             logger.info("brokers with full disks: %s", ", ".join(map(str, sorted(full))) or "none")
-        self.partitions.set_full_nodes(full, self._follower_room)
+        self.partitions.enforce_replica_space(self._follower_room)
 
     def _room_of(self, node: NodeId) -> Room | None:
         """Return this shard's share of the room on a full broker's disk, or None if it cannot be relied on."""
@@ -513,15 +509,8 @@ class Cluster:
         ):
             return None
         # Any broker that is not full may accept records for it.
-        leaders = max(len(brokers) - len(self.groups.full_nodes), 1)
+        leaders = max(len(brokers) - len(self.fitness.full_nodes), 1)
         return Room(brokers[node].host_key, report.room_bytes // leaders)
-
-    def _peers_with_full_disks(self) -> frozenset[int]:
-        """Return the other brokers that reject writes because their disks are full."""
-        reports = {node: self.gossip.report_of(node) for node in self._other_brokers()}
-        return frozenset(
-            int(node) for node, report in reports.items() if report is not None and report.under_pressure
-        )
 
     def _on_records(self, records: Sequence[Record]) -> None:
         if any(isinstance(record, (BrokerRegistered, BrokerRemoved, SnapshotPart)) for record in records):

@@ -23,7 +23,9 @@ class ClusterAuthority(DeletionAuthority):
 
     def has_full_replica(self, log: Log) -> bool:
         group = self._groups.groups.get(log.log_id)
-        return group is not None and not self._groups.full_nodes.isdisjoint(group.configuration.members)
+        return group is not None and not self._groups.fitness.full_nodes.isdisjoint(
+            group.configuration.members
+        )
 
     async def confirm(self) -> bool:
         return await self._freshness.confirm()

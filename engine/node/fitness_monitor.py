@@ -8,7 +8,6 @@ from contextlib import suppress
 
 from engine.base.conditions import Kind
 from engine.base.tasks import BackgroundTask
-from engine.controller.balancer.fitness import CANNOT_WRITE, Fitness, Unfit, judge, rounded_ms
 from engine.controller.balancer.relapses import Relapses
 from engine.controller.errors import ControllerError
 from engine.controller.freshness import READ_INDEX_TIMEOUT_MS
@@ -19,6 +18,7 @@ from engine.controller.tables.brokers import count_hosts
 from engine.controller.tables.versions import LEADER_FITNESS
 from engine.controller.writer import READ_INDEX
 from engine.model.ids import NodeId
+from engine.raft.fitness import Fitness, Unfit, judge, most_severe, rounded_ms
 from engine.storage.storage import Storage
 from engine.storage.sync_monitor import TICK_MS, SyncMonitor, SyncTimes
 
@@ -62,36 +62,33 @@ _NO_FAILURE = (None, "", Unfit.STARTING)
 class FitnessMonitor(BackgroundTask):
     """The task that judges this broker and observes the others. Event loop thread only.
 
-    `cause`, `sync_ms` and `clean_start_ms` go into this broker's `Report`.
+    `causes`, `sync_ms` and `clean_start_ms` go into this broker's `Report`.
     """
 
-    def __init__(self, storage: Storage, controller: Controller, gossip: Gossip) -> None:
+    def __init__(self, storage: Storage, controller: Controller, gossip: Gossip, fitness: Fitness) -> None:
         super().__init__(self._monitor, "fitness monitor")
         self._storage = storage
         self._controller = controller
         self._gossip = gossip
         self._relapses: defaultdict[int, Relapses] = defaultdict(Relapses)
-        self.fitness = Fitness()
+        self._fitness = fitness
         self._polled: LeaderReport | None = None
         self._poll = BackgroundTask(self._poll_earlier_leader, "controller offset poll")
         self._reported_peers: set[int] = set()
-        self._is_starting = True
-        self.cause: Unfit | None = Unfit.STARTING
+        self.causes = frozenset({Unfit.STARTING})
         self.sync_ms = 0
         self.clean_start_ms = storage.context.clock.wall_ms() if storage.report.clean else 0
-        gossip.on_fitness = self._publish_now
+        gossip.on_fitness = self.publish
 
     def mark_serving(self) -> None:
         """Report that this broker has begun to accept Kafka clients."""
-        self._is_starting = False
-        if self.cause is Unfit.STARTING:
-            self.cause = None
-            self._publish_now()
-            self._gossip.send_soon()
+        self._set_causes(self.causes - {Unfit.STARTING})
 
-    def _publish_now(self) -> None:
-        if self._controller.state.features.has(LEADER_FITNESS):
-            self._publish(self._current_reports(), asyncio.get_running_loop().time())
+    def _set_causes(self, causes: frozenset[Unfit]) -> None:
+        if causes != self.causes:
+            self.causes = causes
+            self.publish()
+            self._gossip.send_soon()
 
     def _leader_report(self) -> LeaderReport | None:
         """Return the most advanced report of a peer that leads the controller. Raft may not know the leader here."""
@@ -120,7 +117,7 @@ class FitnessMonitor(BackgroundTask):
         """Let the gossip fence this broker. Call it once the controller has started."""
         controller, gossip, freshness = self._controller, self._gossip, self._controller.freshness
         freshness.leader_report = self._leader_report
-        freshness.is_disk_hung = lambda: self.cause is Unfit.SYNC_OVERDUE
+        freshness.is_disk_hung = lambda: Unfit.SYNC_OVERDUE in self.causes
         freshness.is_peer_fenced = lambda node: (
             (report := gossip.report_of(node)) is not None and report.fenced
         )
@@ -131,10 +128,7 @@ class FitnessMonitor(BackgroundTask):
 
     def _start_handover(self) -> None:
         """Become unfit before the next tick, because a revocation holds only after the handover."""
-        if self.cause is None and self._controller.state.features.has(LEADER_FITNESS):
-            self.cause = Unfit.FENCED
-            self._publish_now()
-            self._gossip.send_soon()
+        self._set_causes(self.causes | {Unfit.FENCED})
 
     async def _monitor(self) -> None:
         loop, syncs = asyncio.get_running_loop(), SyncMonitor(self._storage)
@@ -144,7 +138,7 @@ class FitnessMonitor(BackgroundTask):
                 await asyncio.sleep(TICK_MS / 1000)
                 if not self._controller.started:
                     # Replicas take part in elections as soon as they are open, and hand over what they win.
-                    self._publish_now()
+                    self.publish()
                     continue
                 now, reports = loop.time(), self._current_reports()
                 if any(each.controller_offset > self._controller.replayed for each in reports.values()):
@@ -156,7 +150,7 @@ class FitnessMonitor(BackgroundTask):
                 self._judge(syncs.tick(is_urgent=self.sync_ms > 0 or any(peers_ms)), peers_ms)
                 if self._controller.state.features.has(LEADER_FITNESS):
                     self._observe(reports, now, was_paused=now - before > OVERDUE_S)
-                    self._publish(reports, now)
+                    self.publish()
                     self._report_hung_peers(reports if self._controller.leading else {})
         finally:
             syncs.close()
@@ -189,14 +183,11 @@ class FitnessMonitor(BackgroundTask):
         for other, kind in _CONDITIONS.items():
             if other is not cause:
                 kind.clear(str(self._controller.node_id))
-        # Peers must still learn of a hung or failing disk, which cannot store a vote.
-        is_fenced = self._controller.freshness.is_fenced and cause not in CANNOT_WRITE
-        reported = Unfit.FENCED if is_fenced else cause
-        if self._is_starting and cause not in CANNOT_WRITE:
-            reported = Unfit.STARTING
-        if (reported, sync_ms) != (self.cause, self.sync_ms):
-            self.cause, self.sync_ms = reported, sync_ms
+        if sync_ms != self.sync_ms:
+            self.sync_ms = sync_ms
             self._gossip.send_soon()
+        fence = Unfit.FENCED if self._controller.freshness.is_fenced else None
+        self._set_causes(self.causes & {Unfit.STARTING} | set(filter(None, (cause, fence))))
         if cause is not None and cause in _CONDITIONS:
             took_ms = times.waiting_ms if cause is Unfit.SYNC_OVERDUE else times.fastest_ms
             _CONDITIONS[cause].report(
@@ -230,7 +221,7 @@ class FitnessMonitor(BackgroundTask):
             if node == own:
                 self._relapses[node].observe(
                     now,
-                    is_healthy=self.cause in _NO_FAILURE and not was_paused,
+                    is_healthy=most_severe(self.causes) in _NO_FAILURE and not was_paused,
                     is_excused=broker.maintenance,
                 )
             elif (report := self._gossip.report_of(node)) is not None:
@@ -243,11 +234,21 @@ class FitnessMonitor(BackgroundTask):
         for removed in self._relapses.keys() - brokers.by_id.keys():
             del self._relapses[removed]
 
-    def _publish(self, reports: Mapping[int, Report], now: float) -> None:
-        fitness, own = self.fitness, self._controller.node_id
-        unfit = {node: report.unfit for node, report in reports.items() if report.unfit}
-        if self.cause is not None:
-            unfit[own] = self.cause
-        fitness.unfit = unfit
-        fitness.sync_ms = {node: report.sync_ms for node, report in reports.items()} | {own: self.sync_ms}
-        fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
+    def publish(self) -> None:
+        """Bring the `Fitness` up to date."""
+        fitness, own = self._fitness, self._controller.node_id
+        # Only the most severe cause is gossiped, but a full disk has its own field, and outlasts late gossip.
+        unfit: dict[int, frozenset[str]] = {
+            node: frozenset({Unfit.DISK_FULL})
+            for node in self._controller.brokers
+            if node != own and (report := self._gossip.report_of(node)) is not None and report.under_pressure
+        }
+        if self._controller.state.features.has(LEADER_FITNESS):
+            reports, now = self._current_reports(), asyncio.get_running_loop().time()
+            for node, each in reports.items():
+                if each.unfit:
+                    unfit[node] = frozenset({each.unfit, *unfit.get(node, ())})
+            unfit[own] = self.causes
+            fitness.sync_ms = {node: each.sync_ms for node, each in reports.items()} | {own: self.sync_ms}
+            fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
+        fitness.update(unfit)

@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 from uuid import UUID
 
@@ -384,7 +384,7 @@ class PartitionManager:
             return
         if partition.leads:
             self._topics.setdefault(topic, {})[index] = partition
-            if self._groups is not None and self._groups.full_nodes:
+            if self._groups is not None and self._groups.fitness.full_nodes:
                 self._enforce_replica_space(partition)
         else:
             self._stop_serving(topic, index)
@@ -405,17 +405,14 @@ class PartitionManager:
         if partition in self.incomplete:
             self._leadership_changed(partition)
 
-    def set_full_nodes(self, nodes: Collection[int], room: FollowerRoom) -> None:
-        """Set the other nodes that report full disks and reject clients' records. Idempotent.
+    def enforce_replica_space(self, room: FollowerRoom) -> None:
+        """Apply the current `Fitness.full_nodes`. Idempotent.
 
         Produce requests that too few replicas can store then fail at once instead of timing out. Those with
         acks=0 or 1 may use `room` first.
         """
-        groups = self._groups
-        if groups is None:
-            return
-        groups.full_nodes, self._room = frozenset(map(NodeId, nodes)), room
-        if nodes:
+        self._room = room
+        if self._groups is not None and self._groups.fitness.full_nodes:
             for partitions in tuple(self._topics.values()):
                 for partition in tuple(partitions.values()):
                     self._enforce_replica_space(partition)

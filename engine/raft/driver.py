@@ -8,7 +8,7 @@ one frame to each peer.
 import asyncio
 import logging
 import random
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -19,6 +19,7 @@ from engine.raft.codec import CodecError, decode
 from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
 from engine.raft.dispatch import Dispatcher
+from engine.raft.fitness import Fitness
 from engine.raft.group import Group
 from engine.raft.heartbeat import NodeLiveness
 from engine.raft.hubs import Hubs
@@ -75,12 +76,8 @@ class GroupManager:
         """Returns the controller's current record of a log's replicas, or None if it is not known."""
         self.admits_controller_message: Callable[[Message], bool] | None = None
         """Filters the messages of the controller's group while a starting broker checks its metadata."""
-        self.full_nodes: frozenset[NodeId] = frozenset()
-        """Other nodes that refuse clients' records because their disks are full; `PartitionManager` sets it."""
-        self.stores_records: Callable[[int], bool] = lambda _node: True
-        """Returns False for a node whose reported fitness may keep it from storing records."""
-        self.fitter_nodes: Collection[int] = ()
-        """While this node is unfit to lead: the nodes that get a head start of one election timeout."""
+        self.fitness = Fitness(node=node)
+        """What the brokers report about themselves; `FitnessMonitor` keeps it current."""
         self.stepping_down: dict[Group, int] = {}
         """Groups led here whose log failed, with the number of attempts to transfer leadership."""
         self.refused_runs = 0
@@ -305,9 +302,9 @@ class GroupManager:
         """Return the tick of the group's next timer. An election is due later if a fitter voter could win it."""
         core = group.core
         deadline = core.next_deadline_tick
-        if deadline is not None and self.fitter_nodes and core.leading is None:
+        if deadline is not None and self.fitness.fitter_nodes and core.leading is None:
             for node in core.configuration.voters:
-                if node in self.fitter_nodes and self.nodes.alive(node):
+                if node in self.fitness.fitter_nodes and self.nodes.alive(node):
                     return deadline + self.config.raft.election_ticks
         return deadline
 

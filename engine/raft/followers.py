@@ -36,15 +36,13 @@ class Followers:
 
     def with_full_disks(self) -> tuple[NodeId, ...]:
         """The voters whose disks are full: they refuse clients' records."""
-        full = self._manager.full_nodes
+        full = self._manager.fitness.full_nodes
         return tuple(node for node in self._core.configuration.voters if node in full) if full else ()
 
     def takes_records(self, node: NodeId) -> bool:
         """Whether the member is up, and its disk works and has room for clients' records."""
         manager = self._manager
-        return node == self._core.node or (
-            node not in manager.full_nodes and manager.stores_records(node) and manager.nodes.alive(node)
-        )
+        return node == self._core.node or (manager.fitness.stores_records(node) and manager.nodes.alive(node))
 
     def counts(self, node: NodeId) -> bool:
         """Return whether the follower is up, and its copy counts towards a majority."""

@@ -9,6 +9,7 @@ from engine.raft.batches import Buffer
 from engine.raft.config import TickClock
 from engine.raft.core import RaftCore
 from engine.raft.entries import Position, Run
+from engine.raft.fitness import Fitness
 from engine.raft.group_storage import GroupStorage
 from engine.raft.heartbeat import NodeLiveness
 from engine.raft.membership import Configuration
@@ -104,8 +105,7 @@ class ShardState(Protocol):
     clock: TickClock
     config: DriverConfig
     nodes: NodeLiveness
-    full_nodes: frozenset[NodeId]
-    stores_records: Callable[[int], bool]
+    fitness: Fitness
 
     def deadline_tick(self, group: WakingGroup) -> int | None: ...
 

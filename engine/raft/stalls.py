@@ -138,7 +138,7 @@ class StallDetector:
             logger.warning("%s: the replica on node %d is stalled at offset %d: %s", *stall[:4])
 
     def _infer_cause(self, progress: Progress, lagging: _Lagging) -> str:
-        if progress.node in self._manager.full_nodes:
+        if progress.node in self._manager.fitness.full_nodes:
             return "its disk is full"
         if progress.last_contact_tick <= lagging.since_tick:
             return "its broker is up, but the replica does not respond; its disk hangs, it is not open there, or its log has failed"

@@ -36,7 +36,8 @@ class LogBounds(NamedTuple):
     def with_trim(self, offset: int) -> "LogBounds":
         """Return the bounds once the records below `offset` are deleted, archived or not."""
         return self._replace(
-            local_start_offset=max(self.local_start_offset, offset), trimmed_below=max(self.trimmed_below, offset)
+            local_start_offset=max(self.local_start_offset, offset),
+            trimmed_below=max(self.trimmed_below, offset),
         )
 
     def with_archive(self, start: int, end: int) -> "LogBounds":

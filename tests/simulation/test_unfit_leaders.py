@@ -141,7 +141,7 @@ async def test_a_hung_leader_stays_if_its_successor_would_need_its_vote(cluster)
     await asyncio.sleep(4)
     cluster.stall(1)
     await asyncio.sleep(15)
-    assert broker(cluster, 1).fitness.unfit == {1: "sync_overdue"}
+    assert broker(cluster, 1).fitness.unfit == {1: {"sync_overdue"}}
     assert cluster.replica(1).leads
     cluster.resume(1)
     await cluster.start(2)

@@ -9,7 +9,6 @@ from engine.config.cluster_config import ClusterConfig
 from engine.config.list_edits import ListEdit
 from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
-from engine.controller.balancer.fitness import Unfit
 from engine.controller.balancer.plans import single_replica_topics
 from engine.controller.members.gossip import DrainReport, Gossip, Report
 from engine.controller.runtime import Controller
@@ -29,6 +28,7 @@ from engine.model.health_entries import (
 )
 from engine.model.topic_config import TopicConfig
 from engine.partition.manager import CONTROLLER_LOG_ID
+from engine.raft.fitness import Unfit
 from engine.rpc.network import RpcNetwork
 
 KAFKA_NAMESPACE = "kafka"

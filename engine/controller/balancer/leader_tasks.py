@@ -14,7 +14,6 @@ from engine.base.errors import OperatingError
 from engine.base.tasks import BackgroundTask
 from engine.controller.balancer import reconfiguration
 from engine.controller.balancer.autobalancer import Autobalancer
-from engine.controller.balancer.fitness import Fitness
 from engine.controller.balancer.plans import (
     HOSTS_FOR_REPLICATION,
     MovePlan,
@@ -34,6 +33,7 @@ from engine.controller.tables.records import Record
 from engine.controller.tables.versions import LEADER_FITNESS, next_version
 from engine.model.ids import NodeId
 from engine.partition.partition import Partition
+from engine.raft.fitness import Fitness
 
 logger = logging.getLogger(__name__)
 

@@ -15,7 +15,6 @@ from contextlib import suppress
 
 from engine.base.tasks import BackgroundTask, TaskSet
 from engine.controller.balancer import reconfiguration
-from engine.controller.balancer.fitness import Fitness
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import PartitionMetadata, TopicMetadata
@@ -41,9 +40,8 @@ class Moves:
         controller: Controller,
         partitions: PartitionManager,
         groups: GroupManager,
-        fitness: Fitness | None = None,
     ) -> None:
-        self._fitness = fitness or Fitness()
+        self._fitness = groups.fitness
         self._controller = controller
         self._partitions = partitions
         self._groups = groups

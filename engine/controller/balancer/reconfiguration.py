@@ -11,9 +11,9 @@ date.
 
 from collections.abc import Collection
 
-from engine.controller.balancer.fitness import Fitness
 from engine.model.ids import NodeId
 from engine.raft.errors import RaftRefusal
+from engine.raft.fitness import Fitness
 from engine.raft.group import Group
 from engine.raft.membership import Configuration
 

@@ -13,7 +13,6 @@ from dataclasses import replace
 
 from engine.base.tasks import end_tasks
 from engine.controller.balancer.announcer import Announcer
-from engine.controller.balancer.fitness import Fitness
 from engine.controller.balancer.moves import Moves
 from engine.controller.members.gossip import DrainReport, Gossip
 from engine.controller.runtime import Controller
@@ -54,9 +53,8 @@ class ReplicaReconciler:
         groups: GroupManager,
         gossip: Gossip,
         controller_partition: Callable[[], Partition],
-        fitness: Fitness | None = None,
     ) -> None:
-        self._fitness = fitness or Fitness()
+        self._fitness = groups.fitness
         self._controller = controller
         self._partitions = partitions
         self._groups = groups
@@ -64,7 +62,7 @@ class ReplicaReconciler:
         self._announcer = Announcer(controller, partitions, gossip)
         self._controller_partition = controller_partition
         self._task: asyncio.Task[None] | None = None
-        self._moves = Moves(controller, partitions, groups, fitness)
+        self._moves = Moves(controller, partitions, groups)
         self._campaign_deadlines: dict[int, float] = {}
         self._has_relief_since: float | None = None
         self.drain = DrainReport()
@@ -156,7 +154,7 @@ class ReplicaReconciler:
     def _drain(self) -> None:
         broker = self._controller.brokers.get(self._controller.node_id)
         in_maintenance = broker is not None and self._controller.freshness.in_maintenance(broker)
-        relief = self._groups.fitter_nodes = set() if broker is None else self._relief(broker)
+        relief = self._fitness.fitter_nodes = set() if broker is None else self._relief(broker)
         if broker is None or not (in_maintenance or broker.draining):
             if self.drain.draining:
                 self.drain = DrainReport()

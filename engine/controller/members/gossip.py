@@ -136,7 +136,7 @@ class Report:
     unreached_by: list[int] = field(default_factory=list)
     """Brokers that receive this one's messages but cannot connect to its advertised address."""
     unfit: str = ""
-    """Why the broker should not lead, as a value of `balancer.fitness.Unfit`; empty if it is fit."""
+    """Why the broker should not lead, as a value of `raft.fitness.Unfit`; empty if it is fit."""
     sync_ms: int = -1
     """The broker's rounded sync latency; -1 from earlier releases."""
     clean_start_ms: int = 0

@@ -10,6 +10,7 @@ from engine.partition.follower_room import MEASURE_S, REPORT_AGE_S, FollowerRoom
 from engine.security.session import ANONYMOUS
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
+from tests.engine.partition.full_disks import report_full_disks
 from tests.support.active_conditions import active_conditions
 from tests.support.brokers.replicas import batch, outcome
 from tests.support.waiting import until
@@ -25,7 +26,7 @@ def report_full(leader, followers, batches):
         node.node_id: None if count is None else Room(node.node_id, count * SIZE)
         for node, count in zip(followers, batches, strict=True)
     }
-    leader.manager.set_full_nodes(rooms, FollowerRoom(clock, leader.groups.groups, rooms.get))
+    report_full_disks(leader, rooms, FollowerRoom(clock, leader.groups.groups, rooms.get))
     return clock
 
 

@@ -13,6 +13,7 @@ from engine.partition.min_insync import MinInsyncWaiters
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
 from engine.wire.records import build_batch
+from tests.engine.partition.full_disks import report_full_disks
 from tests.support.brokers.replicas import batch, outcome
 from tests.support.waiting import until
 
@@ -84,12 +85,12 @@ def test_acks_all_fails_while_both_follower_disks_are_full(with_cluster):
         end = leader.partition.append(batch(producer_id=9, sequence=1)).next_offset
         waiting = asyncio.ensure_future(outcome(leader.partition.when_committed, end))
         await until(lambda: second.disk.failed_writes and third.disk.failed_writes)
-        leader.manager.set_full_nodes({second.node_id}, no_room)
+        report_full_disks(leader, {second.node_id}, no_room)
         assert leader.partition.waiters.min_insync.shortage_of_space() is None, "the third may have room"
 
         def both_report():
             # Brokers report periodically; a single report may come before the producer waits.
-            leader.manager.set_full_nodes({second.node_id, third.node_id}, no_room)
+            report_full_disks(leader, {second.node_id, third.node_id}, no_room)
             return waiting.done()
 
         await until(both_report)
@@ -102,7 +103,7 @@ def test_acks_all_fails_while_both_follower_disks_are_full(with_cluster):
             leader.partition.append(batch(), acks=1)
 
         second.disk.full = False
-        leader.manager.set_full_nodes({third.node_id}, no_room)
+        report_full_disks(leader, {third.node_id}, no_room)
         duplicate = leader.partition.append(batch(producer_id=9, sequence=1))
         assert duplicate.next_offset == end, "the next try is a duplicate"
         assert await outcome(leader.partition.when_committed, end) is ErrorCode.NONE

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from engine.controller.balancer.fitness import Unfit
 from engine.partition.errors import PartitionError
+from engine.raft.fitness import Unfit
 from engine.storage.damage import Unreadable
 from engine.storage.errors import StorageFailed, StorageFull
 from engine.storage.log_lifecycle import Event
@@ -98,7 +98,7 @@ def test_a_broker_whose_disk_keeps_failing_stays_unfit_and_does_not_lead(path, c
             await cluster.produce()
             await asyncio.sleep(1)
             if second > 20:
-                assert peer.cluster.fitness.unfit[0] == Unfit.DISK_FAILING
+                assert Unfit.DISK_FAILING in peer.cluster.fitness.unfit[0]
                 assert await cluster.leader() != 0
                 assert not shard.cluster.controller.leading
         is_failing = False

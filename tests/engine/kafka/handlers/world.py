@@ -25,6 +25,7 @@ from engine.kafka.response_queue import LargeResponseQueue
 from engine.model.ids import NodeId
 from engine.net.budget import MemoryBudget
 from engine.partition.manager import PartitionManager
+from engine.raft.fitness import Fitness
 from engine.security.session import Session
 from engine.storage.storage import Storage
 from engine.wire import cold
@@ -77,7 +78,8 @@ class HandlerBroker:
             changed=self.controller.touch,
         )
         self.announcer = Announcer(self.controller, self.partitions, self.gossip)
-        backend.reconciler = ReplicaReconciler(self.controller, self.partitions, None, self.gossip, None)
+        groups = SimpleNamespace(fitness=Fitness())
+        backend.reconciler = ReplicaReconciler(self.controller, self.partitions, groups, self.gossip, None)
         self.partitions.on_leadership.append(backend.reconciler.leadership_changed)
         self.controller.on_cluster_config.append(self.config.replace)
         await self.controller.start(

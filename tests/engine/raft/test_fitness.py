@@ -2,8 +2,8 @@
 
 import pytest
 
-from engine.controller.balancer.fitness import Fitness, Unfit, judge, rounded_ms
 from engine.controller.balancer.relapses import ENDED_S, FORGET_ONE_S, Relapses
+from engine.raft.fitness import Fitness, Unfit, judge, rounded_ms
 from engine.storage.sync_monitor import SyncTimes
 
 
@@ -26,7 +26,7 @@ def test_judgement(times, peers_ms, is_full, cause):
 
 
 def test_successors_are_ranked_by_fitness():
-    fitness = Fitness(unfit={0: "sync_overdue", 1: "a later cause"}, recovering={0, 1, 2})
+    fitness = Fitness(unfit={0: {"sync_overdue"}, 1: {"a later cause"}}, recovering={0, 1, 2})
     assert [fitness.fittest(range(count)) for count in range(6)] == [[], [0], [1], [2], [3], [3, 4]]
 
 
@@ -35,18 +35,26 @@ def test_successors_are_ranked_by_fitness():
 )
 def test_only_a_better_broker_relieves_an_unfit_one(cause, relief):
     fitness = Fitness(
-        unfit={0: cause, 1: Unfit.DISK_FULL, 4: Unfit.SYNCS_SLOW},
+        unfit={0: {cause}, 1: {Unfit.DISK_FULL}, 4: {Unfit.SYNCS_SLOW}},
         sync_ms={0: 1600, 1: 0, 2: 800, 3: 25, 4: 100},
     )
     assert [node for node in range(6) if fitness.can_relieve(0, node)] == relief
 
 
 def test_leadership_moves_only_towards_more_service():
-    causes = [Unfit.STARTING, Unfit.FENCED, Unfit.DISK_FULL]
+    causes = [{Unfit.STARTING}, {Unfit.FENCED, Unfit.DISK_FULL}, {Unfit.DISK_FULL}]
     fitness = Fitness(unfit=dict(enumerate(causes)), sync_ms=dict.fromkeys(range(4), 0))
     for leader in range(3):
         assert [node for node in range(4) if fitness.can_relieve(leader, node)] == [*range(leader + 1, 4)]
         assert fitness.fittest(range(leader + 1)) == [leader]
+
+
+@pytest.mark.parametrize("cause", [Unfit.FENCED, Unfit.STARTING])
+def test_another_cause_does_not_hide_a_full_disk(cause):
+    fitness = Fitness(node=0)
+    fitness.update({0: {Unfit.DISK_FULL}, 1: {cause, Unfit.DISK_FULL}, 2: {cause}, 3: set()})
+    assert [node for node in range(4) if fitness.stores_records(node)] == [2, 3]
+    assert (fitness.full_nodes, set(fitness.unfit)) == ({1}, {0, 1, 2})
 
 
 def test_healthy_period_doubles_up_to_a_limit_and_decays():

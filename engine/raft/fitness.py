@@ -1,6 +1,6 @@
 """The decision that a broker is unfit to lead, and the choice of its successors (ADR 63). Pure."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -16,21 +16,25 @@ REPORTED_MIN_MS = 25
 
 
 class Unfit(StrEnum):
-    """The reason why a broker should not lead. The values are gossiped."""
+    """The reason why a broker should not lead, most severe first. The first that applies is gossiped."""
 
     SYNC_OVERDUE = "sync_overdue"
     DISK_FAILING = "disk_failing"
-    FENCED = "fenced"
     STARTING = "starting"
+    FENCED = "fenced"
     DISK_FULL = "disk_full"
     SYNCS_SLOW = "syncs_slow"
 
 
 CANNOT_WRITE = (Unfit.SYNC_OVERDUE, Unfit.DISK_FAILING)
-
-
-_SERVICE: Mapping[str | None, int] = {None: 4, Unfit.SYNCS_SLOW: 3, Unfit.DISK_FULL: 2, Unfit.FENCED: 1}
+_STORING = {Unfit.STARTING, Unfit.FENCED, Unfit.SYNCS_SLOW}
+_SERVICE: Mapping[str, int] = {Unfit.SYNCS_SLOW: 3, Unfit.DISK_FULL: 2, Unfit.FENCED: 1}
 """How much a leader still serves; 0 for other causes. Unlike a fenced one, a full one deletes records and applies revocations."""
+
+
+def most_severe(causes: Set[str]) -> Unfit | None:
+    """Return the cause that a broker gossips, or None if it is fit."""
+    return next((cause for cause in Unfit if cause in causes), None)
 
 
 def rounded_ms(sync_ms: int) -> int:
@@ -57,25 +61,35 @@ def judge(
 
 @dataclass(slots=True, kw_only=True)
 class Fitness:
-    """The fitness of the running brokers, as one of them sees it. Empty before `LEADER_FITNESS` is active."""
+    """The fitness of the running brokers, as `node` sees it. Before `LEADER_FITNESS`, it has only peers' full disks."""
 
-    unfit: Mapping[int, str] = field(default_factory=dict)
-    """The cause by node id: a value of `Unfit`, or one from a later release."""
+    node: int = -1
+    unfit: Mapping[int, Set[str]] = field(default_factory=dict)
+    """The causes of each unfit broker: values of `Unfit`, or ones from a later release. Set it with `update`."""
+    full_nodes: frozenset[int] = frozenset()
+    """The other brokers whose causes include a full disk."""
+    fitter_nodes: Collection[int] = ()
+    """While `node` is unfit to lead: the brokers that get a head start of one election timeout."""
     sync_ms: Mapping[int, int] = field(default_factory=dict)
     recovering: Collection[int] = ()
     """Brokers that have not completed their healthy period; see `relapses`."""
 
+    def update(self, unfit: Mapping[int, Set[str]]) -> None:
+        """Replace the causes of all brokers."""
+        self.unfit = {node: causes for node, causes in unfit.items() if causes}
+        self.full_nodes = frozenset(node for node in unfit if Unfit.DISK_FULL in unfit[node]) - {self.node}
+
     def serves(self, node: int) -> bool:
         """Return whether the broker would open a new partition, and serve its producers and consumers."""
-        return self.unfit.get(node) in (None, Unfit.SYNCS_SLOW)
+        return self._causes(node) <= {Unfit.SYNCS_SLOW}
 
     def stores_records(self, node: int) -> bool:
         """Return whether a leader can count on the broker to store new records, even if it serves no clients."""
-        return self.serves(node) or self.unfit[node] in (Unfit.FENCED, Unfit.STARTING)
+        return self._causes(node) <= _STORING
 
     def is_starting(self, node: int) -> bool:
-        """Return whether the broker has yet to accept Kafka clients."""
-        return self.unfit.get(node) == Unfit.STARTING
+        """Return whether the broker has a working disk, but has yet to accept Kafka clients."""
+        return Unfit.STARTING in self._causes(node) and self.can_vote(node)
 
     def can_relieve(self, leader: int, successor: int) -> bool:
         """Return whether an unfit leader gains from handing over to `successor`.
@@ -84,21 +98,24 @@ class Fitness:
         """
         if self._service(successor) <= self._service(leader) or successor not in self.sync_ms:
             return False
-        return self.unfit[leader] not in (Unfit.SYNC_OVERDUE, Unfit.SYNCS_SLOW) or (
+        return most_severe(self.unfit[leader]) not in (Unfit.SYNC_OVERDUE, Unfit.SYNCS_SLOW) or (
             self.serves(successor) and SLOWER_FACTOR * self.sync_ms[successor] <= self.sync_ms[leader]
         )
 
     def can_vote(self, node: int) -> bool:
         """Return whether the broker's disk would store a vote."""
-        return self.unfit.get(node) not in CANNOT_WRITE
+        return self._causes(node).isdisjoint(CANNOT_WRITE)
 
     def fittest(self, nodes: Sequence[NodeId]) -> list[NodeId]:
         """Return the best class of `nodes`: healthy, recovering, slow, full, fenced, starting, or unable to store a vote."""
         best = min(map(self._rank, nodes), default=None)
         return [node for node in nodes if self._rank(node) == best]
 
+    def _causes(self, node: int) -> Set[str]:
+        return self.unfit.get(node, frozenset())
+
     def _rank(self, node: int) -> tuple[int, ...]:
         return not self.can_vote(node), -self._service(node), node in self.recovering
 
     def _service(self, node: int) -> int:
-        return _SERVICE.get(self.unfit.get(node), 0)
+        return min((_SERVICE.get(cause, 0) for cause in self._causes(node)), default=len(_SERVICE) + 1)
