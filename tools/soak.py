@@ -51,6 +51,7 @@ PARTS = {
     "chaos": Part(("tests/chaos",), packages=("seaweedfs",)),
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "recovery": Part(("tests/chaos/recovery",), workers=0),
+    "starts": Part(("tests/chaos/starts",), workers=4),
     "large-data": Part(("tests/chaos/large_data",), workers=0),
     "clients": Part(
         ("tests/interop",), packages=("libssl-dev", "seaweedfs", "cargo", "libstd-rust-dev-wasm32", "lld")
