@@ -77,18 +77,20 @@ class _Server(ThreadingHTTPServer):
 
 
 @contextmanager
-def loopback_store(post_status=501):
+def loopback_store(post_status=501, *, port=0, tls=None, objects=()):
     """Yield a server with `objects` by path, recorded `requests` and client `settings`. A bulk delete gets
     `post_status`, and other requests first get the statuses in `refusals`.
     """
-    with _Server(("127.0.0.1", 0), _Handler) as server:
-        server.objects, server.requests, server.post_status = {}, [], post_status
+    with _Server(("127.0.0.1", port), _Handler) as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+        server.objects, server.requests, server.post_status = dict(objects), [], post_status
         server.uploads, server.refusals, server.has_conditional_writes = {}, [], True
         server.post_body = lambda _request: b""
         server.settings = {
             "api_endpoint": "127.0.0.1",
             "api_endpoint_port": server.server_port,
-            "disable_tls": True,
+            "disable_tls": tls is None,
         }
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         try:

@@ -51,9 +51,9 @@ def encoded(data):
 
 
 class Provider:
-    """An OIDC provider that listens on a free loopback port until `close`."""
+    """An OIDC provider that listens on a loopback port, by default a free one, until `close`."""
 
-    def __init__(self, tls=None):
+    def __init__(self, tls=None, port=0):
         self.keys = [SigningKey("first")]
         self.user_agents = set()
         self.jwks_requests = 0
@@ -71,7 +71,7 @@ class Provider:
             def log_message(self, *_):
                 pass
 
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
         if tls:
             self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True)

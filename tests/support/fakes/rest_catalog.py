@@ -116,9 +116,9 @@ class _Handler(BaseHTTPRequestHandler):
 class RestCatalogServer:
     """A context manager that runs the catalog and yields its URL. Tests inject faults through its attributes."""
 
-    def __init__(self, tls=None):
+    def __init__(self, tls=None, port=0):
         """Configure the server. With an SSL context in `tls`, its URL uses https://localhost."""
-        self._tls = tls
+        self._tls, self._port = tls, port
         self.requests, self.table_config = [], {}
         self.intercept = lambda _request: None
         """A hook that returns an error status or a response body, or None for the normal response."""
@@ -142,7 +142,7 @@ class RestCatalogServer:
         return 200
 
     def __enter__(self):
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), partial(_Handler, self))
+        self._server = ThreadingHTTPServer(("127.0.0.1", self._port), partial(_Handler, self))
         if self._tls is not None:
             self._server.socket = self._tls.wrap_socket(self._server.socket, server_side=True)
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
