@@ -29,6 +29,7 @@ jobs:
           - chaos
           - nemesis
           - recovery
+          - starts
           - large-data
           - clients
           - deployed
