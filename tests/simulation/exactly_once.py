@@ -57,7 +57,7 @@ class Log:
     """An in-memory stand-in for `engine.storage.log.Log`, with the members that `Partition` uses."""
 
     start_offset = local_start_offset = archive_start = recovery_offset = cleaned_offset = 0
-    snapshot = failed = on_durable = on_failure = take_snapshot = transactions = None
+    snapshot = on_durable = on_failure = take_snapshot = transactions = None
     damage = ()
     bases = (0,)
     unread = False

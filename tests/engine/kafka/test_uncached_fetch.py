@@ -80,12 +80,14 @@ def test_a_backlog_that_is_partly_cached_does_not_wait_for_min_bytes(with_engine
     with_engine(scenario)
 
 
-def test_the_only_replica_reports_an_unreadable_batch_and_serves_the_others(with_engine, disk):
+def test_the_only_replica_reports_an_unreadable_batch_and_serves_the_others(with_engine, disk, monkeypatch):
     async def scenario(engine, connect):
         client, log = await filled(engine, connect, 100_000)
         disk.break_block(log.active.path, 150_000)
         assert (await fetch_from(client, (0,), 1))[0].error_code
         await until(lambda: log.damage, "the damage is found")
+        assert (await fetch_from(client, (0,), 1))[0].error_code == ErrorCode.KAFKA_STORAGE_ERROR
+        monkeypatch.setattr("engine.storage.scrubber.UNREADABLE_WAIT_S", 0)
         results = [(await fetch_from(client, (0,), offset))[0] for offset in range(3)]
         assert [each.error_code for each in results] == [0, ErrorCode.CORRUPT_MESSAGE, 0]
         assert [len(values(each)) for each in results] == [1, 0, 1]

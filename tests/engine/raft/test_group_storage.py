@@ -10,6 +10,7 @@ from engine.raft.group_storage import GroupStorage, StorageEvents
 from engine.raft.membership import Configuration
 from engine.raft.ready import Truncation
 from engine.storage.errors import StorageFull
+from engine.storage.log_lifecycle import State
 from tests.support.waiting import until
 
 
@@ -21,7 +22,7 @@ class FullLog:
     durable_offset = 5
     end_offset = 10
     on_durable = on_failure = None
-    suspended = failed = None
+    state = State.OPEN
 
     def append(self, batch, header, is_replicated):
         raise StorageFull("no space")

@@ -54,7 +54,7 @@ async def test_a_failed_sync_in_a_checkpoint_suspends_only_its_log(simulated_dis
 
     disk.sync = sync
     await storage.checkpointer.run()
-    assert broken.suspended
+    assert broken.state.is_changing
     assert broken.recovery_offset == 0
     assert [(log.error, log.recovery_offset) for log in others] == [(None, 1)] * (LOGS - 1)
     await storage.close()
