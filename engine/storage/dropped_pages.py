@@ -35,8 +35,20 @@ def rewrite_logs(
     disk: Disk, files: OpenFiles, wal_directory: str, rewrites: Mapping[int, Rewrite]
 ) -> dict[int, OSError | CorruptFile]:
     """Durably rewrite logs, and return the errors by log id. Raises `OSError` if the write-ahead log is unreadable."""
+    errors = _write_frames(disk, files, WalFiles(disk, wal_directory), rewrites)
+    for log_id in rewrites.keys() - errors.keys():
+        try:
+            for extent in rewrites[log_id].extents.values():
+                _rewrite_extent(disk, files.get(extent.segment.path), extent)
+        except (OSError, CorruptFile) as error:
+            errors[log_id] = error.with_traceback(None)
+    return errors
+
+
+def _write_frames(
+    disk: Disk, files: OpenFiles, wal: WalFiles, rewrites: Mapping[int, Rewrite]
+) -> dict[int, OSError | CorruptFile]:
     errors: dict[int, OSError | CorruptFile] = {}
-    wal = WalFiles(disk, wal_directory)
     for frame in (frame for header, path in wal.headers for frame in wal.frames(header, path)):
         rewrite = rewrites.get(frame.log_id)
         if rewrite is None or frame.lsn not in rewrite.lsns or frame.log_id in errors:
@@ -47,13 +59,8 @@ def rewrite_logs(
                 file = files.get(extent.segment.path)
                 disk.write(file.fd, [frame.payload], frame.position)
             except OSError as error:
-                errors[frame.log_id] = error
-    for log_id in rewrites.keys() - errors.keys():
-        try:
-            for extent in rewrites[log_id].extents.values():
-                _rewrite_extent(disk, files.get(extent.segment.path), extent)
-        except (OSError, CorruptFile) as error:
-            errors[log_id] = error
+                # The traceback would keep `frame`, and so a whole file, in a reference cycle.
+                errors[frame.log_id] = error.with_traceback(None)
     return errors
 
 

@@ -3,12 +3,15 @@
 import asyncio
 import errno
 import threading
+import weakref
 from itertools import pairwise
+from types import SimpleNamespace
 
 import pytest
 
 from engine.model.ids import TopicPartition
 from engine.partition.producer_state import ProducerStates
+from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
 from engine.storage.errors import CorruptFile, SyncFailed
 from engine.storage.failure_streak import BACKOFF_MAX_S, QUIET_S
 from engine.storage.sync_guard import SyncGuard
@@ -176,3 +179,25 @@ async def test_a_read_does_not_skip_records_whose_headers_are_zeroed(shard, log)
     with pytest.raises(CorruptFile):
         log.read(first.base_offset, 1 << 20, second.base_offset)
     shard.disk.write(file.fd, [intact], 0)
+
+
+def test_the_errors_of_a_rewrite_keep_no_write_ahead_file_in_memory(monkeypatch):
+    class Payload(bytearray):
+        """A buffer that supports weak references."""
+
+    def frames(*_):
+        payload = Payload(b"x")
+        payloads.append(weakref.ref(payload))
+        for log_id in 1, 2, 3:
+            yield SimpleNamespace(log_id=log_id, lsn=0, segment_base=0, position=0, payload=payload)
+
+    def fail(*_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    payloads, extents = [], {0: Extent(SimpleNamespace(path="0.log"), 0, 1)}
+    wal = SimpleNamespace(headers=[(None, "0.wal")], frames=frames)
+    monkeypatch.setattr("engine.storage.dropped_pages.WalFiles", lambda *_: wal)
+    rewrites = {1: Rewrite(extents, range(1)), 2: Rewrite(extents, range(0))}
+    errors = rewrite_logs(None, SimpleNamespace(get=fail), "wal", rewrites)
+    assert list(errors) == [1, 2]
+    assert [each() for each in payloads] == [None]
