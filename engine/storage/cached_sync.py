@@ -47,17 +47,19 @@ class CachedSync:
         elif not before:
             self._sync_by(self._loop.time() + log.config.flush_ms / 1000)
 
-    async def sync_now(self) -> None:
-        """Make all records that were flushed so far survive a power cut. Raises `StorageSuspended`."""
-        wal, lsn = self._context.flusher.wal, self._context.flushed_lsn
-        if wal.is_synced(lsn):
-            return
+    async def sync_now(self, log: Log, upto: int) -> None:
+        """Make the log's records below `upto` survive a power cut. Raises `StorageSuspended`."""
+        flusher = self._context.flusher
         try:
             async with asyncio.timeout(SYNC_TIMEOUT_S), self._requested:
                 if self._context.closed:
                     raise StorageSuspended("the storage is closed")
-                if not wal.is_synced(lsn):  # an earlier caller's sync may have covered it
-                    await self._loop.run_in_executor(self._executor, wal.sync)
+                if upto > log.durable_offset:
+                    await flusher.run(lambda: None)
+                if upto > log.durable_offset:
+                    raise StorageSuspended(f"{log.partition}: offset {upto - 1} is not on this disk")
+                if log.has_cached_records:  # an earlier caller's sync may have covered them
+                    await self._loop.run_in_executor(self._executor, flusher.wal.sync)
         except OSError as error:
             cause = str(error) or f"no response within {SYNC_TIMEOUT_S:g} s"
             raise StorageSuspended(f"write-cached records cannot be synced: {cause}") from error

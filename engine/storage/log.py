@@ -123,7 +123,7 @@ class LogContext:
     snapshots: SnapshotWriter
     truncator: LogTruncator
     scrubber: LogScrubber
-    sync_cached: Callable[[], Awaitable[None]]
+    sync_cached: Callable[["Log", int], Awaitable[None]]
     start_moved: Callable[[], None]
     """Called when the start offset of any log has changed."""
     changed: Callable[["Log"], None] = lambda _log: None
@@ -461,8 +461,10 @@ class Log:
 
         Call it before anything outside the log covers them, because lost offsets are used again.
         """
-        if upto > self.recovery_offset and self.has_cached_records:
-            await self.context.sync_cached()
+        # Followers alone can commit a record, from their page caches (ADR 62).
+        is_unflushed = self.config.write_caching and upto > self.durable_offset
+        if is_unflushed or (upto > self.recovery_offset and self.has_cached_records):
+            await self.context.sync_cached(self, upto)
 
     @property
     def settled_offset(self) -> int:

@@ -208,3 +208,19 @@ def test_an_abort_that_is_lost_and_appended_again_is_indexed_once():
         transactions.ended(7, 2, aborted=True)
         transactions.committed(3)
         assert transactions.aborted.between(0, 3) == [(7, 0, 2)]
+
+
+def test_cached_records_that_only_followers_have_are_not_yet_durable(with_cluster):
+    async def scenario(cluster):
+        cluster.config = TopicConfig(write_caching=True, flush_ms=3_600_000)
+        leader, *_ = await start(cluster)
+        partition = leader.partition
+        async with stalled(leader):
+            await commit(partition, batch())
+            syncing = asyncio.ensure_future(leader.manager.make_durable())
+            await commit(partition, batch())
+            assert not syncing.done()
+        await syncing
+        assert partition.log.durable_offset >= 1
+
+    with_cluster(scenario)
