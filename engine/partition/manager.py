@@ -284,10 +284,7 @@ class PartitionManager:
             self.cloud_opened()
         if voters is None:
             log.delete_limit = log.copies = None  # otherwise the group sets them
-            if _lacks_records(partition):
-                self.incomplete.add(partition)
-            else:
-                self._topics.setdefault(topic, {})[index] = partition
+            self._leadership_changed(partition)
         else:
             try:
                 await self._join_group(partition, voters, is_only_replica=is_only_replica)
@@ -397,8 +394,9 @@ class PartitionManager:
             self._storage.changes.add(log)
 
     async def make_durable(self) -> None:
-        """Like `Log.make_durable`, for the committed records of all partitions."""
-        await self._storage.cached_sync.sync_now()
+        """Like `Log.make_durable`, for the committed records of all partitions that are led here."""
+        for partition in [each for each in self if each.leads]:
+            await partition.log.make_durable(partition.high_watermark)
 
     def complete(self, partition: Partition) -> None:
         """Start serving a partition of `incomplete` that has been restored, if this shard still leads it."""

@@ -142,6 +142,8 @@ class StoredBroker:
 
     def require_full_service(self):
         self.process.wait_ready(60)
+        # Before any request for a key, which would load its coordinator.
+        wait_until(lambda: "transaction coordinator 0: loaded" in self.process.log(), "the transactions")
         assert self.committed() == COMMITTED
         for partition in range(PARTITIONS):
             self._produce("events", [b"new"], partition=partition)
