@@ -565,6 +565,8 @@ class Partition:
         log = self.log
         upto = self.readable_upto(isolation)
         if log.start_offset <= offset < upto:
+            if self.producers.omits_unreadable:
+                producer_replay.require_aborted_known(log, self.producers)
             try:
                 read = log.read_cached(offset, max_bytes, upto)
                 # Batches since the last checkpoint were checked when written.

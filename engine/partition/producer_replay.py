@@ -3,9 +3,11 @@
 from typing import TYPE_CHECKING
 
 from engine.base.clock import Clock
+from engine.partition.errors import PartitionError
 from engine.partition.recovery import load_producers, restore_producers
 from engine.storage.damage import is_unreadable
 from engine.storage.snapshots import Snapshot
+from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.partition.producer_state import ProducerStates
@@ -41,6 +43,14 @@ def _keep_deleted_producers(log: "Log", current: "ProducerStates") -> None:
 def has_regained_records(log: "Log", producers: "ProducerStates") -> bool:
     """Whether the state was loaded during read errors that have ended since."""
     return producers.omits_unreadable and not is_unreadable(log.damage)
+
+
+def require_aborted_known(log: "Log", producers: "ProducerStates") -> None:
+    """Raise a retriable `PartitionError` until returned records are replayed, since they may be aborted."""
+    if has_regained_records(log, producers):
+        raise PartitionError(
+            ErrorCode.KAFKA_STORAGE_ERROR, f"{log.partition} is about to reload its transactions"
+        )
 
 
 def has_unknown_transactions(producers: "ProducerStates") -> bool:

@@ -164,10 +164,12 @@ class RecordLog:
                 yield _entries(self._partition, header, batch, start)
 
     def has_regained_records(self) -> bool:
-        """Return whether a range that `replay` skipped is no longer damaged at all."""
+        """Return whether a range that `replay` skipped has become readable, at least in part."""
         damage = self._partition.log.damage
         return any(
-            not any(part.start < old.end and old.start < part.end for part in damage) for old in self.skipped
+            sum(max(min(part.end, old.end) - max(part.start, old.start), 0) for part in damage)
+            < old.end - old.start
+            for old in self.skipped
         )
 
     async def settled(self) -> None:
