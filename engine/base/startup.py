@@ -55,5 +55,6 @@ def config_failure(error: Exception, message: str = "") -> StartFailed:
     cause: BaseException | None = error
     while cause is not None and not isinstance(cause, OSError):
         cause = cause.__context__
-    can_pass = cause is not None and cause.errno in _PASSING
+    # The errno of a subclass such as SSLError can be a library's own code.
+    can_pass = cause is not None and type(cause) in (OSError, TimeoutError) and cause.errno in _PASSING
     return StartFailed(message or str(error), ExitCode.FAILED if can_pass else ExitCode.USAGE)
