@@ -22,9 +22,12 @@ OTHER_EVENTS = ("open", "os.mkdir", "os.rename", "os.remove", "os.listdir", "os.
 
 class Faults:
     def __init__(self, control):
-        self._control, self._root = control, f"{control.parent}/broker/"
-        self._switch = control / "fault"
-        self._fault = json.loads(self._switch.read_text()) if self._switch.exists() else None
+        self._root = f"{control.parent}/broker/"
+        # Opened in advance, because some calls come from the event loop, which must open no file.
+        self._calls, self._failed = ((control / name).open("ab", buffering=0) for name in ("calls", "failed"))
+        self._has_failed = set((control / "failed").read_text().splitlines())
+        self._switch = (control / "fault").open() if (control / "fault").exists() else None
+        self._fault = self._switch and json.load(self._switch)
         self._has_begun = False
         self._local = threading.local()
 
@@ -51,24 +54,20 @@ class Faults:
         if not path.startswith(self._root):
             return
         point = f"{name} {re.sub(r'[0-9a-f]*[0-9][0-9a-f-]*', 'N', path.removeprefix(self._root))}"
-        self._note("calls", point)
+        self._calls.write(f"{point}\n".encode())
         fault = self._fault
-        if fault is None or not self._switch.exists():
+        if fault is None or not os.fstat(self._switch.fileno()).st_nlink:
             return
         is_match = re.fullmatch(fault["point"], point) is not None
         self._has_begun |= is_match
         if fault["kind"] == "once":
-            failed = self._control / "failed"
-            is_due = is_match and not (failed.exists() and f"{name} {path}\n" in failed.read_text())
+            is_due = is_match and f"{name} {path}" not in self._has_failed
         else:
             is_due = is_match or (fault["kind"] == "all" and self._has_begun)
         if is_due:
-            self._note("failed", f"{name} {path}")
+            self._has_failed.add(f"{name} {path}")
+            self._failed.write(f"{name} {path}\n".encode())
             raise OSError(fault["errno"], os.strerror(fault["errno"]), path)
-
-    def _note(self, name, line):
-        with (self._control / name).open("a") as file:
-            file.write(f"{line}\n")
 
 
 def main(control, _python, _flag, module, *flags):

@@ -124,7 +124,7 @@ class StoredBroker:
             self.require_full_service()
         finally:
             self.process.kill()
-        return (self._control / "failed").exists()
+        return bool((self._control / "failed").read_text())
 
     def start_and_use(self):
         """Start the broker, which may exit or wait, and require that it returns no wrong result."""
