@@ -77,7 +77,7 @@ class GroupManager:
         self.admits_controller_message: Callable[[Message], bool] | None = None
         """Filters the messages of the controller's group while a starting broker checks its metadata."""
         self.fitness = Fitness(node=node)
-        """What the brokers report about themselves; `FitnessMonitor` keeps it current."""
+        """The brokers' reported fitness, which `FitnessMonitor` updates."""
         self.stepping_down: dict[Group, int] = {}
         """Groups led here whose log failed, with the number of attempts to transfer leadership."""
         self.refused_runs = 0

@@ -40,7 +40,7 @@ SCRUB_BYTES = 64 << 20
 SCRUB_INTERVAL_S = 24 * 3600.0
 """The interval at which all segments are verified again, to detect corruption of data at rest."""
 UNREADABLE_WAIT_S = 60.0
-"""How long a log's readers wait for read errors to pass, before they go on without the records."""
+"""The time after which a log's unreadable records count as unrecoverable."""
 
 
 class _ScanResult(NamedTuple):

@@ -44,9 +44,8 @@ def remove_cluster(
     stages = Stages(run)
     found = stages.do("reach the servers", lambda: cluster_hosts.find(run, names, ssh_config))
     for error in found.errors:
-        if isinstance(
-            error, SudoFailed
-        ):  # unlike a dead host, it can be corrected before the cluster is broken up
+        # Unlike a dead host, this can be corrected before the cluster is broken up.
+        if isinstance(error, SudoFailed):
             raise error
     if found.errors and not found.servers:
         raise _incomplete(run, found.errors)

@@ -97,8 +97,10 @@ def installed(lan, server):
 def assert_untouched(lan, *servers):
     for server in servers:
         assert installed(lan, server) == []
-        made = f"ls -d /etc/redpanda /opt/rpk {DATA_DIRECTORY}/ballast {CLOSED_DATA}/ballast; id redpanda"
-        assert lan.ssh(server, made, check=False) == ""
+        list_artifacts = (
+            f"ls -d /etc/redpanda /opt/rpk {DATA_DIRECTORY}/ballast {CLOSED_DATA}/ballast; id redpanda"
+        )
+        assert lan.ssh(server, list_artifacts, check=False) == ""
         assert swappiness(lan, server) == 60
 
 
@@ -221,7 +223,7 @@ class TestOverSsh:
 
         def jobs(state):
             listed = lan.ssh(server, "systemctl list-jobs --no-legend", check=False).splitlines()
-            return {words[1] for words in map(str.split, listed) if words[-1] == state}
+            return {columns[1] for columns in map(str.split, listed) if columns[-1] == state}
 
         lan.ssh(server, f"rpk redpanda tune all --persist --config {CONFIG}")
         power_cycle(server)
@@ -263,7 +265,7 @@ class TestOverSsh:
         assert all(main_pid(lan, each) != pid for each, pid in zip(hosts, before, strict=True))
         exchange(lan, credentials(admin), "deployed", "rebooted", "upgraded")
 
-    def test_removal_keeps_the_data_until_asked(self, lan, admin, hosts):
+    def test_removal_keeps_the_data_without_delete_data(self, lan, admin, hosts):
         remove = ("remove-host", "--all", "--yes")
         assert_needs_a_terminal(admin, *remove)
         wait_healthy(admin, 3)
@@ -288,8 +290,8 @@ class TestOverSsh:
             journal = lan.ssh(server, "journalctl --all --output export --identifier sudo; journalctl --all")
             assert "COMMAND=" in journal
             assert SECRET not in journal
-            places = "/etc /home /root /run /tmp /var /dev/shm /mnt"
-            assert lan.ssh(server, f"{shlex.join(search)} {places}", check=False) == ""
+            directories = "/etc /home /root /run /tmp /var /dev/shm /mnt"
+            assert lan.ssh(server, f"{shlex.join(search)} {directories}", check=False) == ""
 
 
 class TestLocal:

@@ -97,7 +97,7 @@ async def test_only_a_power_cut_loses_an_unsynced_record(disk, kill_only, end):
         assert await survivors(disk, kill_only=kill_only) == [end]
 
 
-async def test_records_that_were_made_durable_survive_a_power_cut(disk):
+async def test_cached_records_survive_a_power_cut_after_an_explicit_sync(disk):
     async with opened(disk) as (_, log):
         await log.make_durable(2)
         assert await survivors(disk) == [2]
