@@ -330,9 +330,7 @@ def _advance_recovery_point(target: _Target, indexes: IndexCache) -> None:
     if target.generation != log.generation:
         return
     mark_synced(target.dirty)
-    held = log.context.flusher.held
-    if log in held.by_log:
-        held.release(log, held.of(log, target.offset))
+    log.context.flusher.held.release_all(log, target.offset)
     for segment, _, size in target.indexes:
         segment.indexed_bytes = size
         if segment.base_offset < target.base:

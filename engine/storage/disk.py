@@ -11,7 +11,7 @@ import fcntl
 import mmap
 import os
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from enum import Enum, auto
@@ -36,6 +36,13 @@ FREE_STEP_BYTES = max(8 << 20, mmap.PAGESIZE**2 // 8)
 within a folio zeroes bytes that sendfile may have left in a socket's queue.
 """
 _SYNC_THREADS = 8
+
+
+def eviction_windows(start: int, stop: int) -> Iterator[tuple[int, int, int]]:
+    """Split a range into (window start, position, length). Windows are aligned, because the kernel evicts only whole folios."""
+    for window in range(start - start % FREE_STEP_BYTES, stop, FREE_STEP_BYTES):
+        position = max(window, start)
+        yield window, position, min(window + FREE_STEP_BYTES, stop) - position
 
 
 @cache

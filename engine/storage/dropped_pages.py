@@ -7,7 +7,7 @@ were acknowledged.
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from engine.storage.disk import FREE_STEP_BYTES, Disk
+from engine.storage.disk import FREE_STEP_BYTES, Disk, eviction_windows
 from engine.storage.errors import CorruptFile
 from engine.storage.held_chunks import Held
 from engine.storage.open_files import OpenFile, OpenFiles
@@ -73,11 +73,8 @@ def _write_frames(
 def _rewrite_extent(disk: Disk, file: OpenFile, extent: Extent) -> None:
     """Write the extent's cached bytes to the disk, and verify what the disk returns."""
     segment, start, stop = extent
-    # The kernel evicts only whole folios, so the windows are aligned.
-    for window in range(start - start % FREE_STEP_BYTES, stop, FREE_STEP_BYTES):
-        position = max(window, start)
-        data = disk.read(file.fd, min(window + FREE_STEP_BYTES, stop) - position, position)
-        disk.write(file.fd, [data], position)
+    for window, position, length in eviction_windows(start, stop):
+        disk.write(file.fd, [disk.read(file.fd, length, position)], position)
         disk.sync(file.fd)
         disk.evict(file.fd, window, FREE_STEP_BYTES)
     for _batch in checked_batches(

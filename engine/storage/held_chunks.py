@@ -62,6 +62,11 @@ class HeldChunks:
             else:
                 self.by_log.pop(log, None)
 
+    def release_all(self, log: FlushedLog, upto: int | None = None) -> None:
+        """Drop the log's chunks, or those that end at or below an offset."""
+        if chunks := self.of(log, upto):
+            self.release(log, chunks)
+
     def sync(self, logs: Collection[AnyLog]) -> list[tuple[AnyLog, OSError]]:
         """Sync and release the chunks of these logs, and return the failures. Not on the loop."""
         holding = [log for log in logs if log in self.by_log]

@@ -132,8 +132,7 @@ class LogFaults:
     def _invalidate_frames(self, log: Log) -> None:
         """Have recovery ignore the frames of a synced log, including those of failed writes."""
         log.floor_lsn = max(self._context.flushed_lsn, self._wal.failed_below)
-        held = self._context.flusher.held
-        held.release(log, held.of(log))
+        self._context.flusher.held.release_all(log)
 
     # --- resuming ---
 

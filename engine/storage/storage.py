@@ -603,7 +603,7 @@ class Storage:
         self.logs.pop(log.log_id, None)
         self.changes.add(log)
         self._faults.forget(log)
-        self.flusher.held.release(log, self.flusher.held.of(log))
+        self.flusher.held.release_all(log)
         self.swapper.unfinished.pop(log, None)
         self.scrubber.forget(log)
         self.checkpointer.forget(log)

@@ -10,7 +10,7 @@ from engine.storage import layout, wal_frame
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, consume_clean_marker, read_checkpoint
 from engine.storage.compaction import mark_compacted
-from engine.storage.disk import FREE_STEP_BYTES, Disk, error_of
+from engine.storage.disk import FREE_STEP_BYTES, Disk, error_of, eviction_windows
 from engine.storage.errors import CorruptFile, SyncFailed
 from engine.storage.formats import refuse_newer
 from engine.storage.key_value import decode_changes
@@ -286,9 +286,7 @@ class Recovery:
 
 def _restore_dropped(disk: Disk, file: OpenFile, start: int, stop: int) -> None:
     """Evict the bytes [start, stop), and write again what only the page cache had: held chunks have no frames."""
-    for window in range(start - start % FREE_STEP_BYTES, stop, FREE_STEP_BYTES):
-        position = max(window, start)
-        length = min(window + FREE_STEP_BYTES, stop) - position
+    for window, position, length in eviction_windows(start, stop):
         cached = disk.read(file.fd, length, position) if disk.is_cached(file.fd, length, position) else None
         disk.evict(file.fd, window, FREE_STEP_BYTES)
         if cached is None:
