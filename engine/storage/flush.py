@@ -117,7 +117,7 @@ class Flush:
                 log.is_busy = False  # or each such write would need these syncs
             self._sync_held()
         for chunk in chunks:
-            chunk.held = chunk.held and result.may_cache
+            chunk.held = chunk.held and result.may_cache and self._held.admits(chunk.log)
             self._write(chunk)
         if self._created:
             self._sync_created()

@@ -16,8 +16,8 @@ from engine.storage.open_files import OpenFiles
 from engine.storage.wal_frame import Entry
 
 AnyLog = TypeVar("AnyLog", bound=FlushedLog)
-_SYNCS_MAX = 8
-"""The maximum number of concurrent syncs. Each holds a descriptor, and a thread that flushes also use."""
+_LOGS_MAX = 8
+"""The maximum number of logs with held chunks. A durable write waits for their syncs, so these must all run at once."""
 
 
 class Held(NamedTuple):
@@ -38,6 +38,10 @@ class HeldChunks:
         self.by_log: dict[FlushedLog, tuple[Held, ...]] = {}
         """Only logs that have held chunks."""
         self.size = 0
+
+    def admits(self, log: FlushedLog) -> bool:
+        """Return whether the log may add a chunk."""
+        return log in self.by_log or len(self.by_log) < _LOGS_MAX
 
     def add(self, chunk: Chunk) -> None:
         """Keep a copy of a written chunk. Its buffers may be parts of much larger requests."""
@@ -70,10 +74,7 @@ class HeldChunks:
     def sync(self, logs: Collection[AnyLog]) -> list[tuple[AnyLog, OSError]]:
         """Sync and release the chunks of these logs, and return the failures. Not on the loop."""
         holding = [log for log in logs if log in self.by_log]
-        errors: list[OSError | None] = []
-        for start in range(0, len(holding), _SYNCS_MAX):
-            syncs = [partial(self._sync, log) for log in holding[start : start + _SYNCS_MAX]]
-            errors += self._disk.begin_syncs(syncs)()
+        errors = self._disk.begin_syncs([partial(self._sync, log) for log in holding])() if holding else []
         return [(log, error) for log, error in zip(holding, errors, strict=True) if error is not None]
 
     def _sync(self, log: FlushedLog) -> None:

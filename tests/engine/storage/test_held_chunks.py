@@ -179,6 +179,17 @@ async def test_held_chunks_are_bounded(disk):
         assert await survivors(disk) == [4]
 
 
+async def test_only_as_many_logs_hold_chunks_as_are_synced_at_once(disk):
+    async with opened(disk) as (storage, first):
+        logs = [first, *[await create(storage, 2 + number, caching()) for number in range(9)]]
+        assert [await is_framed(storage, log, BUSY) for log in logs] == [False] * 8 + [True] * 2
+        assert not await is_framed(storage, first, BUSY)
+        await first.make_durable(first.durable_offset)
+        assert not await is_framed(storage, logs[-1], BUSY)
+        assert await put_mark(storage) is None
+        assert await survivors(disk) == [log.durable_offset for log in logs]
+
+
 async def test_a_truncation_and_a_deletion_release_held_chunks(disk):
     async with opened(disk) as (storage, log):
         await put(log, BUSY)
