@@ -123,3 +123,16 @@ def test_options_select_tests_by_their_markers(outcomes, options, selected):
 def test_each_seed_runs_in_one_tier(outcomes, tier, seeds):
     source = "import pytest\n@pytest.mark.parametrize('seed', range(3))\ndef test_seeded(seed): ...\n"
     assert list(outcomes(source, "--tier", tier)) == [f"seeded[{seed}]" for seed in seeds]
+
+
+def test_a_soak_test_has_a_longer_timeout_unless_it_sets_one(outcomes):
+    source = "import pytest, signal\n" + "".join(
+        f"{marks}def test_{name}(): assert {low} < signal.getitimer(signal.ITIMER_REAL)[0] <= {high}\n"
+        for name, marks, low, high in [
+            ("unit", "", 0, 120),
+            ("soak", "@pytest.mark.soak\n", 600, 900),
+            ("own", "@pytest.mark.soak\n@pytest.mark.timeout(300)\n", 120, 300),
+        ]
+    )
+    results = outcomes(source, "-p", "pytest_timeout", "--timeout=120")
+    assert results == dict.fromkeys(("unit", "soak", "own"), "PASSED")

@@ -20,6 +20,8 @@ _PROCESS_EVENTS = _FORK_EVENTS | _PROGRAM_EVENTS
 _PROBING_MODULES = ("ctypes.util", "platform")
 """Standard modules that run `ldconfig` or `uname`, for whichever test first needs the result."""
 INTEGRATION_MARKERS = ("integration", "interop", "chaos", "root", "real_host", "soak")
+SOAK_TIMEOUT_S = 900
+"""The timeout of a soak test that sets none. A long computation would race the general one on a busy machine."""
 
 
 class Tier(enum.IntEnum):
@@ -139,6 +141,8 @@ def pytest_collection_modifyitems(config, items):
     is_in_tier = SELECTIONS.get(config.getoption("tier"), lambda _: True)
     selected, deselected = [], []
     for item in items:
+        if item.get_closest_marker("soak") and not item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(SOAK_TIMEOUT_S))
         is_permitted = config.getoption("real_host") or not item.get_closest_marker("real_host")
         (selected if is_permitted and is_in_tier(item) else deselected).append(item)
     config.hook.pytest_deselected(items=deselected)
