@@ -353,6 +353,10 @@ def test_whole_cluster_restore_recovers_data_and_metadata(broker, admin, bucket,
 
     wait_until(lambda: bucket.end("latest") == 601, "the compacted topic is uploaded")
     wait_until(has_copy, "the cluster's metadata is in the bucket")
+    wait_until(
+        lambda: b"1" in bucket.records(bucket.manifest("__transform_offsets")).values(),
+        "the transform's offset after its first record is uploaded",
+    )
     for topic in ("_schemas", "__transform_code", "in", "out"):
         end_offset = list_offset(admin, topic, OffsetSpec.latest())
         wait_until(
