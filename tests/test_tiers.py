@@ -127,11 +127,12 @@ def test_each_seed_runs_in_one_tier(outcomes, tier, seeds):
 
 def test_a_soak_test_has_a_longer_timeout_unless_it_sets_one(outcomes):
     source = "import pytest, signal\n" + "".join(
-        f"{marks}def test_{name}(): assert {low} < signal.getitimer(signal.ITIMER_REAL)[0] <= {high}\n"
-        for name, marks, low, high in [
-            ("unit", "", 0, 120),
-            ("soak", "@pytest.mark.soak\n", 600, 900),
-            ("own", "@pytest.mark.soak\n@pytest.mark.timeout(300)\n", 120, 300),
+        "".join(f"@pytest.mark.{marker}\n" for marker in markers)
+        + f"def test_{name}(): assert {low} < signal.getitimer(signal.ITIMER_REAL)[0] <= {high}\n"
+        for name, markers, low, high in [
+            ("unit", [], 0, 120),
+            ("soak", ["soak"], 600, 900),
+            ("own", ["soak", "timeout(300)"], 120, 300),
         ]
     )
     results = outcomes(source, "-p", "pytest_timeout", "--timeout=120")
