@@ -305,7 +305,8 @@ class Checkpointer:
         state = log_state(log)
         state.facts = self.facts.get(log.log_id, {})
         if log.state.has_stopped or log.pinned_lsn >= 0:
-            state.facts = {**state.facts, FAILED_AT: log.durable_offset}
+            end = self._context.flusher.held.end_before(log, log.durable_offset)
+            state.facts = {**state.facts, FAILED_AT: end}
         row = state.encode()
         self._rows[log.log_id] = (key, row, state.version)
         return row, state.version

@@ -55,6 +55,10 @@ class HeldChunks:
         """Return the log's chunks, or those that end at or below an offset."""
         return [each for each in self.by_log.get(log, ()) if upto is None or each.end_offset <= upto]
 
+    def end_before(self, log: FlushedLog, end_offset: int) -> int:
+        """Return `end_offset`, lowered to the log's first held chunk, which a power cut may lose."""
+        return min((end_offset, *(each.entry[3] for each in self.of(log))))
+
     def release(self, log: FlushedLog, chunks: Iterable[Held]) -> None:
         """Drop chunks that are durable or discarded. They are matched by identity, since offsets are used again."""
         released = set(map(id, chunks))

@@ -241,3 +241,27 @@ async def test_a_read_error_that_has_passed_needs_neither_a_replica_nor_housekee
     async with shard.storage._housekeeping:
         shard.process.run(shard.storage.scrubber.note, log, Unreadable(0, 1, 0, log.segments[0].size))
         await cluster.until(lambda: not log.damage)
+
+
+@pytest.mark.parametrize("code", [errno.EIO, errno.ENOSPC])
+@pytest.mark.parametrize("replicas", [(0,), (0, 1), (0, 1, 2)])
+def test_a_power_cut_after_failed_syncs_of_held_chunks_loses_only_cached_records(replicas, code):
+    def fail_segment_syncs_and_frames(cluster, shard):
+        handles = shard.disk.handles
+        fail_calls(cluster, shard.node, "sync", code, lambda fd: "/kafka/" in handles[fd].path)
+        fail_calls(cluster, shard.node, "write", code, lambda fd: handles[fd].path.endswith(".wal"))
+
+    async def body(cluster):
+        await cluster.create_topic(replicas, {"write.caching": True, "flush.ms": 600_000})
+        await cluster.produce()
+        await asyncio.sleep(1)
+        await cluster.send(Batch(((b"held", b"value" * 40),), producer_id=1, sequence=0))
+        for node in replicas:
+            assert cluster.world.shards[node].storage.flusher.held.by_log
+            fail_segment_syncs_and_frames(cluster, cluster.world.shards[node])
+        await asyncio.sleep(3)
+        cluster.power_cut(*replicas)
+        await cluster.start(*replicas)
+        assert await cluster.consume() == {0: (b"key0", b"value")}
+
+    run_script(body, storage=replace(SMALL_FILES, checkpoint_interval_ms=500))
