@@ -237,8 +237,9 @@ class Checks:
             log = history.model.prefix(_last_term(partition, end), end)
             # So do those whose committed markers a failed write lost (ADR 62).
             if shard.disk.was_full or shard.node in self._world.faults.had_errors:
-                later = (each for each in history.model.acknowledged if each.offset >= end)
+                later = (each for each in history.model.committed if each.offset >= end)
                 log += sorted(
-                    (each for each in later if each.batch.commits is not None), key=lambda each: each.offset
+                    (each for each in later if each.batch.commits is not None),
+                    key=lambda each: (each.offset, each.term),
                 )
             check_served(name, consume(partition, max_bytes)[0], log)
