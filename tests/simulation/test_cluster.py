@@ -82,12 +82,6 @@ def test_the_first_seeds_pass_and_draw_every_event():
     assert missing == set()
 
 
-@pytest.mark.soak
-@pytest.mark.parametrize("seed", [33000174, 12539485], ids=["raised retention", "larger segments"])
-def test_log_starts_agree_once_a_leader_that_was_replaced_during_retention_leads_again(seed):
-    assert simulate(seed).counts["expired ahead of the leader"]
-
-
 def test_a_seed_determines_the_whole_trace():
     assert replay(1, hash_seed=1) == replay(1, hash_seed=2)
 

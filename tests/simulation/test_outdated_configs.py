@@ -204,3 +204,19 @@ async def test_leader_that_full_followers_keep_from_committing_frees_their_disks
     assert not group.leads
     set_minimum_free(cluster, [1], 0)
     await write
+
+
+def test_log_starts_agree_once_a_leader_that_was_replaced_during_retention_leads_again():
+    async def body(cluster):
+        await fill(cluster, (2, 3, 4))
+        await cluster.world.until(lambda: starts(cluster, [2]) == {5}, "no retention", poll_s=0.001)
+        cluster.kill(3, 4)
+        await set_config(cluster, 0, "retention.ms", -1)
+        await cluster.stop(2)
+        await cluster.start(3, 4)
+        await cluster.leader()
+        await cluster.produce()
+        await cluster.start(2)
+        assert starts(cluster, [3, 4]) == {0}
+
+    assert run_script(body, shards=(1,) * 5).counts["expired ahead of the leader"]
