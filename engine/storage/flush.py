@@ -223,7 +223,7 @@ class Flush:
         """Return the error for the puts if one of them follows held chunks of its log that could not be synced."""
         for log in list(self._held.by_log):
             if any(put.log_id == log.log_id for put in puts):
-                return StorageSuspended(f"{log.partition}: its write-cached records cannot be synced")
+                return StorageSuspended(f"the write-cached records of {log.partition} cannot be synced")
         return None
 
     def _log_own_entries(
