@@ -71,8 +71,13 @@ def ends(cluster, topic):
 def test_a_full_disk_is_relieved_and_a_lost_broker_replaced(cluster):
     cluster.wait_healthy(brokers=4)
     client = AdminClient({"log_level": 0, "bootstrap.servers": cluster.bootstrap})
-    for name, factor in (("single", 1), ("triple", 3)):
-        client.create_topics([NewTopic(name, PARTITIONS, factor)])[name].result(60)
+    # The rebalance that follows a start counts replicas, and would undo a move off the disk. This one includes it.
+    uneven = NewTopic("single", PARTITIONS, replica_assignment=[[1]] * PARTITIONS)
+    client.create_topics([uneven])["single"].result(60)
+    cluster.admin("/v1/partitions/rebalance", method="POST")
+    spread = sorted([node] for node in range(4) for _ in range(PARTITIONS // 4))
+    wait_until(lambda: sorted(replicas(cluster, "single").values()) == spread, "even placement")
+    client.create_topics([NewTopic("triple", PARTITIONS, 3)])["triple"].result(60)
     producer = Producer(
         {"log_level": 0, "bootstrap.servers": cluster.bootstrap, "compression.type": "none", "linger.ms": 20}
     )
