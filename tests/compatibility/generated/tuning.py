@@ -172,6 +172,8 @@ def _flag(step: list[str], flag: str) -> str:
 def dropped_an_unused_cpu_set(difference: Difference) -> bool:
     """The old release kept the broker on a set that no device had any longer, and the new one drops only that."""
     old, new, step = difference.old.facts, difference.new.facts, _step(difference)
+    if difference.changed == {"messages"}:
+        return _dropped_between_boot_commands(difference)
     dropped = {*old.get("cpu_sets", ())} - {*new.get("cpu_sets", ())}
     return (
         (step == ["reboot"] or "--cpu-set" in step)
@@ -181,6 +183,18 @@ def dropped_an_unused_cpu_set(difference: Difference) -> bool:
         and dropped <= {*old["unused_cpu_sets"], "all"}  # alone, all is stored as no set
         and set(new["cpu_sets"]) <= set(old["cpu_sets"])
     )
+
+
+def _dropped_between_boot_commands(difference: Difference) -> bool:
+    """One boot command drops a set and warns about it, and a later one restores it, so no result differs."""
+    old, new = list(difference.old.facts["messages"]), difference.new.facts["messages"]
+    cpu_sets = {_flag(args, "--cpu-set") for _, args in difference.new.facts["boot_commands"]} - {""}
+    for line in new:
+        if line in old:
+            old.remove(line)
+        elif not line.startswith("warning: this tuning takes CPUs"):
+            return False
+    return not old and len(cpu_sets) > 1 and ["reboot"] in difference.input["steps"]
 
 
 def kept_an_absent_device(difference: Difference) -> bool:
