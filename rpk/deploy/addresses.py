@@ -52,7 +52,16 @@ def has_lost_address(server: Server) -> bool:
 
 
 def listener_changes(server: Server) -> dict[str, object]:
-    """Return the keys that move a host's existing redpanda.yaml to its resolved addresses."""
+    """Return the keys that move a member's redpanda.yaml to its resolved addresses."""
+    if server.configured == (server.address, server.client_address):
+        return {}
+    values = moved_private_listeners(server)
+    values |= with_public_listeners(server, lambda key: values.get(key, server.setting(key)))
+    return {key: value for key, value in values.items() if value != server.setting(key)}
+
+
+def moved_private_listeners(server: Server) -> dict[str, object]:
+    """Return the keys that move a host's listeners to its resolved addresses, and remove its public ones."""
     if server.configured == (server.address, server.client_address):
         return {}
     bind = bind_address(server.address, server.resolved)
@@ -61,9 +70,7 @@ def listener_changes(server: Server) -> dict[str, object]:
     def setting(key: str) -> object:
         return values.get(key, server.setting(key))
 
-    values |= moved_listeners(setting, bind, server.address, server.client_address)
-    values |= with_public_listeners(server, setting)
-    return {key: value for key, value in values.items() if value != server.setting(key)}
+    return values | moved_listeners(setting, bind, server.address, server.client_address)
 
 
 def with_public_listeners(server: Server, setting: public_listeners.Setting) -> dict[str, object]:

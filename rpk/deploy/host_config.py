@@ -9,7 +9,7 @@ from typing import Any
 
 from rpk.config.node_check import WILDCARD_ADDRESSES, entries, mappings
 from rpk.config.scalars import as_bool, as_int
-from rpk.deploy.addresses import listener_changes, with_public_listeners
+from rpk.deploy.addresses import listener_changes, moved_private_listeners, with_public_listeners
 from rpk.deploy.options import Options
 from rpk.deploy.servers import Server
 from rpk.redpanda.config_bootstrap import bind_address, listener_host
@@ -27,7 +27,8 @@ _SERVICES = {REGISTRY: "Schema Registry", PROXY: "HTTP Proxy"}
 
 def changes(server: Server, seeds: Sequence[str], options: Options) -> dict[str, object]:
     """Return the keys to write. `SHARDS` is `AUTO` if the host must count its cores."""
-    values = {**options.settings(server), **listener_changes(server)}
+    # Public listeners come last, because the defaults would follow Kafka's and leave the private address.
+    values = {**options.settings(server), **moved_private_listeners(server)}
     values["redpanda.empty_seed_starts_cluster"] = False
     if set(server.seeds) != set(seeds):
         values[SEEDS] = seed_entries(seeds)

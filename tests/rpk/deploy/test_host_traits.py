@@ -72,6 +72,24 @@ def test_the_public_listeners_follow_a_new_address(public, expected):
     assert bound(moved, host_config.ADVERTISED_KAFKA) == [public] * len(expected)
 
 
+@pytest.mark.parametrize(
+    ("kafka", "rpc", "expected"),
+    [
+        ("127.0.0.1", "127.0.0.1", [PRIVATE, PUBLIC]),
+        (PRIVATE, "0.0.0.0", ["0.0.0.0"]),
+    ],
+)
+def test_an_api_that_the_file_omits_stays_on_the_private_address(kafka, rpc, expected):
+    listeners = {
+        "kafka_api": [{"address": kafka, "port": 9092}],
+        "rpc_server": {"address": rpc, "port": 33145},
+    }
+    config = {"redpanda": listeners, "pandaproxy": {}, "schema_registry": {}}
+    host = deployed(server(ip_addresses=[PRIVATE, PUBLIC], config=config), PUBLIC, shards=1)
+    assert bound(host, KAFKA) == [PRIVATE, PUBLIC]
+    assert [bound(host, key) for key in (ADMIN, REGISTRY, PROXY)] == [expected] * 3
+
+
 def test_a_forwarder_keeps_its_port_on_the_public_address():
     forwarded = server(ip_addresses=[PRIVATE, PUBLIC], listeners=[servers.Listener(PUBLIC, 9092, "haproxy")])
     host = deployed(forwarded, PUBLIC, shards=1)
