@@ -28,7 +28,8 @@ def replaced_configs(
                 kept[name] = value
             case "tiering" if name not in requested and not (name in named and _enables_tiering(name, value)):
                 tiering[name] = value
-    return {**kept, **_kept_tiering(tiering, requested, named), **requested}
+    was_local = stored.get(STORAGE_MODE) == "local"
+    return {**kept, **_kept_tiering(tiering, requested, named, was_local=was_local), **requested}
 
 
 def _enables_tiering(name: str, value: str) -> bool:
@@ -37,7 +38,7 @@ def _enables_tiering(name: str, value: str) -> bool:
 
 
 def _kept_tiering(
-    omitted: Mapping[str, str], requested: Mapping[str, str], named: Collection[str]
+    omitted: Mapping[str, str], requested: Mapping[str, str], named: Collection[str], *, was_local: bool
 ) -> Mapping[str, str]:
     """Return the tiering configs with which the request's switches take effect, and nothing else changes."""
     switches = {name: bool(first_enabled(requested, (name,))) for name in REMOTE if name in requested}
@@ -49,7 +50,7 @@ def _kept_tiering(
     kept = {name: omitted[name] for name in _DIRECTIONS if name in omitted}
     if _BOTH not in requested and requested.get(STORAGE_MODE, "unset") == "unset":
         for name in _DIRECTIONS:
-            if name not in named and object_storage_config(omitted, (name, _BOTH)):
+            if name not in named and object_storage_config(omitted, (name,) if was_local else (name, _BOTH)):
                 kept[name] = "true"
             elif first_enabled(kept, (name,)):
                 del kept[name]  # the local mode had suppressed it

@@ -85,6 +85,19 @@ def test_an_unset_mode_defers_to_the_kept_switches(topic_with):
     assert tiering(stored(state)) == {READ: True, WRITE: True}
 
 
+@pytest.mark.parametrize("has_bucket", [True, False])
+@pytest.mark.parametrize("direction", [READ, WRITE])
+def test_switching_one_direction_off_does_not_revive_a_suppressed_kafka_switch(
+    topic_with, direction, has_bucket
+):
+    state = topic_with({STORAGE_MODE: "local", KAFKA: "true"})
+    execute_and_verify(
+        state, SetClusterConfig(upserts={"cloud_storage_enabled": has_bucket, "iceberg_enabled": False})
+    )
+    assert replace(state, {STORAGE_MODE: "unset", direction: "false"}).ok
+    assert tiering(stored(state)) == {READ: False, WRITE: False}
+
+
 @pytest.mark.parametrize("before", TIERED)
 def test_a_null_value_resets_a_tiering_config(topic_with, before):
     state = topic_with(before)
