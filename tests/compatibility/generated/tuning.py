@@ -233,7 +233,8 @@ def warned_about_kept_cpus(difference: Difference) -> bool:
 def named_a_kept_device(difference: Difference) -> bool:
     """The only changes are the notice that an absent device stays stored, and possibly the warning about kept CPUs.
 
-    The notice may replace an error about that device, from a boot command for other ones.
+    The notice may replace an error about that device, from a boot command for other ones. The next command
+    then does not repeat that one's warnings.
     """
     if difference.changed != {"messages"}:
         return False
@@ -245,7 +246,8 @@ def named_a_kept_device(difference: Difference) -> bool:
             old.remove(line)
         elif notice not in line and not line.startswith("warning: the broker keeps CPUs"):
             return False
-    return bool(kept) and all(any(f" {name} not found" in line for name in kept) for line in old)
+    dropped = (line for line in old if not (line.startswith("warning:") and line in new))
+    return bool(kept) and all(any(f" {name} not found" in line for name in kept) for line in dropped)
 
 
 def broker_kept_the_replaced_set(difference: Difference) -> bool:
