@@ -232,6 +232,7 @@ class Recovery:
         base = frame.segment_base
         self._disk.write(self._files.get(log.path(base), create=True).fd, [frame.payload], frame.position)
         log.sizes[base] = max(log.sizes.get(base, 0), frame.position + len(frame.payload))
+        log.newest_frames[base] = frame.lsn
         if not frame.payload:
             log.direct_bases.add(base)
         self._report.frames_replayed += 1

@@ -4,11 +4,11 @@ Only the checkpoint records which frames a truncation, retention or compaction m
 """
 
 from collections.abc import Mapping, Sequence
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 
 from engine.storage.checkpoint import Checkpoint, LogState
 from engine.storage.key_value import ends_log
-from engine.storage.recovery.plan import LogPlan, is_contiguous, plan_log, starting_state
+from engine.storage.recovery.plan import LogPlan, plan_log, starting_state
 from engine.storage.recovery.scan import LogFiles, SegmentScan, SegmentScanner, WalFiles
 from engine.storage.wal_frame import KEY_VALUE_BASE
 
@@ -29,12 +29,20 @@ def infer_states(logs: Mapping[int, LogFiles], wal: WalFiles) -> dict[int, LogSt
 
 
 def salvage(scanner: SegmentScanner, log: LogFiles, state: LogState) -> LogPlan:
-    """Scan and plan a log. Frames of truncated batches were replayed too, and a decreasing epoch reveals them."""
+    """Scan and plan a log. Frames of truncated batches were replayed too.
+
+    A decreasing epoch reveals those, and so does a later segment that has their offsets in newer frames.
+    """
     scans, epoch = [], -1
     for base in sorted(log.sizes):
         scan = scanner.read(log, base, epoch_min=epoch)
         epoch = scan.epochs[-1][0] if scan.epochs else epoch
         scans.append(scan)
+    for number, (segment, following) in enumerate(pairwise([scan.segment for scan in scans])):
+        base, end = segment.base_offset, following.base_offset
+        is_newer = log.newest_frames.get(end, -1) > log.newest_frames.get(base, -1)
+        if is_newer and following.size and segment.next_offset > end:
+            scans[number] = scanner.read(log, base, end_max=end)
     return plan_salvage(log, state, scans)
 
 
@@ -48,13 +56,18 @@ def plan_salvage(log: LogFiles, state: LogState, scans: Sequence[SegmentScan]) -
             warnings.append(
                 f"{segment.path}: truncating from offset {scan.stale_from}: these batches had been truncated before"
             )
+        is_overlapped = bool(kept) and kept[-1].segment.next_offset > segment.base_offset
         # If retention deleted the first segment, the replay brings back only its last batches, after a hole.
-        if not segment.size and (is_stale or (scan.is_torn and following and not kept)):
+        if not segment.size and (is_stale or is_overlapped or (scan.is_torn and following and not kept)):
             continue
         kept.append(scan)
         # A gap may come from compaction, unless the segment can have lost its cached end.
-        was_cached = following and following.segment.base_offset in log.direct_bases
-        if was_cached and segment.base_offset >= log.compacted_below and not is_contiguous(scan, following):
+        end = following.segment.base_offset if following else None
+        if (
+            end in log.direct_bases
+            and segment.base_offset >= log.compacted_below
+            and segment.next_offset != end
+        ):
             break
     plan = plan_log(log, state, scans, kept, clean=False)
     plan.warnings.extend(warnings)

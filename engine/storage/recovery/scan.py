@@ -33,6 +33,8 @@ class LogFiles:
     leftovers: list[str] = field(default_factory=list)
     direct_bases: set[int] = field(default_factory=set)
     """Base offsets of recent segments whose records bypassed the write-ahead log."""
+    newest_frames: dict[int, int] = field(default_factory=dict)
+    """The LSN of each segment's last replayed frame, by base offset."""
 
     def path(self, base: int, kind: str = "log") -> str:
         return f"{self.directory}/{layout.numbered(base, kind)}"
@@ -153,8 +155,9 @@ class SegmentScanner:
         recorded: SegmentState | None = None,
         verify_from: int = 0,
         epoch_min: int | None = None,
+        end_max: int = OFFSET_MAX,
     ) -> SegmentScan:
-        """Read up to the first invalid batch. With `epoch_min`, that includes one whose epoch decreases.
+        """Read up to the first invalid batch, or one beyond `end_max`. With `epoch_min`, epochs must not decrease.
 
         The `recorded` part was synced, so invalid data there is marked as damaged and skipped.
         """
@@ -172,7 +175,8 @@ class SegmentScanner:
         while True:
             batches = scan_headers(file, segment.size, size, segment.next_offset, verify_from) if file else ()
             for _, batch in batches:
-                if epoch_min is not None and 0 <= batch.leader_epoch < max(epoch_min, epoch):
+                is_older = epoch_min is not None and 0 <= batch.leader_epoch < max(epoch_min, epoch)
+                if is_older or batch.next_offset > end_max:
                     scan.stale_from = batch.base_offset
                     break
                 segment.note(

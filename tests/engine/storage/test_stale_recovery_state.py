@@ -4,6 +4,8 @@ import itertools
 from contextlib import suppress
 from pathlib import PurePosixPath
 
+import pytest
+
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.config import StorageConfig
@@ -128,6 +130,25 @@ def test_recovery_without_a_checkpoint_drops_a_first_segment_that_starts_with_a_
         after = crash_and_lose(disk, "/data/checkpoint", *(segment.path for segment in log.segments))
         recovered = (await start(loop, after)).logs[1]
         assert (recovered.start_offset, contents(recovered)) == (second, written[second:])
+
+    run_virtually(main)
+
+
+@pytest.mark.parametrize(("later", "expected"), [([b"new"], b"new"), ([], b"removed")])
+def test_recovery_without_a_checkpoint_leaves_no_overlap_after_a_roll(simulated_disk, later, expected):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        log = storage.create_log(1, PARTITION, TopicConfig())
+        await write(storage, log, [b"kept", b"removed"])
+        await log.truncate(1)
+        log.roll()
+        await write(storage, log, later)
+        after = crash_and_lose(disk, "/data/checkpoint")
+        after.close(after.open(log.active.path, create=True))
+        recovered = (await start(loop, after)).logs[1]
+        recovered.check_invariants()
+        assert contents(recovered) == [(0, b"kept"), (1, expected)]
 
     run_virtually(main)
 
