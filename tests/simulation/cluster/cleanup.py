@@ -29,6 +29,23 @@ class Horizon:
         return max((entry.next_offset for entry in log if entry.timestamp_ms <= limit), default=0)
 
 
+class StampedHorizon(Horizon):
+    """A horizon whose earlier limits keep applying to the records of their time, which may carry a deadline (KIP-534)."""
+
+    def __init__(self, now_ms: Callable[[], int]) -> None:
+        super().__init__(now_ms)
+        self._earlier: list[tuple[int, float]] = []
+
+    @property
+    def timestamp_ms(self) -> float:
+        stamped = (min(ended_ms, self._now_ms() - age_ms) for ended_ms, age_ms in self._earlier)
+        return max((super().timestamp_ms, *stamped))
+
+    def set_age(self, age_ms: float) -> None:
+        self._earlier.append((self._now_ms(), self.age_ms))
+        super().set_age(age_ms)
+
+
 class Cleanup:
     """The horizons of one partition. A config applies from its commit to that of the next, however a broker lags."""
 
@@ -37,7 +54,7 @@ class Cleanup:
         self.by_size = Horizon(now_ms)
         """Sizes are not modelled: any record that existed under a size limit may be deleted."""
         self.compaction = Horizon(now_ms)
-        self.tombstones = Horizon(now_ms)
+        self.tombstones = StampedHorizon(now_ms)
 
     def configure(self, configs: Mapping[str, str]) -> None:
         policy = configs.get("cleanup.policy", "delete")
