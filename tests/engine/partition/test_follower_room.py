@@ -59,6 +59,7 @@ async def replicated(partition):
 def test_the_leader_accepts_what_a_majority_has_room_for(with_cluster, acks, rooms, accepted):
     async def scenario(cluster):
         leader, *followers = await cluster.start()
+        await replicated(leader.partition)  # the election's batch would count against a late follower's room
         report_full(leader, followers, rooms)
         assert count_accepted(leader.partition, acks) == accepted
         assert await outcome(leader.partition.when_committed, accepted) is ErrorCode.NONE
