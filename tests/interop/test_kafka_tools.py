@@ -58,6 +58,7 @@ def describes_users(bootstrap):
 
 
 @pytest.mark.soak
+@pytest.mark.provokes("authentication_failed")
 def test_kafka_tools_create_and_delete_a_user_and_its_acls(tool):
     user = ("--entity-type", "users", "--entity-name", "carol")
     tool(CONFIGS, "--alter", *user, "--add-config", "SCRAM-SHA-512=[iterations=8192,password=new-one]")
