@@ -21,7 +21,7 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.forked_rpk import forked_rpk_program
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.data.folder_bucket import FolderBucket
-from tests.support.data.topic_contents import commit, committed_offsets, contents
+from tests.support.data.topic_contents import commit, contents, offset_reader
 from tests.support.directory_scope import shared_in_directory
 from tests.support.external import apache_kafka
 from tests.support.waiting import wait_until
@@ -268,7 +268,8 @@ def test_produce_consume_in_a_group_and_seek_by_time(client, driver, engine, top
     with driver.reading("consume", engine, topic, topic):
         driver.wait_for(expected)
         ends = {index: len(by_partition[index]) for index in PARTITIONS}
-        wait_until(lambda: committed_offsets(engine.bootstrap, topic, topic) == ends, "the group commits")
+        with offset_reader(engine.bootstrap, topic, topic) as committed:
+            wait_until(lambda: committed() == ends, "the group commits")
     assert driver.records() == expected
 
     if client.seeks_by_time:

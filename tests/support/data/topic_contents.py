@@ -2,7 +2,7 @@
 
 import random
 import time
-from contextlib import closing
+from contextlib import closing, contextmanager
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -72,10 +72,21 @@ def topic_names(bootstrap):
 
 def committed_offsets(bootstrap, group, topic):
     """The group's offset for each partition that has one."""
-    with closing(Consumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 0})) as consumer:
+    with offset_reader(bootstrap, group, topic) as read:
+        return read()
+
+
+@contextmanager
+def offset_reader(bootstrap, group, topic):
+    """Yield `committed_offsets` on one consumer. Doctor would report a poll that connects each time."""
+
+    def read():
         indexes = consumer.list_topics(topic, 60).topics[topic].partitions
         committed = consumer.committed([TopicPartition(topic, index) for index in indexes], 60)
-    return {each.partition: each.offset for each in committed if each.offset >= 0}
+        return {each.partition: each.offset for each in committed if each.offset >= 0}
+
+    with closing(Consumer({"bootstrap.servers": bootstrap, "group.id": group, "log_level": 0})) as consumer:
+        yield read
 
 
 def commit(bootstrap, group, topic, offsets):
