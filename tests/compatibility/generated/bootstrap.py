@@ -4,6 +4,7 @@ import json
 
 import yaml
 
+from rpk.config.node_check import mappings
 from tests.compatibility.generated.comparison import Step, Subject
 from tests.compatibility.generated.fake_host import ADDRESS, NAME, SECOND_ADDRESS, FakeHost
 from tests.support.default_ports import IMAGINARY_NETWORK
@@ -107,11 +108,11 @@ def _only_disabled_services_close(difference):
 def _advertised_address_is_served(difference):
     """The old release advertised one of the host's addresses, and listened only on the other."""
     old, new = difference.old.facts, difference.new.facts
-    advertised = _entries(old.get("redpanda.advertised_kafka_api"))
+    advertised = mappings(old.get("redpanda.advertised_kafka_api"))
     public = advertised[0]["address"] if advertised else None
 
     def is_extended(name):
-        if len(own := _entries(old.get(name))) != 1:
+        if len(own := mappings(old.get(name))) != 1:
             return False
         private = {**own[0], "name": "rpk-private"}
         if "advertised" in name:
@@ -124,10 +125,6 @@ def _advertised_address_is_served(difference):
         and "redpanda.rpc_server" not in changed
         and all(map(is_extended, changed))
     )
-
-
-def _entries(value):
-    return [value] if isinstance(value, dict) else value if isinstance(value, list) else []
 
 
 def _disabled_services_open(difference):

@@ -4,6 +4,7 @@ import json
 import os
 import random
 import tempfile
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -185,16 +186,19 @@ def dropped_an_unused_cpu_set(difference: Difference) -> bool:
     )
 
 
+def _changed_messages(difference: Difference) -> tuple[Counter[str], Counter[str]]:
+    """Return the removed and the added messages."""
+    old, new = (Counter(step.facts["messages"]) for step in (difference.old, difference.new))
+    return old - new, new - old
+
+
 def _dropped_between_boot_commands(difference: Difference) -> bool:
     """One boot command drops a set and warns about it, and a later one restores it, so no result differs."""
-    old, new = list(difference.old.facts["messages"]), difference.new.facts["messages"]
+    removed, added = _changed_messages(difference)
     cpu_sets = {_flag(args, "--cpu-set") for _, args in difference.new.facts["boot_commands"]} - {""}
-    for line in new:
-        if line in old:
-            old.remove(line)
-        elif not line.startswith("warning: this tuning takes CPUs"):
-            return False
-    return not old and len(cpu_sets) > 1 and ["reboot"] in difference.input["steps"]
+    if removed or not all(line.startswith("warning: this tuning takes CPUs") for line in added):
+        return False
+    return len(cpu_sets) > 1 and ["reboot"] in difference.input["steps"]
 
 
 def kept_an_absent_device(difference: Difference) -> bool:
@@ -239,14 +243,12 @@ def named_a_kept_device(difference: Difference) -> bool:
     if difference.changed != {"messages"}:
         return False
     notice = " is not on this host, and stays in the stored tuning;"
-    old, new = list(difference.old.facts["messages"]), difference.new.facts["messages"]
+    removed, added = _changed_messages(difference)
+    new = difference.new.facts["messages"]
     kept = [line.partition(notice)[0] for line in new if notice in line]
-    for line in new:
-        if line in old:
-            old.remove(line)
-        elif notice not in line and not line.startswith("warning: the broker keeps CPUs"):
-            return False
-    dropped = (line for line in old if not (line.startswith("warning:") and line in new))
+    if not all(notice in line or line.startswith("warning: the broker keeps CPUs") for line in added):
+        return False
+    dropped = (line for line in removed if not (line.startswith("warning:") and line in new))
     return bool(kept) and all(any(f" {name} not found" in line for name in kept) for line in dropped)
 
 
