@@ -25,8 +25,10 @@ def added(setting: Setting, private: str, public: str, taken: Collection[int]) -
     """Return the keys with which each API that listens only on the IP address `private` also listens on `public`.
 
     Listeners that the user named, or gave their own certificates, stay as they are. So do those whose port is
-    `taken` on the public address, where a forwarder then serves the clients.
+    `taken` on the public address. If Kafka's is, a forwarder serves the clients, and the APIs that it omits stay private.
     """
+    if any(as_int(each.get("port")) in taken for each in mappings(setting(KAFKA))):
+        return {}
     values: dict[str, object] = {}
     for key, tls in _TLS.items() if public and private not in (public, *WILDCARD_ADDRESSES) else ():
         own = mappings(setting(key))

@@ -90,10 +90,14 @@ def test_an_api_that_the_file_omits_stays_on_the_private_address(kafka, rpc, exp
     assert [bound(host, key) for key in (ADMIN, REGISTRY, PROXY)] == [expected] * 3
 
 
-def test_a_forwarder_keeps_its_port_on_the_public_address():
-    forwarded = server(ip_addresses=[PRIVATE, PUBLIC], listeners=[servers.Listener(PUBLIC, 9092, "haproxy")])
-    host = deployed(forwarded, PUBLIC, shards=1)
-    assert (bound(host, KAFKA), bound(host, ADMIN)) == ([PRIVATE], [PRIVATE, PUBLIC])
+@pytest.mark.parametrize(
+    ("held", "public"), [([9092, 9644], []), ([9092], []), ([8081], [KAFKA, ADMIN, PROXY])]
+)
+def test_a_forwarder_keeps_its_ports_and_decides_what_is_public_if_it_serves_kafka(held, public):
+    listeners = [servers.Listener(PUBLIC, port, "haproxy") for port in held]
+    host = deployed(server(ip_addresses=[PRIVATE, PUBLIC], listeners=listeners), PUBLIC, shards=1)
+    assert [key for key in CLIENT_APIS if PUBLIC in bound(host, key)] == public
+    assert all(PRIVATE in bound(host, key) for key in CLIENT_APIS)
 
 
 def test_a_running_host_keeps_its_listeners():
