@@ -82,9 +82,9 @@ class GroupStorage:
         "_closed",
         "_events",
         "_hard_number",
+        "_has_gap",
         "_loop",
         "_queue",
-        "_records_lost",
         "_remaining_end",
         "_retry",
         "_storage",
@@ -121,7 +121,8 @@ class GroupStorage:
         self._events = events
         self._loop = loop
         self._hard_number = 0
-        self._records_lost = 0
+        self._has_gap = False
+        """Whether a metadata write failed since the last complete one. Later writes may depend on it, so none is durable."""
         self._queue: deque[Callable[[], None]] = deque()
         self.busy = False
         """Whether a truncation is in progress: nothing may be proposed meanwhile."""
@@ -161,16 +162,14 @@ class GroupStorage:
         done: asyncio.Future[StorageError | None] = self._loop.create_future()
         changes = {PURGED_KEY: encode_number(self._stored.purged_offset)}
         self._storage.key_value.put(self.log.log_id, changes, partial(settle, done))
-        return await done is None
+        return await done is None and not self._has_gap
 
     def note_write_caching(self) -> None:
         """Record that a crash can lose acknowledged records of this log, if its topic uses write caching."""
         if self.log.config.write_caching and self._stored.verified_at is None:
             self._stored.verified_at = self._storage.crashes
             changes = {VERIFIED_KEY: encode_number(self._storage.crashes)}
-            self._storage.key_value.put(
-                self.log.log_id, changes, partial(self._start_done, self._records_lost)
-            )
+            self._storage.key_value.put(self.log.log_id, changes, self._write_done)
 
     def report_earlier_failure(self) -> None:
         """Handle a failure that preceded the group. No mark may follow lost appends that a restart could still find."""
@@ -199,7 +198,7 @@ class GroupStorage:
         self._storage.key_value.put(
             self.log.log_id,
             {HARD_STATE_KEY: encode_hard_state(state.term, state.vote)},
-            partial(self._hard_state_done, self._records_lost, state.number),
+            partial(self._hard_state_done, state.number),
         )
 
     def _write_integrity(self, integrity: Integrity) -> None:
@@ -226,7 +225,7 @@ class GroupStorage:
         self._storage.key_value.put(
             self.log.log_id,
             encode_marks(marks),
-            partial(self._marks_done, self._records_lost, self.generation, marks[-1].ordinal + 1),
+            partial(self._marks_done, self.generation, marks[-1].ordinal + 1),
         )
 
     def write_batches(self, batches: Sequence[tuple[BatchHeader, Batch]]) -> None:
@@ -278,37 +277,31 @@ class GroupStorage:
         stored.configuration = view.start_configuration
         changes: dict[int, bytes | None] = {mark_key(mark.ordinal): None for mark in folded}
         changes[START_KEY] = encode_start(stored.start, stored.start_term, stored.configuration)
-        self._storage.key_value.put(self.log.log_id, changes, partial(self._start_done, self._records_lost))
+        self._storage.key_value.put(self.log.log_id, changes, self._write_done)
 
     # Completed metadata writes.
 
-    def _hard_state_done(self, lost: int, number: int, error: StorageError | None) -> None:
-        if self._should_ignore_write(lost, error):
+    def _hard_state_done(self, number: int, error: StorageError | None) -> None:
+        self._write_done(error)
+        if not (self._has_gap or self._closed):
+            self.hard_state_durable = max(self.hard_state_durable, number)
+            self._events.durability_advanced()
+
+    def _marks_done(self, generation: int, count: int, error: StorageError | None) -> None:
+        self._write_done(error)
+        if not (self._has_gap or self._closed) and generation == self.generation:
+            self.marks_durable = max(self.marks_durable, count)
+            self._events.durability_advanced()
+
+    def _write_done(self, error: StorageError | None) -> None:
+        """Schedule a complete write if this one failed. Writes finish in the order in which they began."""
+        if error is None or self._closed:
             return
-        self.hard_state_durable = max(self.hard_state_durable, number)
-        self._events.durability_advanced()
-
-    def _marks_done(self, lost: int, generation: int, count: int, error: StorageError | None) -> None:
-        if self._should_ignore_write(lost, error) or generation != self.generation:
-            return
-        self.marks_durable = max(self.marks_durable, count)
-        self._events.durability_advanced()
-
-    def _start_done(self, lost: int, error: StorageError | None) -> None:
-        self._should_ignore_write(lost, error)
-
-    def _should_ignore_write(self, lost: int, error: StorageError | None) -> bool:
-        """Whether the result of a write must be ignored: it failed, or an earlier one did."""
-        if self._closed or lost != self._records_lost:
-            return True
-        if error is None:
-            return False
-        self._records_lost += 1
-        if not report_cause(error, f"writing the Raft state of {self.log.partition}"):
-            logger.error("%s: %s", self.log.partition, error)
+        self._has_gap = True
         if self._retry is None:
+            if not report_cause(error, f"writing the Raft state of {self.log.partition}"):
+                logger.error("%s: %s", self.log.partition, error)
             self._retry = self._loop.call_later(RETRY_S, self._retry_records)
-        return True
 
     def _retry_records(self) -> None:
         self._retry = None
@@ -323,18 +316,15 @@ class GroupStorage:
         self._storage.key_value.replace(
             self.log.log_id,
             self._stored.records(),
-            partial(self._rewritten, self._records_lost, self.generation, marks, self._hard_number),
+            partial(self._rewritten, self.generation, marks, self._hard_number),
         )
 
-    def _rewritten(
-        self, lost: int, generation: int, marks: int, number: int, error: StorageError | None
-    ) -> None:
-        if self._should_ignore_write(lost, error):
-            return
-        self.hard_state_durable = max(self.hard_state_durable, number)
-        if generation == self.generation:
-            self.marks_durable = max(self.marks_durable, marks)
-        self._events.durability_advanced()
+    def _rewritten(self, generation: int, marks: int, number: int, error: StorageError | None) -> None:
+        if error is None:
+            self._has_gap = False
+            if generation == self.generation:
+                self.marks_durable = max(self.marks_durable, marks)
+        self._hard_state_done(number, error)
 
     # Truncation.
 
@@ -417,15 +407,19 @@ class GroupStorage:
 
     async def _replace_records(self) -> None:
         """Rewrite all records, retrying until it succeeds."""
+
+        def replaced(done: "asyncio.Future[bool]", number: int, error: StorageError | None) -> None:
+            if error is None:  # not after the await, because later writes may finish in the same flush
+                self._has_gap = False
+                self.hard_state_durable = max(self.hard_state_durable, number)
+            done.set_result(error is None)
+
         while not self._closed:
-            self._records_lost += 1
-            lost, number = self._records_lost, self._hard_number
-            done: asyncio.Future[StorageError | None] = self._loop.create_future()
-            self._storage.key_value.replace(self.log.log_id, self._stored.records(), done.set_result)
-            error = await done
-            if error is None:
-                if lost == self._records_lost:
-                    self.hard_state_durable = max(self.hard_state_durable, number)
+            done: asyncio.Future[bool] = self._loop.create_future()
+            self._storage.key_value.replace(
+                self.log.log_id, self._stored.records(), partial(replaced, done, self._hard_number)
+            )
+            if await done:
                 return
             await asyncio.sleep(RETRY_S)
         raise StorageFailed(f"{self.log.partition} is closed")
