@@ -53,6 +53,8 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
         checked += histories
     if world.faults.had_errors:
         await world.until(lambda: not any(each.reports_failure() for each in world.ready()), "still reported")
+        # A restart interrupts an unsafe recovery of the controller, which then needs `recover --majority-lost`.
+        await world.until(partial(_is_metadata_refilled, world), "metadata not refilled")
         # The page cache may hide what the disks lack.
         for host in sorted({world.shards[node].host for node in world.faults.had_errors - world.gone()}):
             world.faults.power_cut(host)
@@ -74,6 +76,12 @@ def _have_disks_recovered(world: "World") -> bool:
         if shard.errors.has_failed
         for log in shard.storage.logs.values()
     )
+
+
+def _is_metadata_refilled(world: "World") -> bool:
+    """Return whether every remaining shard that lost its controller log has a complete one again."""
+    world.faults.forget_refilled()
+    return world.faults.lost_metadata <= world.gone()
 
 
 def _has_controller(world: "World") -> bool:
