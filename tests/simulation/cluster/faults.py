@@ -138,7 +138,7 @@ class Faults:
             storage, controller = shard.storage, shard.cluster.controller
             self.backups[shard] = storage.age, shard.disk.snapshot()
             for history in self._world.histories.values():
-                history.backed_up[shard.node] = dict(history.model.logs)
+                history.backed_up[shard.node] = {term: [*log] for term, log in history.model.logs.items()}
             with suppress(OSError):  # a timeout or a full disk, as in the hourly task
                 await storage.set_age(storage.age + BACKUP_AGE_HOURS)
                 async with asyncio.timeout(5):
