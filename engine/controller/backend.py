@@ -30,6 +30,8 @@ class LocalReplica:
     """Node id of the preferred leader."""
     first_offset: int = 0
     """The start offset of a new log."""
+    returned_end: int = 0
+    """The log downloads the records below this offset from object storage before it is served."""
     archived: tuple[int, int] = (0, 0)
     """Offsets [start, end) that are in object storage."""
     bucket: str = ""

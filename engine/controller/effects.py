@@ -59,6 +59,7 @@ def local_replicas(
             sole_source=_sole_source(partition, node_id),
             preferred=partition.replicas[0],
             first_offset=partition.first_offset,
+            returned_end=partition.returned_end,
             archived=_archived(partition),
             bucket=topic.configs.get(READ_REPLICA, ""),
         )

@@ -219,6 +219,7 @@ class LocalPartitions:
             config=config,
             voters=voters,
             first_offset=replica.first_offset,
+            returned_end=replica.returned_end,
             archived=replica.archived,
             bucket=replica.bucket,
             is_only_replica=replica.voters is None,

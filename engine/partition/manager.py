@@ -105,7 +105,9 @@ class PartitionManager:
         self.on_leadership: list[Callable[[Partition], None]] = []
         """Called when a replica begins or ceases to lead (`Partition.leads`)."""
         self.incomplete: set[Partition] = set()
-        """Compacted partitions that are led here, but not served until restored from object storage (ADR 40)."""
+        """Partitions that are led here, but not served until restored from object storage (ADR 40)."""
+        self._returned_ends: dict[int, int] = {}
+        """The end of the recovered records of each partition that was compacted at its recovery, by log ID."""
         self.archived: RemoteReader | None = None
         """The reader for records that are only in the bucket, or None without object storage."""
         self.admit: Admit | None = None
@@ -198,6 +200,7 @@ class PartitionManager:
         config: TopicConfig,
         voters: Sequence[int] | None = None,
         first_offset: int = 0,
+        returned_end: int = 0,
         archived: tuple[int, int] = (0, 0),
         bucket: str = "",
         is_only_replica: bool = False,
@@ -209,8 +212,9 @@ class PartitionManager:
         `voters` for an open unreplicated partition makes it the group's first replica. `GroupManager.open`
         explains `is_only_replica`.
 
-        `archived` is the offset range [start, end) in object storage. With `bucket`, the partition is a read
-        replica, which leads once its manifest has been read (`ReadReplicas`).
+        `archived` is the offset range [start, end) in object storage; a leader first downloads what it lacks below
+        `returned_end`. With `bucket`, the partition is a read replica, which leads once its manifest has been read
+        (`ReadReplicas`).
 
         Raises `engine.storage.errors.StorageError`, `engine.raft.codec.CodecError` or `OSError`.
         """
@@ -237,6 +241,8 @@ class PartitionManager:
                 leader_epoch, log.epochs.latest
             )  # it may have lost the records of its Raft group
         log.set_archive(*archived)
+        if returned_end:
+            self._returned_ends[log_id] = returned_end
         return await self._open_with_log(
             log, topic_id, leader_epoch, config, voters, is_only_replica=is_only_replica
         )
@@ -375,7 +381,7 @@ class PartitionManager:
         self._note_producers_changed(partition)  # a new leader may have reloaded them
         topic, index = partition.topic_partition
         self.incomplete.discard(partition)
-        if partition.leads and _lacks_records(partition):
+        if partition.leads and _lacks_records(partition, self._returned_ends.get(partition.log.log_id, 0)):
             self.incomplete.add(partition)
             return
         if partition.leads:
@@ -428,6 +434,7 @@ class PartitionManager:
         self._changes += 1
         topic, index = partition.topic_partition
         self.incomplete.discard(partition)
+        self._returned_ends.pop(partition.log.log_id, None)
         self._stop_serving(topic, index)
         self._note_producers_changed(partition)
         replicas = self._replicas[topic]
@@ -682,7 +689,8 @@ def _pause_cleanup(log: "Log") -> None:
     log.delete_limit = log.local_start_offset
 
 
-def _lacks_records(partition: Partition) -> bool:
-    """Return whether a compacted partition's log lacks records that object storage has."""
+def _lacks_records(partition: Partition, returned_end: int) -> bool:
+    """Return whether a log must download records from object storage: it is compacted, or was at its recovery."""
     log = partition.log
-    return partition.config.compacted and log.has_archive and log.end_offset < log.archived_offset
+    must_download = partition.config.compacted or log.end_offset < returned_end
+    return must_download and log.has_archive and log.end_offset < log.archived_offset

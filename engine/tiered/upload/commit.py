@@ -10,7 +10,7 @@ from engine.tiered.find_topic import newest_manifest, newest_name
 from engine.tiered.manifest import PartitionManifest
 from engine.tiered.upload.ownership import begin_as_owner, check_owner
 from engine.tiered.upload.plan import common_end
-from engine.tiered.upload.state import GRACE_S, Job, ManifestChange, RecordedManifest
+from engine.tiered.upload.state import GRACE_S, Job, LeaderPartition, ManifestChange, RecordedManifest
 
 MISSING_MANIFEST_HINT = "uploads of this partition are paused until the manifest is restored; if it is permanently lost, run rpk cluster storage reset-archive --dry-run"
 MERGE_COMMIT_TIMEOUT_S = 6 * 3600.0
@@ -53,10 +53,7 @@ async def load_manifest(job: Job) -> None:
         manifest = PartitionManifest.decode(data, name)
     is_recorded = known is not None and str(name) == known.manifest
     if name is not None and not (log.config.compacted and is_recorded):
-        # A compacted log that was rehydrated from the bucket (ADR 40) has different epochs.
-        end = common_end(
-            manifest.epochs, manifest.end_offset, log.epochs.entries(), log.local_start_offset, log.end_offset
-        )
+        end = _shared_end(led, manifest, is_recorded=is_recorded)
         if end < manifest.end_offset:
             ARCHIVE_AHEAD.report(
                 log.partition.topic, f"{log.partition}: object storage diverges from this log at offset {end}"
@@ -81,6 +78,20 @@ async def load_manifest(job: Job) -> None:
     if name is not None and str(name) == archive.name:
         archive.replaced = archive.deletable = manifest.replaced
         archive.delete_s = context.clock.monotonic() + GRACE_S
+
+
+def _shared_end(led: LeaderPartition, manifest: PartitionManifest, *, is_recorded: bool) -> int:
+    """Return the offset up to which the manifest and the log have the same records.
+
+    Records that were rehydrated from the bucket (ADR 40) have later epochs in the log, whatever its present cleanup policy.
+    """
+    log, end = led.log, manifest.end_offset
+    compare_from = partial(common_end, manifest.epochs, end, log.epochs.entries(), local_end=log.end_offset)
+    start = max(log.local_start_offset, led.inherited_end)
+    # Within one Raft history, a match at the last offset implies all earlier ones. A forced recovery may reuse an epoch.
+    if is_recorded and compare_from(max(start, end - 1)) == end:
+        return end
+    return compare_from(start)
 
 
 async def commit_manifest(job: Job) -> None:

@@ -410,6 +410,34 @@ async def test_uploaded_records_that_diverge_from_the_log_are_not_used(tmp_path)
     await storage.close()
 
 
+async def test_archive_that_ends_in_the_history_of_the_log_has_not_diverged(tmp_path):
+    """A log that lost uploaded records while compacted appended them again, in a later epoch."""
+
+    clock = ManualClock()
+    storage = await open_storage(tmp_path, clock)
+    simulation = Simulation(storage, clock, 1)
+    simulation.settings = replace(SETTINGS, merges=False)
+    await simulation.write_and_work(30, 3)
+    await simulation.log.truncate(17)
+    simulation.first_term += 1
+    await simulation.write(13 + 20)
+    simulation.first_term -= 1
+    await simulation.write_and_work(0, 3)
+    before = simulation.manifest()
+    assert (before.end_offset, before.epochs) == (50, ((1, 0), (2, 30)))
+
+    simulation.elect()
+    await simulation.write(5)
+    for _ in range(3):
+        clock.advance(70)
+        simulation.seen[2] = simulation.known
+        await simulation.work(simulation.leaders[1])
+    assert simulation.manifest().segments[: len(before.segments)] == before.segments
+    assert simulation.known.end_offset == 55
+    assert not TABLE.active()
+    await storage.close()
+
+
 @pytest.mark.parametrize("leads", [True, False])
 async def test_manifest_is_kept_while_its_commit_is_unconfirmed(tmp_path, leads):
     """The change was forwarded by another broker, or the leadership moved while it was being recorded."""

@@ -197,7 +197,7 @@ async def unmount(run):
         await until(lambda: TOPIC in cluster.metadata.topics, "the mount does not finish")
 
 
-async def _upload_everything(run):
+async def upload_everything(run):
     """Wait until the bucket alone has the whole topic. The producers must be stopped."""
 
     async def attempt():
@@ -232,7 +232,7 @@ async def recover(run):
     deletions = ("redpanda.remote.delete", "redpanda.iceberg.delete")
     async with run.detached():
         await run.alter(dict.fromkeys(deletions, "false"))
-        await _upload_everything(run)
+        await upload_everything(run)
         await run.cluster.delete(TOPIC)
         await run.cluster.create(TOPIC, {"redpanda.remote.recovery": "true"}, -1)
         await run.alter(dict.fromkeys(deletions, "true"))
@@ -243,7 +243,7 @@ async def recover(run):
 async def restore(run):
     """Lose the cluster once the bucket has everything, and continue in a restored one."""
     async with run.detached():
-        await _upload_everything(run)
+        await upload_everything(run)
         await asyncio.sleep(2 * CHANGE_INTERVAL_S)
         source = {"cluster_uuid_override": str(run.cluster.metadata.cluster_uuid)}
         run.cluster.kill()
