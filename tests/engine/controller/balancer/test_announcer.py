@@ -65,7 +65,7 @@ async def test_failed_replica_that_no_disk_report_names(tmp_path):
 async def test_replica_that_is_not_restored_yet(tmp_path, monkeypatch):
     async with healthy_broker(tmp_path) as broker:
         with monkeypatch.context() as patch:
-            patch.setattr(manager, "_lacks_records", lambda _partition: True)
+            patch.setattr(manager, "_lacks_records", lambda *_: True)
             patch.setattr("engine.controller.client.LEADERS_WAIT_S_MAX", 0)
             await broker.create("restored")
         assert unusable(broker) == {"no_leader": ["kafka/restored/0"]}
