@@ -130,12 +130,22 @@ def _fetch_json(url: str) -> dict[str, Any]:
     return document
 
 
+def _bind_key(key: "PyJWK", algorithm: object) -> "PyJWK":
+    """Return the key for a token's algorithm, which may be any of its key type's. PyJWT 3 accepts only such keys."""
+    import jwt
+
+    if algorithm not in ALGORITHMS[key.key_type or ""]:
+        raise jwt.InvalidAlgorithmError("The specified alg value is not allowed")
+    return jwt.PyJWK(key.Algorithm.to_jwk(key.key, as_dict=True), str(algorithm))
+
+
 def check_token(text: str, provider: Provider, rules: TokenRules) -> Token:
     """Verify a token's signature, issuer, audience and expiry. Raises `LoginFailed` or its subclass `UnknownKey`."""
     import jwt
 
     try:
-        key_id = jwt.get_unverified_header(text).get("kid")
+        header = jwt.get_unverified_header(text)
+        key_id = header.get("kid")
         key = provider.keys.get(key_id) or provider.keys.get(None)
         if key is None and key_id is None and len(provider.keys) == 1:
             (key,) = provider.keys.values()
@@ -148,8 +158,7 @@ def check_token(text: str, provider: Provider, rules: TokenRules) -> Token:
         audience_claim = "client_id" if "aud" not in unverified and "client_id" in unverified else "aud"
         claims: dict[str, Any] = jwt.decode(
             text,
-            key.key,
-            algorithms=ALGORITHMS[key.key_type or ""],
+            _bind_key(key, header.get("alg")),
             audience=rules.audience if audience_claim == "aud" else None,
             issuer=provider.issuer,
             leeway=rules.skew_s,

@@ -115,7 +115,7 @@ class Provider:
         }
         return jwt.encode(
             {name: value for name, value in all_claims.items() if value is not None},
-            key.private,
+            jwt.PyJWK(jwt.get_algorithm_by_name(key.kind).to_jwk(key.private, as_dict=True), key.kind),
             algorithm=key.kind,
             headers={"kid": key.key_id} if headers is None else headers,
         )
