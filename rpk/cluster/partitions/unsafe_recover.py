@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from operator import itemgetter
 from typing import Annotated
 
 from typer import Option
@@ -95,7 +96,7 @@ def command(
         question += f", {empty} of which lose all data?" if empty else "? Data may be lost."
         if not run.out.confirm(question, flag="--no-confirm", assume_yes=no_confirm):
             raise OperationFailed("not confirmed: nothing was changed")
-        client.partitions.force_recover(dead, lost_partitions)
+        _recover(client, dead, lost_partitions)
         _wait_for_leaders(run, client, dead)
     run.out.document(
         {"ok": True, "dead_nodes": dead, "partitions": rows},
@@ -105,6 +106,24 @@ def command(
             "A topic with more replicas than hosts keeps fewer, until you set its replication.factor again.",
         ),
     )
+
+
+def _recover(client: AdminClient, dead: list[int], plan: list[Json]) -> None:
+    """Recover the confirmed partitions, with a second request if the broker refuses the first one halfway.
+
+    The recovered controller commits pending changes of permissions, which void the first request's authorization.
+    """
+    try:
+        client.partitions.force_recover(dead, plan)
+    except TransientError as error:
+        if error.code != 503:
+            raise
+        key = itemgetter("ns", "topic", "partition")
+        still_lost = {key(item["ntp"]) for item in client.partitions.majority_lost(dead)}
+        remaining = [item for item in plan if key(item["ntp"]) in still_lost]
+        if not 0 < len(remaining) < len(plan):
+            raise
+        client.partitions.force_recover(dead, remaining)
 
 
 def _wait_for_leaders(run: Run, client: AdminClient, dead: list[int]) -> None:

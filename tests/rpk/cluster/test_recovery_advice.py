@@ -7,6 +7,7 @@ import pytest
 from rpk.client import admin
 from rpk.cluster.health.hints import main_hint
 from rpk.cluster.health.views import BrokerView, combine
+from rpk.out.errors import TransientError
 from tests.support.fakes.admin import FakeAdmin
 
 RECOVER = ("cluster", "partitions", "unsafe-recover", "--no-confirm", "--from-nodes")
@@ -56,6 +57,37 @@ def test_recovery_fails_with_the_partitions_that_elect_no_leader(invoke, respons
     result = invoke(*RECOVER, "2,5", "--timeout", "100ms")
     assert result.status == 3
     assert "1 partition(s) have no leader: kafka/t/0" in result.stderr
+
+
+def lost(*topics):
+    return [plan(2)[0] | {"ntp": {"ns": "kafka", "topic": topic, "partition": 0}} for topic in topics]
+
+
+@pytest.mark.parametrize(
+    ("codes", "still_lost", "requested", "status"),
+    [
+        ([503], "b", ["ab", "b"], 0),
+        ([503], "bc", ["ab", "b"], 0),  # c was not confirmed
+        ([503], "ab", ["ab"], 3),
+        ([503], "", ["ab"], 3),
+        ([503, 503], "b", ["ab", "b"], 3),
+        ([None], "b", ["ab"], 3),  # a timeout: the request may still be running
+    ],
+)
+def test_recovery_resumes_once_after_a_partial_refusal(
+    invoke, responses, monkeypatch, codes, still_lost, requested, status
+):
+    requests = []
+
+    def post(_client, _path, body):
+        requests.append("".join(item["ntp"]["topic"] for item in body["partitions_to_force_recover"]))
+        if len(requests) <= len(codes):
+            raise TransientError("refused", code=codes[len(requests) - 1])
+
+    monkeypatch.setattr(FakeAdmin, "post", post)
+    responses |= {"majority_lost": iter([lost(*"ab"), lost(*still_lost)]), "health_overview": OVERVIEW}
+    assert invoke(*RECOVER, "2,5").status == status
+    assert requests == requested
 
 
 def test_recovery_of_one_shard_names_the_other(invoke, responses):

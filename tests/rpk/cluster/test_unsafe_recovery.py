@@ -112,6 +112,8 @@ def test_unsafe_recover_restores_partitions_and_the_controller(cluster):
     assert "the controller" in refused.stderr
     plan = cluster.json(*only, *RECOVER, "1,2,3", "--dry")
     assert (plan[0]["ns"], plan[0]["topic"], plan[0]["survivors"]) == ("redpanda", "controller", [0, 4])
+    # The broker still holds this change, and commits it between the controller's recovery and the partitions'.
+    cluster.rpk(*only, "cluster", "config", "set", "log_retention_ms", "6000000", "--timeout=1s", expected=3)
     cluster.rpk(*only, *RECOVER, "1,2,3", "--no-confirm")
     cluster.wait(lambda: led(cluster, "three"), "those left do not lead")
     assert sorted(values(cluster, "three"), key=int) == expected
