@@ -1,12 +1,14 @@
 """Fences the archiver when another cluster has taken a topic over (`engine.tiered.owners`)."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
-from engine.objectstore.errors import StoreError
+from engine.objectstore.errors import ObjectMissing, StoreError
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER
 from engine.tiered.conditions import ARCHIVE_NOT_RETURNED
 from engine.tiered.find_topic import newest_manifest
+from engine.tiered.gaps import gaps_of
 from engine.tiered.manifest import PartitionManifest, Segment, Spillover
 from engine.tiered.owners import read_ownership, takeover_error
 from engine.tiered.upload.state import Job
@@ -55,25 +57,22 @@ async def begin_as_owner(
 async def _below_local_log(
     job: Job, own: PartitionManifest, interim: PartitionManifest, empty: PartitionManifest
 ) -> PartitionManifest:
-    """Return `empty` with the interim owner's copy of the records that this compacted log lacks on disk.
+    """Return `empty` with the records that this compacted log lacks on disk.
 
     A log lacks some if it became compacted after local retention. The others are uploaded again.
+    The interim owner's copy is used, unless that is incomplete and this cluster's objects still exist.
     """
     log = job.led.log
     needed_end = min(log.local_start_offset, own.end_offset)
     start = max(own.start_offset, interim.start_offset)
-    segments: Sequence[Segment] = interim.segments
-    spillovers = tuple(each for each in interim.spillovers if each.next_offset <= needed_end)
-    if len(spillovers) < len(interim.spillovers) and start < needed_end:
-        segments = await job.spilled_segments(interim, interim.spillovers[len(spillovers)])
-    # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
-    segments = tuple(
-        each
-        for each in segments
-        if each.base_offset < needed_end and interim.start_offset < each.next_offset <= own.end_offset
-    )
-    entries: tuple[Segment | Spillover, ...] = (*spillovers, *segments)
-    end = max(start, entries[-1].next_offset) if entries else start
+    kept = await _prefix(job, interim, needed_end, start=start, own_end=own.end_offset)
+    if kept.end_offset < needed_end:
+        with suppress(ObjectMissing):  # the interim owner may have deleted a spillover manifest too
+            original = await _prefix(job, own, needed_end, start=start, own_end=own.end_offset)
+            original = await job.start_at(original, start)
+            if not await gaps_of(job.store, original):
+                kept = original
+    end = kept.end_offset
     if end < needed_end:
         topic, index = log.partition
         ARCHIVE_NOT_RETURNED.report(topic, f"offsets {end} to {needed_end - 1} of partition {index}")
@@ -81,10 +80,29 @@ async def _below_local_log(
         return empty.start_at(log.local_start_offset)
     kept = replace(
         empty,
-        start_offset=interim.start_offset,
+        start_offset=kept.start_offset,
         end_offset=end,
-        segments=segments,
-        spillovers=spillovers,
+        segments=kept.segments,
+        spillovers=kept.spillovers,
         epochs=tuple(pair for pair in own.start_at(start).epochs if pair[1] < end),
     )
     return await job.start_at(kept, start)
+
+
+async def _prefix(
+    job: Job, manifest: PartitionManifest, needed_end: int, *, start: int, own_end: int
+) -> PartitionManifest:
+    """Return `manifest` with only the objects that begin below `needed_end`. It ends at `start` or later."""
+    segments: Sequence[Segment] = manifest.segments
+    spillovers = tuple(each for each in manifest.spillovers if each.next_offset <= needed_end)
+    if len(spillovers) < len(manifest.spillovers) and start < needed_end:
+        segments = await job.spilled_segments(manifest, manifest.spillovers[len(spillovers)])
+    # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
+    segments = tuple(
+        each
+        for each in segments
+        if each.base_offset < needed_end and manifest.start_offset < each.next_offset <= own_end
+    )
+    entries: tuple[Segment | Spillover, ...] = (*spillovers, *segments)
+    end = max(start, entries[-1].next_offset) if entries else start
+    return replace(manifest, end_offset=end, segments=segments, spillovers=spillovers)

@@ -15,7 +15,7 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER, SegmentName
 from engine.tiered.find_topic import newest_manifest
-from engine.tiered.manifest import Segment
+from engine.tiered.manifest import PartitionManifest, Segment
 from engine.tiered.owners import EPOCHS_PER_OWNER, Owner, return_ownership, take_over
 from engine.tiered.upload.archiver import Archiver
 from engine.tiered.upload.state import ManifestRecorder, RecordedManifest
@@ -604,7 +604,11 @@ def test_urgent_upload_does_not_wait_for_background_uploads(tmp_path):
     asyncio.run(run())
 
 
-async def test_returned_object_with_another_clusters_records_is_reported_and_not_adopted(tmp_path):
+@pytest.mark.parametrize("is_mixed", [True, False], ids=["mixed", "empty"])
+@pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "intact"])
+async def test_unusable_returned_manifest_loses_records_only_if_own_objects_are_gone(
+    tmp_path, is_mixed, is_deleted
+):
     clock = ManualClock()
     storage = await open_storage(tmp_path, clock)
     simulation = Simulation(storage, clock, 1)
@@ -615,14 +619,17 @@ async def test_returned_object_with_another_clusters_records_is_reported_and_not
     store, other, manifest = simulation.store, Owner(UUID(int=9), UUID(int=7), "t"), simulation.manifest()
     number = await take_over(store, TOPIC, other) // EPOCHS_PER_OWNER * MANIFEST_NUMBERS_PER_OWNER + 1
     mixed = Segment(SegmentName(0, 64, 1000, 1001, 1001), 0, 0)
-    name, data = replace(manifest, segments=(mixed,), spillovers=(), end_offset=65).encode(
-        term=1001, number=number
-    )
+    interim = PartitionManifest.empty(PARTITION, 0)  # the new owner has yet to upload its log
+    if is_mixed:
+        interim = replace(manifest, segments=(mixed,), spillovers=(), end_offset=65)
+    name, data = interim.encode(term=1001, number=number)
     await store.put(PARTITION.manifest_key(name), data, timeout_s=60)
+    if is_deleted:
+        await store.delete([PARTITION.segment_key(manifest.segments[0].name)], timeout_s=60)
     await return_ownership(store, TOPIC, other)
     await simulation.write_and_work(10, 8)
-    assert "archive_not_returned" in [each.kind.name for each in TABLE.active()]
-    assert (simulation.log.start_offset, simulation.known.end_offset) == (30, 70)
+    assert ("archive_not_returned" in [each.kind.name for each in TABLE.active()]) == is_deleted
+    assert (simulation.log.start_offset, simulation.known.end_offset) == (30 if is_deleted else 0, 70)
     assert mixed not in simulation.manifest().segments
     await storage.close()
 

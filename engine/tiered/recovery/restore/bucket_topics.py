@@ -13,10 +13,10 @@ from engine.objectstore.errors import ManifestError, ObjectMissing
 from engine.objectstore.names import NAMESPACE, ManifestName, RemoteTopic
 from engine.objectstore.store import ObjectInfo, ObjectStore
 from engine.tiered.find_topic import TIMEOUT_S, newest_manifest
+from engine.tiered.gaps import Gap, gaps_of
 from engine.tiered.manifest import TopicManifest
 from engine.tiered.owners import Owners, read_ownership
 from engine.tiered.recovery.mount_markers import mountable
-from engine.tiered.recovery.restore.gaps import Gap, gaps_of
 
 CONCURRENT_READS = 16
 """Topics, and partitions of each, that are read concurrently."""

@@ -38,8 +38,8 @@ from engine.security.acls import (
     RegistryResource,
     Resource,
 )
+from engine.tiered.gaps import gaps_detail
 from engine.tiered.recovery.metadata_backup import GroupOffset, latest_offsets
-from engine.tiered.recovery.restore.gaps import gaps_detail
 from engine.tiered.recovery.restore.plan_access import property_items, user_items
 from engine.tiered.recovery.restore.plan_topics import LostTopic, lost_topics
 from engine.tiered.recovery.restore.source import Source

@@ -11,9 +11,9 @@ from uuid import UUID
 
 from engine.controller.tables.topics import DELETED_MAX, READ_REPLICA, ArchiveOrigin, TopicMetadata
 from engine.model.topic_name import INTERNAL_TOPICS, RESTORED_TOPICS, STATE_TOPICS
+from engine.tiered.gaps import Gap
 from engine.tiered.owners import NO_OWNER
 from engine.tiered.recovery.restore.bucket_topics import BucketTopic
-from engine.tiered.recovery.restore.gaps import Gap
 from engine.tiered.recovery.restore.source import Source
 from engine.tiered.recovery.restore.specs import TopicSpec
 
