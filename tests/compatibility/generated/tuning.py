@@ -193,10 +193,15 @@ def _changed_messages(difference: Difference) -> tuple[Counter[str], Counter[str
 
 
 def _dropped_between_boot_commands(difference: Difference) -> bool:
-    """One boot command drops a set and warns about it, and a later one restores it, so no result differs."""
+    """One boot command drops a set and warns about it, and a later one restores it, so no result differs.
+
+    That warning may replace one about fewer CPUs, and accompany the one about kept CPUs.
+    """
+    takes, keeps = "warning: this tuning takes CPUs", "warning: the broker keeps CPUs"
     removed, added = _changed_messages(difference)
+    taken = [line for line in added.elements() if not line.startswith(keeps)]
     cpu_sets = {_flag(args, "--cpu-set") for _, args in difference.new.facts["boot_commands"]} - {""}
-    if removed or not all(line.startswith("warning: this tuning takes CPUs") for line in added):
+    if removed.total() > len(taken) or not all(line.startswith(takes) for line in (*removed, *taken)):
         return False
     return len(cpu_sets) > 1 and ["reboot"] in difference.input["steps"]
 
