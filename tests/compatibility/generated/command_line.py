@@ -213,10 +213,12 @@ def _header_was_a_record(difference):
 
 
 def _warns_of_a_similar_header(difference):
-    """Return whether a first row with most names of --columns adds one warning, and changes nothing else."""
+    """Return whether a row that resembles the header adds one warning, and changes nothing else."""
     given, first = ({*map(str.lower, names)} for names in _columns_and_first_row(difference))
+    rows = [{*re.findall(r"\w+", line.lower())} for line in difference.input["stdin"].splitlines()]
+    is_similar = len(given & first) > len(given) / 2 if given else bool(first) and rows.count(first) > 1
     expected = 1 + ("--profile" in difference.input["arguments"])
-    return len(given & first) > len(given) / 2 and _added_warnings(difference) == expected
+    return is_similar and _added_warnings(difference) == expected
 
 
 SUBJECT = Subject(
