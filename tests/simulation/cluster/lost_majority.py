@@ -47,10 +47,23 @@ async def recover(world: "World", shard: Shard) -> None:
             deleted = {TOPIC} - shard.cluster.controller.topics.keys()
             errors.extend(result.error for result in results if result.error and result.topic not in deleted)
 
+    async def run_command() -> None:
+        if not await world.admin.request("unsafe-recover from the lost hosts", handle, [shard]) or errors:
+            raise Violation(f"unsafe-recover failed on {shard}: {errors}")
+
     world.faults.forget_refilled()
     intact = [each for each in world.histories.values() if _has_intact_survivors(world, each)]
-    if not await world.admin.request("unsafe-recover from the lost hosts", handle, [shard]) or errors:
-        raise Violation(f"unsafe-recover failed on {shard}: {errors}")
+    starting = {each.node for each in world.shards if not each.is_gone and each not in world.ready()}
+    await run_command()
+    if starting:
+        # A starting broker reports its unverified replicas only once the controller is recovered.
+        await asyncio.sleep(NOTICE_S)
+        if any(
+            each.log_id in shard.operations._unverified_logs().get(node, ()) and not each.leaders()
+            for each in intact
+            for node in starting
+        ):
+            await run_command()
     world.counts["lost majorities"] += 1
     for history in intact:
         await world.until(
