@@ -195,7 +195,7 @@ def _changed_messages(difference: Difference) -> tuple[Counter[str], Counter[str
 def _dropped_between_boot_commands(difference: Difference) -> bool:
     """One boot command drops a set and warns about it, and a later one restores it, so no result differs.
 
-    That warning may replace one about fewer CPUs, and accompany the one about kept CPUs.
+    That warning may replace another about taken CPUs, and accompany the one about kept CPUs.
     """
     takes, keeps = "warning: this tuning takes CPUs", "warning: the broker keeps CPUs"
     removed, added = _changed_messages(difference)
