@@ -14,7 +14,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records import codes
-from rpk.client.records.consumer import Message, RecordConsumer, records_deleted
+from rpk.client.records.consumer import BATCH, Message, RecordConsumer, records_deleted
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
 from rpk.client.retries import retry
 from rpk.config.run import Run
@@ -84,9 +84,9 @@ class GroupConsumer(RecordConsumer):
             return error.retryable and not (cancelled() or timed_out())
 
         def assigned(consumer: Any, items: list[Any]) -> None:  # noqa: ANN401 - librdkafka's Consumer
+            self._rebalanced = True
             if self._closing:
                 return
-            self._rebalanced = True
             try:
                 starts = self._start_offsets([(item.topic, item.partition) for item in items], should_retry)
             except RpkError as error:
@@ -105,9 +105,9 @@ class GroupConsumer(RecordConsumer):
             on_assign(starts)
 
         def revoked(_consumer: object, items: list[Any]) -> None:
+            self._rebalanced = True
             if self._closing:
                 return
-            self._rebalanced = True
             keys = [(item.topic, item.partition) for item in items]
             self._revoking = True
             try:
@@ -279,6 +279,11 @@ class GroupConsumer(RecordConsumer):
         def identify_and_close() -> None:
             nonlocal member_id
             member_id = self._member_id()
+            # A pending rebalance callback would run in the close, before the close's own. The second of the
+            # two can block forever while it holds the GIL, so that no deadline expires (librdkafka issue 4884).
+            while self._run_pending_rebalance():
+                self._assigned.clear()
+                member_id = self._member_id()
             close()
 
         is_closed = _finishes(identify_and_close, _LEAVE_S)
@@ -290,6 +295,12 @@ class GroupConsumer(RecordConsumer):
                     client.groups.leave(self._group, member_id)
             except RpkError as error:
                 self._debug(f"the membership expires with its session: {error}")
+
+    def _run_pending_rebalance(self) -> bool:
+        """Run the pending callbacks, discarding any records; return whether the assignment changed."""
+        self._rebalanced = False
+        self._consumer.consume(BATCH, 0)
+        return self._rebalanced
 
     def _member_id(self) -> str:
         """Return the member id, or "". Waits briefly, since a JoinGroup in flight may have reserved one."""

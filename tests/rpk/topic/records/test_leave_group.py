@@ -3,6 +3,7 @@
 import threading
 from contextlib import closing, contextmanager
 
+import confluent_kafka
 import pytest
 
 from rpk.client.kafka.client import connect
@@ -16,6 +17,7 @@ from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 pytestmark = pytest.mark.integration
 
 JOIN_GROUP = 11
+HEARTBEAT = 12
 LEAVE_GROUP = 13
 SESSION_S = 4 * WAIT_SECONDS_MAX
 """No session expires while a test waits."""
@@ -76,6 +78,30 @@ def test_a_member_id_in_flight_is_released(rpk, new_topic):
     with DelayingRelay(rpk.brokers, 0.2) as relay, member(rpk, topic, RPK_BROKERS=relay.bootstrap):
         wait_until(lambda: relay.requests[JOIN_GROUP])
     assert relay.requests[LEAVE_GROUP]
+    assert describe(rpk, topic).members == ()
+
+
+def test_a_pending_assignment_is_handled_before_the_close(rpk, new_topic, monkeypatch):
+    """Two rebalance callbacks within librdkafka's close can deadlock the process."""
+    topic, events = new_topic(), []
+
+    class RecordingConsumer(confluent_kafka.Consumer):
+        def subscribe(self, topics, on_assign, on_revoke):
+            def assigned(*args):
+                events.append("assign")
+                on_assign(*args)
+
+            super().subscribe(topics, on_assign=assigned, on_revoke=on_revoke)
+
+        def close(self):
+            events.append("close")
+            super().close()
+
+    monkeypatch.setattr(confluent_kafka, "Consumer", RecordingConsumer)
+    with DelayingRelay(rpk.brokers, 0) as relay, member(rpk, topic, RPK_BROKERS=relay.bootstrap):
+        # Heartbeats start once the client has received its assignment.
+        wait_until(lambda: relay.requests[HEARTBEAT])
+    assert events == ["assign", "close"]
     assert describe(rpk, topic).members == ()
 
 
