@@ -56,6 +56,8 @@ def launcher(version: str) -> str:
     return (
         f"#!/bin/sh\n# rpk {version} for Linux on {platform.machine()}, copied from a pip installation.\n"
         f"[ ! -d {copy}/libpython ] || export LD_LIBRARY_PATH={copy}/libpython\n"
+        f'[ ! -d {copy}/python/ssl ] || export OPENSSL_CONF="${{OPENSSL_CONF:-{copy}/python/ssl/openssl.cnf}}" '
+        f'SSL_CERT_FILE="${{SSL_CERT_FILE:-{copy}/python/ssl/cert.pem}}"\n'
         f'export RPK_FILE="$(readlink -f "$0")"\n'
         f'exec {copy}/bin/python -I -m rpk.cli.main "$@"\n'
     )
@@ -82,7 +84,8 @@ def copy(target: Path, site_directories: Sequence[str]) -> None:
     python = Path(sys.base_prefix, "bin", _PYTHON)
     if not python.exists():
         python = Path(sys.executable).resolve()
-    if not _is_system_path(python):
+    # A Python that make installed into the clone is deleted with it, whoever owns it.
+    if not _is_system_path(python) or python.is_relative_to(_SOURCE):
         python = _copy_interpreter(python, target)
     # The layout of PEP 405. The venv module would describe the interpreter that runs it, not the copied one.
     (target / "bin").mkdir()
@@ -119,6 +122,12 @@ def _copy_interpreter(python: Path, target: Path) -> Path:
     """Copy a Python that pyenv, uv or conda installed for one user, and return the new executable."""
     base = target / "python"
     _copy_tree(Path(sys.base_prefix, "lib"), base / "lib", "site-packages", "test", "*.a")
+    # conda's OpenSSL names its original directory, which the service cannot read and root must not obey.
+    if (openssl := Path(sys.base_prefix, "ssl")).is_dir():
+        _copy_tree(openssl, base / "ssl", "private")
+        if (store := (openssl / "cert.pem").resolve()).is_relative_to("/etc"):  # follow the host's updates
+            (base / "ssl" / "cert.pem").unlink(missing_ok=True)
+            (base / "ssl" / "cert.pem").symlink_to(store)
     (base / "bin").mkdir()
     shutil.copy(python, base / "bin" / _PYTHON)
     # A shared build finds libpython by an absolute path, which the launcher overrides with this directory.

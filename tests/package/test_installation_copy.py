@@ -1,6 +1,9 @@
 """The copy of a pip installation that the broker's service runs."""
 
 import os
+import shutil
+import subprocess
+import sys
 
 import pytest
 
@@ -29,3 +32,28 @@ def test_modes_do_not_depend_on_the_umask(umask, tmp_path, monkeypatch):
     assert {path.name: path.stat().st_mode & 0o7777 for path in files} == {
         "__init__.py": 0o644, "program": 0o755, "pyvenv.cfg": 0o644, ".done": 0o644,
     }  # fmt: skip
+
+
+def test_a_python_in_the_clone_is_copied_with_its_openssl_files(tmp_path, monkeypatch):
+    own, version = tmp_path / "clone" / ".rpk-python", f"python3.{sys.version_info.minor}"
+    files = {
+        own / "bin" / version: '#!/bin/sh\ncat "$OPENSSL_CONF" "$SSL_CERT_FILE"\n',
+        own / "lib" / "libssl.so.3": "",
+        own / "ssl" / "openssl.cnf": "configuration\n",
+        own / "ssl" / "cert.pem": "certificates\n",
+        tmp_path / "clone" / "engine" / "__init__.py": "def build_mismatch(): ...\n",
+    }
+    for path, text in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+    monkeypatch.setattr(installation, "_SOURCE", tmp_path / "clone")
+    monkeypatch.setattr(installation, "DIRECTORY", str(tmp_path / "opt"))
+    monkeypatch.setattr(installation, "_is_system_path", lambda _: True)
+    monkeypatch.setattr(sys, "base_prefix", str(own))
+    monkeypatch.setattr(os, "sync", lambda: None)
+    monkeypatch.setattr(os, "umask", lambda _: 0)
+    installation.copy(tmp_path / "opt" / "1.0", [])
+    shutil.rmtree(tmp_path / "clone")
+    launcher = ["sh", "-c", installation.launcher("1.0")]
+    assert subprocess.check_output(launcher, env={"PATH": os.defpath}) == b"configuration\ncertificates\n"
