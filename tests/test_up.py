@@ -31,6 +31,24 @@ def test_missing_compiler_or_header_is_detected(monkeypatch, tmp_path, compiler,
 
 
 @pytest.mark.parametrize(
+    ("programs", "header", "command"),
+    [
+        (["dnf"], False, f"dnf install gcc python3.{sys.version_info.minor}-devel"),
+        (["dnf"], True, "dnf install gcc"),
+        ([], False, f"apt-get install gcc python3.{sys.version_info.minor}-dev"),
+    ],
+)
+def test_the_hint_names_the_packages_of_this_host_and_python(
+    monkeypatch, tmp_path, programs, header, command
+):
+    for name in [*programs, *(["Python.h"] if header else [])]:
+        (tmp_path / name).touch(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(sysconfig, "get_config_var", {"INCLUDEPY": str(tmp_path)}.get)
+    assert compilation.tools_hint().endswith(f"sudo {command}")
+
+
+@pytest.mark.parametrize(
     ("status", "commands"),
     [
         ('[{"status": "running"}]', ["status", "stop", "start"]),
@@ -48,7 +66,7 @@ def test_only_a_running_cluster_is_restarted_after_compiling(status, commands):
     assert run == commands
 
 
-@pytest.mark.parametrize("obstacle", [None, f"there is no C compiler; {compilation.TOOLS_HINT}"])
+@pytest.mark.parametrize("obstacle", [None, f"there is no C compiler; {compilation.tools_hint()}"])
 @pytest.mark.parametrize("outcome", ["running", "stopped", "interrupted"])
 def test_the_output_fits_80_columns(monkeypatch, capsys, obstacle, outcome):
     def make(target):
@@ -63,7 +81,6 @@ def test_the_output_fits_80_columns(monkeypatch, capsys, obstacle, outcome):
     main.__globals__.update(
         BIN=Path("/home/user/rpk/.venv/bin"),
         TARGET_S=-1,
-        check_python=lambda: None,
         make=make,
         round_trip=lambda: None,
         rpk=lambda *words: table if words[1] == "start" else json.dumps([{"status": outcome}]),
@@ -75,4 +92,4 @@ def test_the_output_fits_80_columns(monkeypatch, capsys, obstacle, outcome):
     output = capsys.readouterr().out
     assert [line for line in output.splitlines() if len(line) > 80] == []
     assert "127.0.0.1:9092" in output
-    assert obstacle is None or "apt-get install gcc python3-dev" in output
+    assert obstacle is None or compilation.tools_hint().partition("run: ")[2] in output

@@ -16,7 +16,6 @@ import engine
 
 ROOT = Path(__file__).resolve().parent.parent
 PACKAGE = ROOT / "engine"
-TOOLS_HINT = "install a C compiler and Python's headers (Debian and Ubuntu: apt-get install gcc python3-dev)"
 FAILED = "the compiler failed; .venv/bin/pip install --verbose --no-deps --editable . shows its output"
 
 
@@ -25,9 +24,20 @@ def missing_build_tool() -> str | None:
     argv = (os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc").split()
     if not shutil.which(argv[0]):
         return "C compiler"
-    if not Path(sysconfig.get_config_var("INCLUDEPY"), "Python.h").exists():
-        return "Python.h"
-    return None
+    return None if _has_headers() else "Python.h"
+
+
+def _has_headers() -> bool:
+    return Path(sysconfig.get_config_var("INCLUDEPY"), "Python.h").exists()
+
+
+def tools_hint() -> str:
+    """Return how to install the compiler, and the headers of this Python if they are missing."""
+    if sys.platform == "darwin":
+        return "to compile, run: xcode-select --install"
+    installer, suffix = ("dnf", "devel") if shutil.which("dnf") else ("apt-get", "dev")
+    headers = "" if _has_headers() else f" python3.{sys.version_info.minor}-{suffix}"
+    return f"to compile, run: sudo {installer} install gcc{headers}"
 
 
 def obstacle() -> str | None:
@@ -35,7 +45,7 @@ def obstacle() -> str | None:
     if os.environ.get("RPK_NO_COMPILE"):
         return "RPK_NO_COMPILE is set"
     missing = missing_build_tool()
-    return f"there is no {missing}; {TOOLS_HINT}" if missing else None
+    return f"there is no {missing}; {tools_hint()}" if missing else None
 
 
 def _options() -> list[str]:
