@@ -1,6 +1,6 @@
-PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
+CHOSEN := $(VENV)/.chosen
 STAMP  := $(VENV)/.installed
 BYTES  := $(VENV)/.bytecode
 DEV    := $(VENV)/.developed
@@ -9,17 +9,18 @@ CACHED := $(VENV)/.collected
 # pip install of the locked versions, through uv if possible.
 ADD    := $(BIN)/python tools/install.py
 LOCK   := requirements.lock
-# The variables also reach the environment in which pip builds the package; older releases of pip read the first.
-LOCKED := env PIP_CONSTRAINT=$(LOCK) PIP_BUILD_CONSTRAINT=$(LOCK)
 # The slowest comes first.
 LINTS  := lint-types lint-unused lint-style lint-imports lint-macos
 # Runs targets two at a time and prints the output of each in one piece, which the make of macOS cannot do.
 PAIRED := --no-print-directory --jobs 2 $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
 
+# With fractions of a second, where date has them.
+NOW     = $(shell date +%s.%N | sed 's/\.[^0-9]*$$//')
+
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help up deploy interpreted bytecode compiled dist-tools executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
+.PHONY: always help up deploy interpreted bytecode compiled dist-tools executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 
 help:
 	@echo "make up        install, start a local broker, produce and consume a record"
@@ -39,22 +40,28 @@ help:
 	@echo "make soak-summary  list the parts, and which passed at which commit"
 	@echo "make clean     delete the environment and everything built"
 
-up:
-	@"$(PYTHON)" tools/up.py
+up deploy: export STARTED := $(NOW)
+
+up: $(CHOSEN)
+	@$(BIN)/python tools/up.py
 
 # HOSTS must be on the command line: a variable of that name in the environment may mean anything.
-deploy: export STARTED := $(shell date +%s)
-deploy:
 ifeq ($(and $(filter command,$(origin HOSTS)),$(strip $(HOSTS))),)
+deploy:
 	@echo "error: no hosts were given, so nothing was changed" >&2
 	@echo "hint: make deploy HOSTS=a,b,c uses SSH; HOSTS=localhost tunes this host and installs a service" >&2; exit 2
 else
-	@"$(PYTHON)" tools/up.py --install-only >&2
+deploy: $(CHOSEN)
+	@$(BIN)/python tools/up.py --install-only >&2
 	@$(BIN)/python -m tools.deploy $(ARGS)
 endif
 
-$(STAMP): pyproject.toml setup.py $(LOCK)
-	@test -x $(BIN)/python || "$(PYTHON)" -m venv --without-pip $(VENV)
+# Everything is installed again once this file is newer, which it is only in a new environment.
+$(CHOSEN): always
+	@sh tools/python.sh environment
+	@test -e $@ || touch -r $(STAMP) $@ 2>/dev/null || touch $@
+
+$(STAMP): $(CHOSEN) pyproject.toml setup.py $(LOCK)
 	@RPK_NO_COMPILE=1 PYTHONWARNINGS=ignore $(ADD) --no-compile pip --config-settings editable_mode=compat --editable .
 	@touch $@
 
@@ -138,7 +145,7 @@ integration: $(DEV)
 	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration -n 3 --dist loadgroup
 
 wheel:
-	$(LOCKED) RPK_MUST_COMPILE=1 "$(PYTHON)" -m pip wheel --no-deps --wheel-dir dist .
+	@python=$$(sh tools/python.sh print) && RPK_MUST_COMPILE=1 "$$python" tools/install.py --wheel
 
 # The wheel reuses the checkout's compiled modules.
 dist: compiled $(PACKER)
@@ -158,7 +165,7 @@ publish:
 
 # One resolution for all platforms and supported Python versions. Versions that are not updated stay as they are.
 lock:
-	@test -x build/uv/bin/uv || { "$(PYTHON)" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
+	@test -x build/uv/bin/uv || { python=$$(sh tools/python.sh print) && "$$python" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
 	build/uv/bin/uv pip compile --quiet pyproject.toml --universal --python-version 3.11 --all-extras --group dev --no-annotate \
 		--custom-compile-command "make lock" --output-file $(LOCK) $(if $(PACKAGES),$(PACKAGES:%=--upgrade-package %),--upgrade)
 	@for name in $(PACKAGES); do grep -qi "^$${name%%=*}==" $(LOCK) || { echo "error: $$name is not in $(LOCK); check its spelling there" >&2; exit 2; }; done
@@ -172,7 +179,7 @@ reference: $(STAMP)
 	@$(BIN)/python tools/request_types.py
 
 clean:
-	rm -rf $(VENV) build dist *.egg-info
+	rm -rf $(VENV) .rpk-python build dist *.egg-info
 	find engine rpk -name '*.so' -delete -o -name '*.c' -delete -o -name '*.manifest' -delete
 
 bench: develop

@@ -1,4 +1,7 @@
-"""Installs packages from conda-forge with py-rattler, so that a build needs no conda program."""
+"""Installs packages from conda-forge with py-rattler, so that a build needs no conda program.
+
+As a program, it installs the clone's own Python: `python -m tools.conda_forge PREFIX SPEC CACHE`. That runs under Python 3.8 and later.
+"""
 
 import asyncio
 import shutil
@@ -8,8 +11,11 @@ from pathlib import Path
 import rattler
 from rattler.exceptions import GatewayError, InstallerError, SolverError
 
-GLIBC = (2, 28)
-"""The oldest glibc on which a release runs. Packages are chosen for it, not for the build host's."""
+from tools.install import GLIBC
+
+TRUST_STORES = (
+    "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
+)  # fmt: skip
 
 
 def create_environment(prefix: Path, spec: str, cache: Path) -> Path:
@@ -27,6 +33,7 @@ def create_environment(prefix: Path, spec: str, cache: Path) -> Path:
 
 async def _install(prefix: Path, spec: str, cache: Path) -> None:
     client = rattler.Client.default_client(timeout=600)
+    # Packages are chosen for the oldest supported host, not for this one.
     oldest_host = rattler.VirtualPackageOverrides(libc=rattler.Override.string(f"{GLIBC[0]}.{GLIBC[1]}"))
     records = await rattler.solve(
         ["conda-forge"],
@@ -35,3 +42,18 @@ async def _install(prefix: Path, spec: str, cache: Path) -> None:
         virtual_packages=rattler.VirtualPackage.detect(oldest_host),
     )
     await rattler.install(records, prefix, cache_dir=cache / "packages", client=client, show_progress=False)
+
+
+def trust_as_the_host(prefix: Path) -> None:
+    """Point the environment's OpenSSL at the host's CA certificates, which may include a private CA."""
+    if store := next((each for each in TRUST_STORES if Path(each).is_file()), None):
+        default = prefix / "ssl" / "cert.pem"
+        default.unlink(missing_ok=True)
+        default.symlink_to(store)
+
+
+if __name__ == "__main__":
+    try:
+        trust_as_the_host(create_environment(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -3,11 +3,13 @@
 uv needs a fraction of pip's CPU time, but does not read pip's configuration, so that is translated here. pip
 does the work if a setting has no translation, if uv cannot be installed, or if uv fails.
 
-This runs before anything is installed, pip included, so it uses only the standard library.
+With `--wheel`, it builds the checkout's wheel instead. This runs before anything is installed, pip included,
+so it uses only the standard library.
 """
 
 import ast
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -16,6 +18,9 @@ from importlib.util import find_spec
 from pathlib import Path
 
 LOCK = "requirements.lock"  # relative, because both installers split the variables at spaces
+GLIBC = (2, 28)
+"""The oldest glibc for which every dependency has a wheel, and on which a release runs."""
+# The variables also reach the environment in which pip builds the package.
 LOCKED = dict.fromkeys(
     ("PIP_CONSTRAINT", "PIP_BUILD_CONSTRAINT", "UV_CONSTRAINT", "UV_BUILD_CONSTRAINT"), LOCK
 )
@@ -76,8 +81,20 @@ def find_uv():
     return shutil.which("uv", path=os.pathsep.join((sysconfig.get_path("scripts"), *os.get_exec_path())))
 
 
+def unsupported_libc():
+    """Return the name of the host's C library if the dependencies have no wheels for it, otherwise None."""
+    if sys.platform != "linux":
+        return None
+    name, version = platform.libc_ver()
+    if name != "glibc":
+        return "musl"
+    return f"glibc {version}" if tuple(map(int, version.split(".")[:2])) < GLIBC else None
+
+
 def main(arguments):
     pip = [*pip_command(), "--disable-pip-version-check"]
+    if arguments == ["--wheel"]:
+        return 0 if run(*pip, "wheel", "--no-deps", "--wheel-dir", "dist", ".") else 1
     listed = subprocess.run([*pip, "config", "list"], capture_output=True, text=True, check=False)
     variables = None if listed.returncode else uv_variables(listed.stdout)
     if variables is not None:
@@ -91,7 +108,15 @@ def main(arguments):
         ):
             return 0
         sys.stderr.write("uv could not install the packages; using pip\n")
-    return 0 if run(*pip, "install", "--quiet", *arguments) else 1
+    if run(*pip, "install", "--quiet", *arguments):
+        return 0
+    # Only after a failure: a host with compilers and headers may build the dependencies from source.
+    if libc := unsupported_libc():
+        sys.stderr.write(
+            f"error: rpk needs glibc {GLIBC[0]}.{GLIBC[1]} or later, and this host has {libc}\n"
+            "hint: use a host or a container with such a glibc, such as Debian\n"
+        )
+    return 1
 
 
 if __name__ == "__main__":

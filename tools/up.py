@@ -1,9 +1,10 @@
 """`make up`: go from a fresh clone to a running broker and a first record, and print the time of each stage.
 
-This runs before anything is installed, under any Python, so it uses only the standard library.
+This runs in the new environment before anything is installed, so it uses only the standard library.
 """
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -15,7 +16,6 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 BIN = ROOT / ".venv" / "bin"
 RPK = str(BIN / "rpk")
-MINIMUM = (3, 11)
 TARGET_S = 60
 TOPIC = "hello"
 WIDTH = 80
@@ -39,24 +39,8 @@ def fitted(text, label=""):
     )
 
 
-def check_python():
-    if sys.version_info < MINIMUM:
-        version = ".".join(map(str, sys.version_info[:3]))
-        fail(f"Python {version} is too old, 3.11 or later is needed", "make up PYTHON=/path/to/python3.11")
-    if sys.platform not in ("linux", "darwin"):
-        fail(
-            f"the broker does not run on {sys.platform}",
-            "use Linux, macOS, or WSL 2 on Windows",
-        )
-    try:
-        import ensurepip  # noqa: F401 # looked for, not used
-        import venv  # noqa: F401 # looked for, not used
-    except ImportError:
-        fail("this Python has no venv module", "on Debian and Ubuntu: apt-get install python3-venv")
-
-
 def make(target):
-    argv = ["make", "--silent", target, f"PYTHON={sys.executable}"]
+    argv = ["make", "--silent", target]
     with subprocess.Popen(argv, cwd=ROOT, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
         try:
             output = wait_with_timer(run)
@@ -156,18 +140,18 @@ def run(stages):
 
 
 def main():
-    check_python()
     if "--install-only" in sys.argv:  # the first step of make deploy
         run([("install into .venv", install)])
         return
     sys.path.insert(0, str(ROOT))
-    from tools import compilation  # an older Python cannot import it
+    from tools import compilation
 
     stages = [("install", install), ("start a broker", start), ("produce and consume a record", round_trip)]
-    begin = time.monotonic()
+    # make may have installed a Python before this process started.
+    begin = float(os.environ.get("STARTED") or time.time())
     say("Installing into .venv; this usually takes about 15 seconds.")
     run(stages)
-    total = time.monotonic() - begin
+    total = time.time() - begin
     late = "" if total <= TARGET_S else f" (slower than the {TARGET_S} s we aim for)"
     say(f"{total:6.1f} s  from nothing to the first record{late}")
     if reason := compilation.obstacle():

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 NOT_SOURCE = shutil.ignore_patterns(
-    ".git", ".venv", "build", "dist", "*.egg-info", "__pycache__", ".*_cache", ".hypothesis", "*.so", "VERSION"
+    ".git", ".venv", ".rpk-python", "build", "dist", "*.egg-info", "__pycache__", ".*_cache", ".hypothesis", "*.so", "VERSION"
 )  # fmt: skip
 
 

@@ -40,3 +40,24 @@ def test_pip_takes_over_where_uv_cannot_install(monkeypatch, configuration, work
     monkeypatch.setattr(install, "run", lambda program, *_, **__: calls.append(program) or program in working)
     assert install.main(["rich"]) == (0 if working else 1)
     assert calls == used
+
+
+@pytest.mark.parametrize(
+    ("libc", "is_installed", "named"),
+    [
+        (("", ""), False, "musl"),
+        (("musl", "1.2.5"), False, "musl"),
+        (("glibc", "2.26"), False, "glibc 2.26"),
+        (("glibc", "2.28"), False, None),
+        (("musl", "1.2.5"), True, None),
+    ],
+)
+def test_a_failed_installation_names_an_unsupported_c_library(monkeypatch, capsys, libc, is_installed, named):
+    monkeypatch.setattr(subprocess, "run", lambda *_, **__: SimpleNamespace(returncode=1))
+    monkeypatch.setattr(install, "pip_command", lambda: ["pip"])
+    monkeypatch.setattr(install, "run", lambda *_, **__: is_installed)
+    monkeypatch.setattr(install.sys, "platform", "linux")
+    monkeypatch.setattr(install.platform, "libc_ver", lambda: libc)
+    assert install.main(["rich"]) == (0 if is_installed else 1)
+    error = capsys.readouterr().err.partition("\n")[0]
+    assert error == (f"error: rpk needs glibc 2.28 or later, and this host has {named}" if named else "")
