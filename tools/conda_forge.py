@@ -4,6 +4,7 @@ As a program, it installs the clone's own Python: `python -m tools.conda_forge P
 """
 
 import asyncio
+import os
 import shutil
 import sys
 from pathlib import Path
@@ -57,3 +58,5 @@ if __name__ == "__main__":
         trust_as_the_host(create_environment(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))
     except KeyboardInterrupt:
         sys.exit(130)
+    # A thread of py-rattler may still be completing the last call, and aborts an interpreter that is shutting down.
+    os._exit(0)
