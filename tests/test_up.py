@@ -92,4 +92,4 @@ def test_the_output_fits_80_columns(monkeypatch, capsys, obstacle, outcome):
     output = capsys.readouterr().out
     assert [line for line in output.splitlines() if len(line) > 80] == []
     assert "127.0.0.1:9092" in output
-    assert obstacle is None or compilation.tools_hint().partition("run: ")[2] in output
+    assert obstacle is None or compilation.tools_hint().partition("run ")[2] in output

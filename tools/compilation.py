@@ -34,10 +34,10 @@ def _has_headers() -> bool:
 def tools_hint() -> str:
     """Return how to install the compiler, and the headers of this Python if they are missing."""
     if sys.platform == "darwin":
-        return "to compile, run: xcode-select --install"
+        return "to compile, run xcode-select --install"
     installer, suffix = ("dnf", "devel") if shutil.which("dnf") else ("apt-get", "dev")
     headers = "" if _has_headers() else f" python3.{sys.version_info.minor}-{suffix}"
-    return f"to compile, run: sudo {installer} install gcc{headers}"
+    return f"to compile, run sudo {installer} install gcc{headers}"
 
 
 def obstacle() -> str | None:
