@@ -34,9 +34,12 @@ _FIXES = {
 def system_failure(error: OSError) -> StartFailed:
     """Convert an OS error to a `StartFailed` with a suggested fix."""
     text = error.strerror or str(error)
+    fix = _FIXES.get(error.errno or 0, "see the log lines above")
     if error.filename:
         text = f"{error.filename}: {text}"
-    return StartFailed(f"{text}; {_FIXES.get(error.errno or 0, 'see the log lines above')}")
+        if error.errno == errno.EACCES:
+            fix = "give the broker's user access to the path and its directory (chown, chmod)"
+    return StartFailed(f"{text}; {fix}")
 
 
 _PASSING = {

@@ -25,9 +25,11 @@ from engine.base.line_writer import STDERR
 from engine.base.startup import StartFailed, config_failure, system_failure
 from engine.base.tasks import end_tasks
 from engine.config.errors import ConfigError
+from engine.config.node_config import NodeConfig
 from engine.controller.errors import RegistrationRefused
 from engine.controller.members.identity import host_uuid
 from engine.controller.tables.brokers import ShardPlace
+from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.crash_loop import CrashLoop
 from engine.node.formats import refuse_newer
@@ -98,6 +100,11 @@ def _die_with_parent(parent_pid: int) -> None:
 def run_host(arguments: Arguments, started: float) -> ExitCode:
     """Run until stopped. `started` is the monotonic time of the process's start. Raises `StartFailed`."""
     config = load_node_file(arguments)
+    with file_owners.explained(config.data_directory):
+        return _run_configured(config, arguments, started)
+
+
+def _run_configured(config: NodeConfig, arguments: Arguments, started: float) -> ExitCode:
     report_settings(config, arguments)
     if not config.developer_mode and varint.__file__.endswith(".py"):
         INTERPRETED.report("", "its hot modules are not compiled, or are outdated")

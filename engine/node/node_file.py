@@ -9,6 +9,7 @@ from engine.base.startup import StartFailed, config_failure
 from engine.config.cluster_config import PROPERTY_NAMES
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig, load_node_config
+from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.checks import reject_unsupported, unused_section_warnings
 
@@ -59,6 +60,7 @@ def log_start(config: NodeConfig, arguments: Arguments) -> None:
     """Log the settings and flags that are ignored or unsafe."""
     for line in (*config.warnings, *unused_section_warnings(config)):
         logger.warning("%s", line)
+    file_owners.warn_if_root(config.data_directory)
     if arguments.ignored:
         logger.info("ignored flags: %s", " ".join(arguments.ignored)[:1000])
     if arguments.bypass_fsync:

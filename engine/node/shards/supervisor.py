@@ -24,7 +24,9 @@ from engine.base.line_writer import STDERR
 from engine.base.startup import system_failure
 from engine.config.address import Address
 from engine.config.host_limits import available_bytes, cpu_quota
+from engine.config.node_config import NodeConfig
 from engine.controller.members.identity import host_uuid
+from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.formats import refuse_newer
 from engine.node.node_file import load_node_file, log_start
@@ -53,6 +55,11 @@ _START_ERRORS = frozenset({ExitCode.USAGE, ExitCode.FAILED})
 def run_shards(arguments: Arguments, argv: Sequence[str]) -> int:
     """Supervise all shards until stopped, and return the exit code. Raises `StartFailed`."""
     config = load_node_file(arguments)
+    with file_owners.explained(config.data_directory):
+        return _supervise(config, arguments, argv)
+
+
+def _supervise(config: NodeConfig, arguments: Arguments, argv: Sequence[str]) -> int:
     log_start(config, arguments)
     check_no_shard_omitted(config.data_directory, arguments.smp)
     cpus = usable_cpus(arguments.cpus)

@@ -1,5 +1,6 @@
 """The node's own files in the data directory."""
 
+import errno
 import os
 
 import pytest
@@ -7,8 +8,9 @@ import pytest
 from engine.base.clock import ManualClock
 from engine.base.conditions import TABLE
 from engine.base.exit_codes import ExitCode
-from engine.base.startup import StartFailed
+from engine.base.startup import StartFailed, system_failure
 from engine.controller.members.identity import host_uuid
+from engine.node import file_owners
 from engine.node.config_cache import read_cache, write_cache
 from engine.node.crash_loop import NAME, RESET_AFTER_MS, CrashLoop
 from engine.node.pid_file import PidFile
@@ -101,3 +103,32 @@ def test_second_unclean_stop_is_reported_as_a_crash_loop(tmp_path):
     for expected in ([], [], ["crash_loop"]):
         tracker.begin(5, tmp_path / "redpanda.yaml")
         assert [each.kind.name for each in TABLE.active()] == expected
+
+
+def denied(directory, name):
+    """Return the message for a start that was denied access to a file of the directory."""
+    with pytest.raises(StartFailed) as failure, file_owners.explained(directory):
+        try:
+            raise PermissionError(errno.EACCES, "Permission denied", str(directory / name))
+        except OSError as error:
+            raise system_failure(error) from error
+    return str(failure.value)
+
+
+@pytest.mark.root
+def test_another_users_file_is_reported_with_the_command_that_returns_it(tmp_path, monkeypatch):
+    data = tmp_path / "my data"
+    (data / "wal").mkdir(parents=True)
+    (tmp_path / "link").symlink_to(data)
+    monkeypatch.setattr(os, "geteuid", lambda: 54321)
+    monkeypatch.setattr(os, "getegid", lambda: 54322)
+    assert denied(tmp_path / "link", "wal/new").endswith(f"run as root: chown -R 54321:54322 '{data}'")
+    assert "chown -R" not in denied(data, "pid.lock")
+    os.chown(data, 54000, -1)
+    assert "start it as 54000" in denied(data, "wal/new")
+
+
+def test_only_a_listener_gets_the_hint_about_ports(tmp_path):
+    (tmp_path / "checkpoint").touch()
+    assert denied(tmp_path, "checkpoint").endswith("(chown, chmod)")
+    assert "port above 1023" in str(system_failure(PermissionError(errno.EACCES, "cannot open 0.0.0.0:80")))
