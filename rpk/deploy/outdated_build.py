@@ -34,7 +34,7 @@ def _compile(run: Run) -> None:
     command = module_command("tools.compilation")
     variables = {**run.environment, "PYTHONPATH": str(_SOURCE)}
     try:
-        with run.waiting("compile the broker"):
+        with run.waiting("the compiler"):
             done = subprocess.run(command, env=variables, capture_output=True, timeout=COMPILE_S, check=False)
         run.debug(done.stderr.decode(errors="replace"))
     except subprocess.TimeoutExpired:

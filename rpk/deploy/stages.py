@@ -44,7 +44,7 @@ class Stages:
         started_s = time.monotonic()
         if self._progress is not None:
             self._progress.update(self._done, name)
-        with self._run.out.waiting(name):
+        with self._run.out.working(name):
             result = stage()
         self._done += 1
         seconds = time.monotonic() - started_s

@@ -349,13 +349,17 @@ class Output:
 
     def waiting(self, description: str) -> AbstractContextManager[None]:
         """Return a context that shows a wait indicator for `description`, if stderr is a terminal."""
+        return self.working(f"waiting for {description}")
+
+    def working(self, activity: str) -> AbstractContextManager[None]:
+        """Like `waiting`, with `activity` as the indicator's whole text."""
         if self.streaming or not self._can_redraw():
             return NOT_SHOWN
         if self._waits is None:
             from rpk.out.waiting import Waits
 
             self._waits = Waits(self)
-        return self._waits.during(description)
+        return self._waits.during(activity)
 
     def start_live(self, description: str, *, unit: str = "") -> LiveLine | None:
         """Start the status line on stderr and return it. Return None if it cannot be drawn or is already shown."""

@@ -36,8 +36,8 @@ class Waits:
 
     @contextmanager
     def during(self, description: str) -> Iterator[None]:
-        """Show `waiting for {description}` once the block has taken long enough."""
-        text = f"waiting for {one_line(description)}"
+        """Show `description` once the block has taken long enough."""
+        text = one_line(description)
         try:
             self._begin(text)
             yield

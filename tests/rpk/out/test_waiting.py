@@ -2,9 +2,11 @@
 
 import io
 import sys
+from types import SimpleNamespace
 
 import pytest
 
+from rpk.deploy.stages import Stages
 from rpk.out import waiting
 from rpk.out.output import NOT_SHOWN, Output
 from tests.support.terminal import Terminal
@@ -84,3 +86,7 @@ def test_no_spinner_for_pipes_dumb_terminals_or_record_streams(terminal, reason)
     )
     out.streaming = reason == "records"
     assert out.waiting("a") is NOT_SHOWN
+
+
+def test_a_stage_of_a_deployment_is_shown_by_its_name(out, terminal):
+    Stages(SimpleNamespace(out=out)).do("copy rpk", lambda: terminal.shows(r"^. copy rpk \(\d+s\)$"))
