@@ -42,6 +42,8 @@ class Release:
     version: str
     machine: str
     sha256: str
+    flag: str = "--file"
+    """The flag or key with which the user names another release, for messages."""
     package: str | None = None
     """The .deb that `path` was extracted from."""
     preparation: str = ""
@@ -59,9 +61,10 @@ def open_release(run: Run, path: str | None, flag: str) -> Iterator[Release]:
     with tempfile.TemporaryDirectory(prefix="rpk-deploy-") as scratch:
         extracted = os.path.join(scratch, "rpk")
         if path is not None:
-            yield _from_file(path, flag, extracted)
+            release = _from_file(path, flag, extracted)
         else:
-            yield _identify(program(run.environment)[0]) or _from_installation(extracted)
+            release = _identify(program(run.environment)[0]) or _from_installation(extracted)
+        yield replace(release, flag=flag)
 
 
 def _runs_on(release: Release, hosts: Iterable[Remote]) -> bool:

@@ -499,7 +499,7 @@ def validate(server: Server, release: Release) -> None:
     if server.machine != release.machine:
         raise OperationFailed(
             f"{name} has architecture {server.machine}, but {release.source} is built for {release.machine}",
-            hint=f"run make dist on a host with architecture {server.machine}",
+            hint=f"run make dist on a host with architecture {server.machine}, copy its dist/rpk here, and pass {release.flag} PATH",
         )
     if not server.has_systemd:
         raise OperationFailed(

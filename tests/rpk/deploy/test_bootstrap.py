@@ -295,6 +295,9 @@ def test_a_package_is_identified_by_its_executable(home):
     )
     (home / "rpk.deb").write_bytes(package)
     with open_release(Run(environment={}), str(home / "rpk.deb"), "--to") as release:
+        with pytest.raises(OperationFailed, match="has architecture riscv64") as refusal:
+            servers.validate(server(machine="riscv64"), release)
+        assert "pass --to PATH" in refusal.value.hint
         assert (release.version, release.package) == ("0.1.0-abc", str(home / "rpk.deb"))
     (home / "rpk.deb").write_bytes(package[:-40])
     with (
