@@ -28,6 +28,7 @@ from rpk.deploy.servers import (
 from rpk.out.errors import OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.shard_count import AUTO
+from rpk.system import systemd, unit_failure
 from rpk.system.accounts import LOST_AND_FOUND
 from rpk.tune.checks.row import WARNING
 
@@ -61,10 +62,13 @@ class HostSetup:
     def restart(self, preparation: str) -> None:
         """Run a script, restart the service and wait until the broker is ready, or else raise with its status."""
         status = f"{self._program} redpanda service status >/dev/null"
-        self._host.run(
-            f"{preparation} && systemctl reset-failed redpanda && systemctl restart redpanda || {{ {status}; exit 1; }}",
-            timeout_s=START_S,
-        )
+        restart = "systemctl reset-failed redpanda && systemctl restart redpanda"
+        try:
+            self._host.run(f"{preparation} && {restart} || {{ {status}; exit 1; }}", timeout_s=START_S)
+        except OperationFailed as error:
+            if problem := self.unit_problem():
+                raise problem from error
+            raise
 
     def configure(self, changes: Mapping[str, object], join_secret: str) -> None:
         """Write the keys from `host_config.changes` to redpanda.yaml, atomically."""
@@ -199,8 +203,25 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
         try:
             self._host.run(f"{self._rpk} redpanda service status >/dev/null", timeout_s=STEP_S)
         except OperationFailed as error:
-            return error
+            return self.unit_problem() or error
         return None
+
+    def unit_problem(self) -> OperationFailed | None:
+        """Return why systemd did not run the broker, if it did not. The host's rpk may be too old to tell, or be the cause."""
+
+        def show(unit: str, *names: str) -> dict[str, str]:
+            script = f"{shlex.join(systemd.show_command(unit, names))} || true"
+            return systemd.parse_properties(self._host.run(script, timeout_s=STEP_S), names)
+
+        failure = unit_failure.diagnose(service_unit.NAME, show, service_unit.INSTALL_COMMAND)
+        if failure is None:
+            return None
+        name = self._host.name
+        return OperationFailed(
+            f"{name}: the broker's service did not start",
+            cause=failure.cause,
+            hint=f"on {name}, {failure.hint}",
+        )
 
     def forget_first_start(self) -> None:
         """Delete the password, CA key or join token of the first start."""
@@ -269,6 +290,8 @@ def wait_active(hosts: Sequence[HostSetup], warn: Callable[[str], object]) -> No
             state, restarts = states[host]
             is_looping = restarts - first_restarts.setdefault(host, restarts) >= FAILED_STARTS_MAX
             if (state == "failed" or is_looping or waited_s > START_S) and (error := host.problem()):
+                raise error
+            if state == "inactive" and (error := host.unit_problem()):
                 raise error
         if waited_s > SLOW_START_S and not has_warned:
             has_warned = True

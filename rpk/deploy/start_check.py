@@ -39,7 +39,8 @@ def parse_service(unit: str, drop_ins: str) -> Service:
     """Read the texts of a unit that rpk wrote, and of its drop-ins."""
     settings = dict(_settings(unit))
     own = _settings(service_unit.FIRST_START_DROP_IN_TEXT)
-    edited = [(key, value) for key, value in _settings(unit) if not _is_generated(key, value)]
+    namesake_group = ("SupplementaryGroups", settings.get("User"))
+    edited = [each for each in _settings(unit) if each != namesake_group and not _is_generated(*each)]
     added = [each for each in (*edited, *_settings(drop_ins)) if each not in own]
     overrides = {key for key, value in added if value and key.startswith(_UNREPRODUCED)}
     words = settings.get("ExecStart", "").partition(" redpanda start ")[2]

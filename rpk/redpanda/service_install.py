@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Set
+from functools import partial
 from typing import Annotated
 
 from typer import Option
@@ -80,7 +81,8 @@ def command(
     as_root = root_program.choose(run.environment)
     host, tuning = HostReader(), public_config(read_mapping(path) or {}, path)
     config = unit_inputs.choose_config(host, path, tuning, original=path, copy=config_copy.OF_SERVICE)
-    unit = service_unit.unit_text(
+    unit_text = partial(
+        service_unit.unit_text,
         program=argv,
         config=path,
         user=user,
@@ -92,6 +94,7 @@ def command(
     if config.text:
         run.out.notice(config.notice)
     if dry_run:
+        unit = unit_text()
         facts = {"path": service_unit.PATH, "unit": unit, "user": user, "changed": False}
         data = {"ok": True, "message": "dry run: nothing was changed", **facts}
         run.out.document(data, Text(*unit.splitlines()))
@@ -111,6 +114,7 @@ def command(
     accounts.verify_can_run(argv, user)
     root_program.prepare(as_root.preparation)
     reserve_ports(_rpc_ports(file))
+    unit = unit_text()  # only now, because granting access can create a group
     changed = bool(config.text) and files.write_text(config.path, config.text, mode=0o644)
     changed |= files.write_text(service_unit.PATH, unit, mode=0o644)
     if not config.text:

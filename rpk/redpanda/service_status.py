@@ -11,7 +11,7 @@ from rpk.out.fix import shell_fix
 from rpk.out.tables import Pairs, Text
 from rpk.redpanda import service_unit
 from rpk.redpanda.service_install import check_systemd
-from rpk.system import systemd
+from rpk.system import systemd, unit_failure
 
 LINUX_ONLY = True
 EXAMPLES = (
@@ -65,6 +65,10 @@ def command() -> None:
     pairs = Pairs([(name.upper().replace("_", "-"), data[name]) for name in names if data[name] is not None])
     run.out.document(data, pairs, Text(*log, title="LOG"))
     if state != "active":
+        if failure := unit_failure.diagnose(
+            service_unit.NAME, systemd.properties, service_unit.INSTALL_COMMAND
+        ):
+            raise Unhealthy(f"the broker is {state}", cause=failure.cause, hint=failure.hint)
         raise Unhealthy(
             f"the broker is {state}",
             cause=failure_cause(recent),

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from rpk.system.accounts import group_setting
 from rpk.system.host import HostReader
 from rpk.tune.boot_unit import Mounts, unit_line, unit_word
 from rpk.tune.path_walk import mount_paths
 
 NAME = "redpanda.service"
+INSTALL_COMMAND = "rpk redpanda service install"
 IDENTIFIER = "redpanda"
 """The syslog identifier of the broker's journal entries."""
 PATH = f"/etc/systemd/system/{NAME}"
@@ -61,7 +63,7 @@ StartLimitIntervalSec=0
 Type=notify
 NotifyAccess=main
 User={user}
-Group={user}
+{group_setting(user)}
 SyslogIdentifier={IDENTIFIER}
 
 # Run the tuners enabled in redpanda.yaml as root. The broker starts even if tuning fails.

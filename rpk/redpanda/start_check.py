@@ -43,8 +43,7 @@ def _identity(user: str) -> dict[str, Any]:
     """Return the arguments of `subprocess.run` for the credentials that systemd gives a service of this user."""
     import pwd
 
+    from rpk.system import accounts
+
     account = pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
-    if account.pw_uid == os.geteuid():
-        return {}
-    groups = os.getgrouplist(account.pw_name, account.pw_gid)
-    return {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": groups}
+    return {} if account.pw_uid == os.geteuid() else accounts.credentials(account)

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import grp
 import os
 import pwd
+import shlex
 import stat
 import subprocess
 from collections.abc import Collection, Sequence
+from typing import Any
 
 from rpk.out.errors import OperationFailed
 from rpk.out.fix import shell_fix
@@ -35,6 +38,61 @@ def ensure(user: str, *, home: str) -> None:
         _run([*argv, user], f"cannot create the user {user}")
 
 
+def group_setting(user: str) -> str:
+    """Return the line of a unit that sets the groups of `user`, who may not exist yet.
+
+    An existing user runs with its primary group. A separate group of the user's name is added, because files that the
+    service reads may belong to it.
+    """
+    try:
+        primary = pwd.getpwnam(user).pw_gid
+    except KeyError:
+        return f"Group={user}"
+    namesake = _group_id(user)
+    if namesake is None:
+        return "# The user's primary group applies."
+    return f"Group={user}" if namesake == primary else f"SupplementaryGroups={user}"
+
+
+def credentials(account: pwd.struct_passwd) -> dict[str, Any]:
+    """Return the arguments of `subprocess.run` for the user and groups of a service with `group_setting`."""
+    groups = os.getgrouplist(account.pw_name, account.pw_gid)
+    if (namesake := _group_id(account.pw_name)) is not None:
+        groups.append(namesake)
+    return {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": groups}
+
+
+def _group_id(name: str) -> int | None:
+    try:
+        return grp.getgrnam(name).gr_gid
+    except KeyError:
+        return None
+
+
+def _group_name(group: int) -> str:
+    try:
+        return grp.getgrgid(group).gr_name
+    except KeyError:
+        return str(group)
+
+
+def _reading_group(account: pwd.struct_passwd) -> int:
+    """Return the group through which the user may read secrets.
+
+    That is its primary group, unless other users have it too, as with nogroup. Then it is the group of the user's
+    name, which is created if necessary.
+    """
+    name, primary = account.pw_name, account.pw_gid
+    members = {each.pw_name for each in pwd.getpwall() if each.pw_gid == primary}
+    with contextlib.suppress(KeyError):
+        members.update(grp.getgrgid(primary).gr_mem)
+    if members <= {name}:
+        return primary
+    if _group_id(name) is None:
+        _run(["groupadd", "--system", name], f"cannot create the group {name}")
+    return grp.getgrnam(name).gr_gid
+
+
 def ensure_owned_directory(path: str, user: str, *, ignored: Collection[str] = ()) -> None:
     """Create the directory if necessary, and make the user its owner.
 
@@ -54,7 +112,7 @@ def ensure_owned_directory(path: str, user: str, *, ignored: Collection[str] = (
                     cause=f"it already contains {min(others)}",
                     hint=shell_fix(
                         "if it is this broker's data, run {}; otherwise use an empty directory",
-                        f"chown -R {user}:{user} {path}",
+                        shlex.join(["chown", "-R", f"{user}:{_group_name(account.pw_gid)}", path]),
                     ),
                 )
             os.chown(path, account.pw_uid, account.pw_gid)
@@ -89,15 +147,18 @@ def _make_world_readable(path: str) -> None:
 
 
 def grant_read(path: str, user: str) -> None:
-    """Grant the user's group read access to a settings file, and to its directory if that is /etc/redpanda."""
+    """Grant a group of the user read access to a settings file, and to its directory if that is /etc/redpanda.
+
+    This can change the user's `group_setting`.
+    """
     if _has_access(user, "-r", path):
         return
-    account = pwd.getpwnam(user)
+    group = _reading_group(pwd.getpwnam(user))
     directory = os.path.dirname(path)
     if directory == SETTINGS and not _has_access(user, "-x", directory):
-        _grant_to_group(directory, account.pw_gid, stat.S_IRGRP | stat.S_IXGRP)
+        _grant_to_group(directory, group, stat.S_IRGRP | stat.S_IXGRP)
     if _has_access(user, "-x", directory):
-        _grant_to_group(path, account.pw_gid, stat.S_IRGRP)
+        _grant_to_group(path, group, stat.S_IRGRP)
     if not _has_access(user, "-r", path):
         raise OperationFailed(
             f"the user {user} cannot read {path}",
@@ -125,10 +186,7 @@ def verify_can_run(argv: Sequence[str], user: str) -> None:
 
 
 def _has_access(user: str, test: str, path: str) -> bool:
-    account = pwd.getpwnam(user)
-    done = subprocess.run(
-        ["test", test, path], user=account.pw_uid, group=account.pw_gid, extra_groups=[], check=False, cwd="/"
-    )
+    done = subprocess.run(["test", test, path], check=False, cwd="/", **credentials(pwd.getpwnam(user)))
     return done.returncode == 0
 
 
@@ -145,10 +203,8 @@ def _run(argv: Sequence[str], message: str, *, user: str | None = None, hint: st
             timeout=VERIFY_TIMEOUT_S,
             check=False,
             cwd="/",
-            user=account.pw_uid if account else None,
-            group=account.pw_gid if account else None,
-            extra_groups=[] if account else None,
             env={"PATH": os.defpath, "HOME": account.pw_dir} if account else None,
+            **(credentials(account) if account else {}),
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise OperationFailed(message, cause=str(error), hint=hint) from error

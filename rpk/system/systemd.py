@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 
 from rpk.out.errors import OperationFailed
 from rpk.out.fix import shell_fix
@@ -23,7 +24,16 @@ def systemctl(*arguments: str) -> None:
 
 def properties(unit: str, *names: str) -> dict[str, str]:
     """Return the unit's properties by name. Unknown properties are empty."""
-    text = _run("systemctl", "show", unit, f"--property={','.join(names)}")
+    return parse_properties(_run(*show_command(unit, names)), names)
+
+
+def show_command(unit: str, names: Sequence[str]) -> list[str]:
+    """Return the command line that prints the unit's properties. A name may start with a dash, as -.mount does."""
+    return ["systemctl", "show", f"--property={','.join(names)}", "--", unit]
+
+
+def parse_properties(text: str, names: Sequence[str]) -> dict[str, str]:
+    """Read the output of `show_command`."""
     values = dict(line.split("=", 1) for line in text.splitlines() if "=" in line)
     return {name: values.get(name, "") for name in names}
 

@@ -70,12 +70,65 @@ def test_config_error_does_not_trigger_restarts(run, service):
     assert service()["state"] == "active"
 
 
+def test_files_of_a_start_as_root_are_reported_with_the_chown_that_works(run, service):
+    run("systemctl stop redpanda")
+    run(f"rpk redpanda start --config {CONFIG} >/tmp/as-root 2>&1 </dev/null & echo $! >/tmp/pid")
+    wait_until(lambda: "redpanda ready" in run("cat /tmp/as-root"), "ready")
+    run("kill $(cat /tmp/pid); flock /var/lib/redpanda/data/pid.lock true")
+    chown = "chown -R redpanda:redpanda /var/lib/redpanda/data"
+    assert chown in run("cat /tmp/as-root")
+    run("! systemctl start redpanda")
+    wait_until(lambda: chown in run("rpk redpanda service status 2>&1 >/dev/null", check=False), "the fix")
+    run(f"{chown} && systemctl restart redpanda")
+
+
+@pytest.mark.parametrize(
+    ("setting", "cause"),
+    [
+        ("[Service]\nGroup=gone", "groups (User=redpanda, Group=gone): status 216/GROUP"),
+        ("[Service]\nExecStart=\nExecStart=/etc/passwd", "status 203/EXEC"),
+        ("[Service]\nEnvironmentFile=/gone", "result resources"),
+        ("[Service]\nExecStartPre=\nExecStartPre=/bin/false", "ExecStartPre command of the unit failed"),
+        ("[Unit]\nRequiresMountsFor=/mnt/a-b", r"requires mnt-a\x2db.mount, which is"),
+        ("[Unit]\nAssertPathExists=/gone", "Assert settings"),
+    ],
+    ids=["group", "program", "file", "preparation", "mount", "assertion"],
+)
+def test_a_failure_before_the_broker_starts_has_the_reason_of_systemd(run, service, setting, cause):
+    drop_in = "/run/systemd/system/redpanda.service.d/broken.conf"
+    mount = "[Mount]\nWhat=none\nWhere=/mnt/a-b\nType=unknown\n"
+    run(f"printf %s '{mount}' >'/run/systemd/system/mnt-a\\x2db.mount'")
+    run(f"systemctl stop redpanda; mkdir -p $(dirname {drop_in}); printf '%s\\n' '{setting}' >{drop_in}")
+    try:
+        run("systemctl daemon-reload; systemctl reset-failed; ! systemctl start redpanda")
+        assert cause in run("rpk redpanda service status 2>&1 >/dev/null; [ $? = 10 ]")
+    finally:
+        run(f"systemctl stop redpanda; rm {drop_in}; systemctl daemon-reload")
+
+
 def test_remove_deletes_the_unit_and_keeps_the_data(run, service):
     run("rpk redpanda service remove --yes")
     assert run(
         "ls -d /etc/systemd/system/redpanda.service /var/lib/redpanda/data 2>/dev/null", check=False
     ) == ("/var/lib/redpanda/data\n")
     assert run("rpk redpanda service status; echo $?").endswith("5\n")
+
+
+def test_bootstrap_runs_an_existing_user_with_its_primary_group(run, service):
+    run(
+        "rpk redpanda service remove --yes; rm -r /etc/redpanda /var/lib/redpanda; userdel redpanda",
+        check=False,
+    )
+    run("useradd --system --gid nogroup redpanda; ! getent group redpanda")
+    drop_in = "/run/systemd/system/redpanda.service.d/broken.conf"
+    run(f"mkdir -p $(dirname {drop_in}); printf '[Service]\\nGroup=gone\\nRestartSec=1\\n' >{drop_in}")
+    bootstrap = "rpk cluster bootstrap --local"
+    assert "status 216/GROUP" in run(f"! {bootstrap} 2>&1")
+    run(f"rm {drop_in}; systemctl daemon-reload; {bootstrap}")
+    assert run(f"ps -o user=,group= -p {service()['pid']}").split() == ["redpanda", "nogroup"]
+    # Other users have nogroup too, so the secret goes to a separate group.
+    assert run("stat -c '%G %a' /etc/redpanda/join_secret") == "redpanda 640\n"
+    run("rpk cluster restart && rpk redpanda service remove --yes")
 
 
 def test_deb_package_installs_and_purges_cleanly(lan, run, program):

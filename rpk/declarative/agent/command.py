@@ -114,12 +114,12 @@ def _install(run: Run, path: str, *, dry_run: bool) -> None:
         *(["--config", *config] if config else []),
         *(["--profile", options.profile] if options.profile else []),
     ]
-    argv = program(run.environment)
-    unit = service.unit_text([*argv, "cluster", "agent", "-f", path, *flags])
+    argv, arguments = program(run.environment), ["cluster", "agent", "-f", path, *flags]
     if dry_run:
+        unit = service.unit_text([*argv, *arguments])
         run.out.document({"ok": True, "path": service.PATH, "unit": unit}, Text(*unit.splitlines()))
         return
-    service.install(unit, argv, [path, *config], has_config=bool(config))
+    unit = service.install(argv, arguments, [path, *config], has_config=bool(config))
     run.out.done(
         f"Installed and started {service.NAME}; journalctl -u rpk-agent shows its log.",
         path=service.PATH,

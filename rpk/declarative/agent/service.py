@@ -10,7 +10,7 @@ from rpk.config.keys import KEYS
 from rpk.config.resolve import merge
 from rpk.config.settings import Settings
 from rpk.out.errors import AuthError, OperationFailed
-from rpk.system import accounts, files, systemd
+from rpk.system import accounts, files, systemd, unit_failure
 from rpk.tune.persist import unit_line
 
 NAME = host_access.AGENT_UNIT
@@ -36,7 +36,7 @@ After=network-online.target redpanda.service
 [Service]
 Type=exec
 User={USER}
-Group={USER}
+{accounts.group_setting(USER)}
 StateDirectory={os.path.basename(HOME)}
 EnvironmentFile=-{HOST_VARIABLES}
 # RPK_BROKERS, RPK_USER, RPK_PASS and the secrets that the cluster file names.
@@ -88,8 +88,10 @@ def _share_host_access() -> None:
         files.write_text(HOST_VARIABLES, "".join(f"{name}={value}\n" for name, value in variables.items()))
 
 
-def install(unit: str, program: Sequence[str], readable: Sequence[str], *, has_config: bool) -> None:
-    """Create the user, let it read these files, and enable and restart the service. Raises RpkError."""
+def install(
+    program: Sequence[str], arguments: Sequence[str], readable: Sequence[str], *, has_config: bool
+) -> str:
+    """Create the user, let it read these files, enable and restart the service, and return its unit. Raises RpkError."""
     if not systemd.is_running():
         raise OperationFailed(
             "this host does not run systemd", hint="run rpk cluster agent under another supervisor"
@@ -108,7 +110,14 @@ def install(unit: str, program: Sequence[str], readable: Sequence[str], *, has_c
         files.remove(HOST_VARIABLES)
     else:
         _share_host_access()
+    unit = unit_text([*program, *arguments])
     files.write_text(PATH, unit, mode=0o644)
     systemd.systemctl("daemon-reload")
     systemd.systemctl("enable", "--quiet", NAME)
-    systemd.systemctl("restart", NAME)
+    try:
+        systemd.systemctl("restart", NAME)
+    except OperationFailed as error:
+        if failure := unit_failure.diagnose(NAME, systemd.properties, "rpk cluster agent --install"):
+            raise OperationFailed(f"{NAME} did not start", cause=failure.cause, hint=failure.hint) from error
+        raise
+    return unit

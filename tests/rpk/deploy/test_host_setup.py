@@ -101,3 +101,15 @@ def test_a_slow_start_is_reported_with_its_cause(host, home, monkeypatch):
     warnings = []
     wait_active([slow], warnings.append)
     assert [each.rpartition(" s: ")[2] for each in warnings] == ["waiting for b"]
+
+
+def test_a_unit_that_never_ran_the_broker_is_reported_without_the_hosts_rpk(host):
+    properties = "ActiveState=activating ExecMainCode=1 ExecMainStatus=203"
+    broken = host("exit 126", f'[ "$1" = show ] && printf "%s\\n" {properties}')
+    with pytest.raises(OperationFailed) as failure:
+        broken.restart("true")
+    assert (
+        failure.value.cause
+        == broken.problem().cause
+        == "systemd could not execute the program: status 203/EXEC"
+    )

@@ -132,3 +132,11 @@ def test_a_line_added_to_the_unit_itself_counts_like_a_drop_in(line):
     )
     overrides = start_check.parse_service(f"{unit}{line}\n", "").overrides
     assert overrides == line.split("=")[:1] * bool(line)
+
+
+@pytest.mark.parametrize(("groups", "overrides"), [("redpanda", []), ("ssl-cert", ["SupplementaryGroups"])])
+def test_the_check_reproduces_only_the_group_of_the_users_name(groups, overrides):
+    unit = (
+        f"User=redpanda\nSupplementaryGroups={groups}\nExecStart=/bin/rpk redpanda start --config /c.yaml\n"
+    )
+    assert start_check.parse_service(unit, "").overrides == overrides

@@ -171,6 +171,36 @@ rm -r /var/lib/redpanda; ln -s /run/unmounted/redpanda /var/lib/redpanda; {insta
 
 
 @pytest.mark.root
+@pytest.mark.parametrize(
+    ("accounts", "lines", "owners"),
+    [
+        ("groupadd brokers; useradd -r -g brokers redpanda", [], ["redpanda:brokers", "root:brokers"]),
+        (
+            "useradd -r -g 65534 redpanda",
+            ["SupplementaryGroups=redpanda"],
+            ["redpanda:nogroup", "root:redpanda"],
+        ),
+        (
+            "groupadd brokers; groupadd redpanda; useradd -r -g brokers redpanda; "
+            "chgrp -R redpanda /etc/redpanda; chmod -R g+rX /etc/redpanda",
+            ["SupplementaryGroups=redpanda"],
+            ["redpanda:brokers", "root:redpanda"],
+        ),
+    ],
+    ids=["own group", "shared group", "files of a separate group"],
+)
+def test_an_existing_user_keeps_its_primary_group(tmp_path, accounts, lines, owners):
+    config = "/etc/redpanda/redpanda.yaml"
+    script = f"""
+sed -i /^redpanda:/d /etc/passwd /etc/group /etc/shadow /etc/gshadow; {accounts}
+{QUOTED_RPK} redpanda service install --config {config} >/dev/null
+stat -c %U:%G /var/lib/redpanda/data {config}; grep -E '^[A-Za-z]*Groups?=' /etc/systemd/system/redpanda.service
+"""
+    done = on_private_host(tmp_path, script)
+    assert done.stdout.splitlines() == [*owners, *lines], done.stderr
+
+
+@pytest.mark.root
 def test_install_prepares_the_host_idempotently(tmp_path):
     install = (
         f"{QUOTED_RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
