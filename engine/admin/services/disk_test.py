@@ -11,12 +11,14 @@ import tempfile
 import threading
 import time
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Annotated
 
 import msgspec
 from msgspec import Meta, Struct
 
+from engine.base import platform
 from engine.base.broker_link import BrokerLink
 
 FILE_BYTES_MAX = 1 << 30
@@ -96,6 +98,17 @@ def run(
     return time.monotonic() - started
 
 
+@contextmanager
+def _unnamed_file(directory: str, flags: int) -> Iterator[int]:
+    """Open an unnamed file with `flags`. O_DSYNC cannot be set later, and conda's Python has no flags for a write."""
+    with tempfile.TemporaryFile(dir=directory) as file:
+        handle = os.open(f"{platform.OPEN_FILES}/{file.fileno()}", os.O_RDWR | flags)
+    try:
+        yield handle
+    finally:
+        os.close(handle)
+
+
 def measure(directory: str, test: DiskTest) -> list[dict[str, object]]:
     """Measure writes, then reads of the written blocks. Raises OSError."""
     size = test.request_size
@@ -106,18 +119,16 @@ def measure(directory: str, test: DiskTest) -> list[dict[str, object]]:
     if blocks < 1:
         return [{"info": "", "error": "not enough free disk space for the test"}]
     results = []
-    with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
-        handle = file.fileno()
+    with _unnamed_file(directory, os.O_DSYNC if test.dsync else 0) as handle:
         direct = size % DIRECT_IO_ALIGNMENT == 0
         try:
             if direct:
                 fcntl.fcntl(handle, fcntl.F_SETFL, fcntl.fcntl(handle, fcntl.F_GETFL) | os.O_DIRECT)
         except OSError:
             direct = False
-        flags = os.RWF_DSYNC if test.dsync else 0
         written = array("L")
         started = time.time()
-        seconds = run(lambda data, at: os.pwritev(handle, [data], at, flags), test, blocks, written)
+        seconds = run(lambda data, at: os.pwritev(handle, [data], at), test, blocks, written)
         if not test.skip_write:
             results.append(_result("write", written, seconds, started, test, is_direct=direct))
         if not test.skip_read:

@@ -1,5 +1,7 @@
 """Starting, stopping and reading `rpk cluster self-test` on three brokers."""
 
+import fcntl
+import os
 from types import SimpleNamespace
 
 import pytest
@@ -57,6 +59,22 @@ def test_self_test_runs_on_selected_brokers_exclusively_and_stops(cluster):
 def test_start_requires_confirmation(cluster):
     refused = cluster.rpk("cluster", "self-test", "start", expected=2)
     assert "--no-confirm" in refused.stderr
+
+
+@pytest.mark.parametrize("dsync", [True, False])
+def test_disk_writes_are_synchronous_as_asked_without_flags_for_a_write(monkeypatch, tmp_path, dsync):
+    modes = set()
+
+    def write(handle, buffers, position):  # as in a Python that was built without pwritev2
+        modes.add(bool(fcntl.fcntl(handle, fcntl.F_GETFL) & os.O_DSYNC))
+        return os.pwrite(handle, buffers[0], position)
+
+    monkeypatch.delattr(os, "RWF_DSYNC", raising=False)
+    monkeypatch.setattr(os, "pwritev", write)
+    rows = disk_test.measure(str(tmp_path), disk_test.DiskTest(duration_ms=1, dsync=dsync))
+    assert [(row["info"], row["requests"] > 0) for row in rows] == [("write run", True), ("read run", True)]
+    assert modes == {dsync}
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_slow_disks_get_a_true_rate_and_a_warning(invoke, home, monkeypatch, tmp_path):
