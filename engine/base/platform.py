@@ -1,4 +1,8 @@
-"""The system calls of the broker that differ between Linux and macOS."""
+"""The system calls of the broker that differ between Linux and macOS.
+
+A Python that was built for an old C library, as conda's is, lacks names that every supported kernel has. Their values
+are part of Linux's ABI, so the source gives them as defaults. `tests/test_python_builds.py` checks all such names.
+"""
 
 import errno
 import fcntl
@@ -38,7 +42,7 @@ if sys.platform == "darwin":
         return os.write(socket, os.pread(file, count, position))
 
 else:
-    BOOT_CLOCK = time.CLOCK_BOOTTIME
+    BOOT_CLOCK: int = getattr(time, "CLOCK_BOOTTIME", 7)
     OPEN_FILES = "/proc/self/fd"
     _OPEN_FILES_MAX = 1 << 20
     send_file = os.sendfile
@@ -75,6 +79,23 @@ def _sync_file_range() -> Callable[[int, int, int], int]:
     function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
     write_and_wait = 7
     return lambda *arguments: ctypes.get_errno() if function(*arguments, write_and_wait) else 0
+
+
+def memory_file(name: str) -> int:
+    """Create an anonymous file and return its descriptor. It is in memory since glibc 2.27. Raises OSError."""
+    import ctypes  # conda's Python lacks os.memfd_create
+
+    create = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
+    if create is None:
+        import tempfile
+
+        with tempfile.TemporaryFile() as file:
+            return os.dup(file.fileno())
+    close_on_exec = 1
+    handle: int = create(name.encode(), close_on_exec)
+    if handle < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return handle
 
 
 def is_only_user(handle: int) -> bool:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
+from engine.base import platform
 from engine.base.line_writer import STDERR
 
 _TICKS = os.sysconf("SC_CLK_TCK")
@@ -18,8 +19,8 @@ def process_age_s() -> float:
         with open("/proc/self/stat", "rb") as file:
             # The parenthesized command name may contain spaces, so field 22 is counted from after it.
             started = int(file.read().rpartition(b")")[2].split()[19]) / _TICKS
-        return time.clock_gettime(time.CLOCK_BOOTTIME) - started
-    except (OSError, ValueError, IndexError, AttributeError):
+        return time.clock_gettime(platform.BOOT_CLOCK) - started
+    except (OSError, ValueError, IndexError):
         return time.process_time()
 
 

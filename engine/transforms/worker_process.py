@@ -18,11 +18,11 @@ import mmap
 import os
 import socket
 import sys
-import tempfile
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from engine.base import platform
 from engine.base.frames import LENGTHS, pack
 from engine.transforms.code import Language, Limits, Problem
 from engine.transforms.fork_client import Child, ForkClient
@@ -62,14 +62,6 @@ class WorkerDied(Exception):
         self.problem = problem
 
 
-def _memory_file(name: str) -> int:
-    """Create an anonymous file: in memory, or on disk if Python was built against glibc older than 2.27."""
-    if hasattr(os, "memfd_create"):
-        return os.memfd_create(name)
-    with tempfile.TemporaryFile() as file:
-        return os.dup(file.fileno())
-
-
 class WorkerProcess:
     """A worker process, its socket, and the shared memory that holds its current offset and log lines."""
 
@@ -85,8 +77,8 @@ class WorkerProcess:
         self._reader: asyncio.StreamReader
         self._writer: asyncio.StreamWriter
         self._slow_s = math.inf
-        self._errors = _memory_file("transform-errors")
-        page = _memory_file("transform-position")
+        self._errors = platform.memory_file("transform-errors")
+        page = platform.memory_file("transform-position")
         os.truncate(page, POSITION_BYTES + last_lines_bytes(limits))
         self._page = mmap.mmap(page, 0)
         self._page_descriptor = page

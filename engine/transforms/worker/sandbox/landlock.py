@@ -9,6 +9,7 @@ from contextlib import suppress
 from engine.transforms.worker.sandbox.kernel import syscall
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446
+_O_PATH: int = getattr(os, "O_PATH", 0o10000000)  # older conda builds lack the name
 _VERSION = 1
 _BENEATH, _PORT = 1, 2
 _READ_FILE, _READ_DIRECTORY = 1 << 2, 1 << 3
@@ -38,7 +39,7 @@ def _restrict(version: int, readable: Sequence[str], ports: Sequence[int]) -> No
     rules = syscall(_CREATE, ruleset, ctypes.c_size_t(size), ctypes.c_uint32(0))
     for path in readable:
         with suppress(FileNotFoundError):
-            opened = os.open(path, os.O_PATH | os.O_CLOEXEC)
+            opened = os.open(path, _O_PATH | os.O_CLOEXEC)
             allowed = _READ_FILE | _READ_DIRECTORY if os.path.isdir(path) else _READ_FILE
             syscall(_ADD, rules, _BENEATH, struct.pack("<Qi", allowed, opened), ctypes.c_uint32(0))
             os.close(opened)
