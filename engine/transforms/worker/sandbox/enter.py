@@ -31,7 +31,7 @@ _USERS = range(61184, 65520)
 
 
 def _library_paths() -> list[str]:
-    """Return the paths that Python code may read: the standard library, installed packages and C libraries."""
+    """Return the paths that Python code may read: the standard library, packages, C libraries and time zones."""
     own = sysconfig.get_paths()
     packages = [each for each in sys.path if each.endswith(("site-packages", "dist-packages"))]
     system = [
@@ -43,7 +43,18 @@ def _library_paths() -> list[str]:
         "/etc/localtime",
         "/etc/ld.so.cache",
     ]
-    return [own["stdlib"], own["platstdlib"], *packages, *system, "/dev/null", "/dev/urandom"]
+    return [
+        own["stdlib"], own["platstdlib"], *packages, *_bundled_paths(), *system, "/dev/null", "/dev/urandom",
+    ]  # fmt: skip
+
+
+def _bundled_paths() -> list[str]:
+    """Return the C libraries and time zones that a Python such as conda's, or the executable's, brings along."""
+    # Single files, because the directory may hold anything.
+    libraries = map(str, Path(sys.base_prefix, "lib").glob("lib*.so*"))
+    zones = (sysconfig.get_config_var("TZPATH") or "").split(os.pathsep)
+    # A path that this user cannot reach would make the whole restriction fail.
+    return [path for path in (*libraries, *zones) if os.path.exists(path)]
 
 
 def _readable_by_others(path: str) -> bool:
