@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from typing import TYPE_CHECKING, get_args, get_type_hints
+from typing import TYPE_CHECKING, get_args
 
 from typer.core import TyperArgument, TyperOption
 
@@ -87,7 +87,7 @@ def type_name(leaf: Leaf, option: TyperOption) -> str:
     """Return the type of a flag's value: boolean, text, integer, integer range or float."""
     if option.is_flag:
         return "boolean"
-    hint = get_type_hints(leaf.callback, include_extras=True).get(option.name or "")
+    hint = leaf.value_types.get(option.name or "")
     if hint is None:  # a shared flag
         return "text"
     kind, declaration, *_ = get_args(hint)

@@ -135,6 +135,8 @@ class Leaf(TyperCommand):
 
     path: str
     entry: Command
+    value_types: Mapping[str, object]
+    """The types of the command's own parameters. Since Python 3.14, typer's callback does not have them."""
     markers: Mapping[str, Sequence[object]]
     """The `Annotated` metadata of the command's own parameters; see `rpk.config.parameters`."""
     makes_changes: bool
@@ -279,7 +281,8 @@ def load(entry: Command, path: str, letters: str = "") -> Leaf:
             item.metavar = f"{item.name}{'...' if item.nargs == -1 else ''}".upper()
     leaf.path = path
     leaf.entry = entry
-    leaf.markers = {name: get_args(kind)[1:] for name, kind in module.command.__annotations__.items()}
+    leaf.value_types = module.command.__annotations__
+    leaf.markers = {name: get_args(kind)[1:] for name, kind in leaf.value_types.items()}
     leaf.examples = tuple(getattr(module, "EXAMPLES", ()))
     leaf.flag_groups = tuple(getattr(module, "FLAG_GROUPS", ()))
     leaf.output = getattr(module, "OUTPUT", None)
