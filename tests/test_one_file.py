@@ -7,9 +7,12 @@ Python.
 import gzip
 import io
 import os
+import platform
+import runpy
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 import time
 from pathlib import Path
@@ -17,7 +20,16 @@ from pathlib import Path
 import pytest
 
 from tools import one_file
-from tools.one_file import compress, make_file, make_package, relocate_openssl, requirements_of
+from tools.one_file import (
+    add_libraries,
+    add_time_zones,
+    compress,
+    make_file,
+    make_package,
+    needed_libraries,
+    relocate_openssl,
+    requirements_of,
+)
 
 PYTHON = """\
 #!/bin/sh
@@ -129,6 +141,33 @@ def test_truncated_or_corrupt_file_is_rejected(program, home, tmp_path, damage):
     assert error.startswith(f"error: rpk cannot be unpacked: {bad} is ")
     assert "\nhint: copy the file again" in error
     assert left(home) == []
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("replaced", "script", "error"),
+    [
+        (
+            "getconf",
+            "exit 1",
+            "rpk needs glibc 2.28 or later, and this host has another C library, such as musl",
+        ),
+        ("uname", "echo s390x", f"this rpk is built for {platform.machine()}, and this host is s390x"),
+    ],
+)
+def test_a_host_that_cannot_run_the_python_is_told_why(program, home, tmp_path, replaced, script, error):
+    for name, text in (("tree/bin/python", "#!/no/such/loader\n"), (replaced, f"#!/bin/sh\n{script}\n")):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    foreign = make_file(tmp_path / "tree", tmp_path / "rpk", "0.2.7")
+    variables = {"PATH": f"{tmp_path}:{os.defpath}", "RPK_UNPACK_DIR": str(home)}
+    done = subprocess.run([foreign], env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert done.stderr.startswith(f"error: {error}\nhint: ")
+    assert left(home) == []
+    # An emulator or a compatibility layer may run it after all.
+    assert subprocess.run([program], env=variables, capture_output=True, check=False).returncode == 0
 
 
 def mounted(program, options, script):
@@ -249,6 +288,39 @@ def test_openssl_paths_leave_the_build_directory_and_keep_their_offsets(tmp_path
     assert library.read_bytes() == b"\0/etc/rpk/ssl" + padding + b'DIR: "/etc/rpk/lib"' + padding + b"next"
     with pytest.raises(SystemExit, match="configuration directory is unknown"):
         relocate_openssl(library, prefix)
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(not shutil.which("cc"), reason="there is no C compiler")
+def test_the_libraries_that_the_tree_loads_are_added_with_their_own(tmp_path):
+    python, tree = tmp_path / "python", tmp_path / "tree"
+
+    def link(path, *needed):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        options = ("-shared", "-nostdlib", f"-Wl,--no-as-needed,-soname,{path.name}")
+        subprocess.run(["cc", *options, "-o", path, *needed, "-x", "c", os.devnull], check=True)
+        return path
+
+    link(python / "lib/libunused.so.1")
+    direct = link(python / "lib/libdirect.so.1", link(python / "lib/libindirect.so.2"))
+    link(tree / "bin/python", link(python / "lib/libcore.so.3"))
+    module = link(tree / "lib/modules/a.so", direct, link(tmp_path / "libhost.so.6"))
+    assert needed_libraries(module) == ["libdirect.so.1", "libhost.so.6"]
+    added = ["libcore.so.3", "libdirect.so.1", "libindirect.so.2"]
+    assert sorted(add_libraries(tree, python)) == added
+    assert sorted(path.name for path in (tree / "lib").glob("lib*")) == added
+
+
+def test_time_zones_come_from_the_host_and_then_from_the_unpacked_tree(tmp_path, monkeypatch):
+    settings = tmp_path / "tree/lib" / one_file.PYTHON / "_sysconfigdata_linux.py"
+    for path in (settings, tmp_path / "python/share/zoneinfo/UTC"):
+        path.parent.mkdir(parents=True)
+        path.write_text("build_time_vars = {'TZPATH': '/home/me/build/share/zoneinfo'}")
+    add_time_zones(tmp_path / "tree", tmp_path / "python")
+    monkeypatch.setattr(sys, "base_prefix", "/opt/rpk/1")
+    places = runpy.run_path(str(settings))["build_time_vars"]["TZPATH"].split(":")
+    assert (places[0], places[-1]) == ("/usr/share/zoneinfo", "/opt/rpk/1/share/zoneinfo")
+    assert (tmp_path / "tree/share/zoneinfo/UTC").exists()
 
 
 def test_compression_does_not_depend_on_the_time(monkeypatch):

@@ -15,10 +15,12 @@ import gzip
 import hashlib
 import io
 import json
+import mmap
 import os
 import platform
 import re
 import shutil
+import struct
 import subprocess
 import sys
 import tomllib
@@ -36,11 +38,9 @@ BUILD, DIST = (ROOT / "build" / "dist").resolve(), ROOT / "dist"
 CONDA_CACHE = BUILD / "conda"
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 SITE_PACKAGES = Path("lib", PYTHON, "site-packages")
-LIBRARIES = (
-    "libbz2.so.1.0", "libcrypto.so.3", "libexpat.so.1", "libffi.so.8", "libgcc_s.so.1", "liblzma.so.5", "libsqlite3.so.0",
-    "libssl.so.3", "libuuid.so.1", "libz.so.1",
-)  # fmt: skip
-"""The shared libraries that Python's extension modules and the wheels load."""
+TIME_ZONES = Path("share", "zoneinfo")
+HOST_TIME_ZONES = "/usr/share/zoneinfo:/usr/lib/zoneinfo:/usr/share/lib/zoneinfo:/etc/zoneinfo"
+"""CPython's default search path."""
 UNUSED_MODULES = (
     "_crypt", "_curses", "_curses_panel", "_dbm", "_gdbm", "_test*", "_tkinter", "_xxtestfuzz", "_xxsubinterpreters", "nis", "readline", "xxlimited*",
 )  # fmt: skip
@@ -79,7 +79,10 @@ def main() -> None:
         dependencies.result()
         add_packages(tree, "--no-deps", str(wheel))
         strip(shared_libraries(tree / SITE_PACKAGES))
-        python.result()
+        libraries = add_libraries(tree, python.result())
+    copy_licenses(python.result(), libraries, tree / "share" / "licenses")
+    relocate_openssl(tree / "lib" / "libcrypto.so.3", python.result())
+    strip([tree / "lib" / name for name in libraries])
     report("2 of 3: compiling bytecode")
     compile_bytecode(tree)
     report("3 of 3: compressing")
@@ -140,8 +143,8 @@ def check_glibc(wheel: Path) -> None:
         )
 
 
-def add_python(tree: Path) -> None:
-    """Add conda-forge's latest build of this Python version to the tree: `bin/python` and its libraries."""
+def add_python(tree: Path) -> Path:
+    """Add conda-forge's latest build of this Python version to the tree, and return the environment that it came from."""
     python = create_environment(BUILD / PYTHON, f"python {PYTHON.removeprefix('python')}.*", CONDA_CACHE)
     library = tree / "lib" / PYTHON
     shutil.copytree(
@@ -155,13 +158,52 @@ def add_python(tree: Path) -> None:
             path.unlink()
     (tree / "bin").mkdir()
     shutil.copy2((python / "bin" / PYTHON).resolve(), tree / "bin" / "python")
-    for name in LIBRARIES:
-        shutil.copy2((python / "lib" / name).resolve(), tree / "lib" / name)
-    relocate_openssl(tree / "lib" / "libcrypto.so.3", python)
-    copy_licenses(python, tree / "share" / "licenses")
+    add_time_zones(tree, python)
     disable_user_site(library / "site.py")
-    strip([tree / "bin" / "python", *(tree / "lib" / name for name in LIBRARIES)])
-    strip(shared_libraries(library / "lib-dynload"))
+    strip([tree / "bin" / "python", *shared_libraries(library / "lib-dynload")])
+    return python
+
+
+def add_time_zones(tree: Path, python: Path) -> None:
+    """Make the tree's Python use the host's time zones, which get updates, or else a copy of conda-forge's."""
+    shutil.copytree(python / TIME_ZONES, tree / TIME_ZONES, ignore=shutil.ignore_patterns("build"))
+    # The recorded path is in the build directory. PYTHONTZPATH would not reach the workers.
+    for path in (tree / "lib" / PYTHON).glob("_sysconfigdata_*.py"):
+        with path.open("a") as file:
+            file.write(
+                f'\nimport sys\nbuild_time_vars["TZPATH"] = f"{HOST_TIME_ZONES}:{{sys.base_prefix}}/{TIME_ZONES}"\n'
+            )
+
+
+def add_libraries(tree: Path, python: Path) -> list[str]:
+    """Add the libraries of the environment `python` that the tree loads, directly or not, and return their names."""
+    added, pending = [], [tree / "bin" / "python", *shared_libraries(tree)]
+    while pending:
+        for name in needed_libraries(pending.pop()):
+            source, target = python / "lib" / name, tree / "lib" / name
+            if source.exists() and not target.exists():
+                shutil.copy2(source, target)
+                added.append(name)
+                pending.append(target)
+    return added
+
+
+def needed_libraries(binary: Path) -> list[str]:
+    """Return the DT_NEEDED entries of a 64-bit little-endian ELF file; see elf(5). A build host may lack readelf."""
+    dynamic_section, needed_tag = 6, 1
+    with binary.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+        magic, table, entry_bytes, count = struct.unpack_from("<6s34xQ10xHH", data)
+        if magic != b"\x7fELF\2\1":
+            sys.exit(f"error: {binary} is not a 64-bit little-endian ELF file, so its libraries are unknown")
+        sections = [struct.unpack_from("<4xI16xQQI", data, table + at * entry_bytes) for at in range(count)]
+        starts = [
+            sections[strings][1] + value
+            for kind, offset, size, strings in sections
+            if kind == dynamic_section
+            for tag, value in struct.iter_unpack("<qQ", data[offset : offset + size])
+            if tag == needed_tag
+        ]
+        return [data[start : data.find(b"\0", start)].decode() for start in starts]
 
 
 def add_packages(tree: Path, *arguments: str) -> None:
@@ -220,9 +262,9 @@ def relocate_openssl(library: Path, prefix: Path) -> None:
     library.write_bytes(data)
 
 
-def copy_licenses(python: Path, target: Path) -> None:
+def copy_licenses(python: Path, libraries: list[str], target: Path) -> None:
     """Copy the licenses of the conda packages that contribute files to the tree."""
-    bundled = {f"bin/{PYTHON}", *(f"lib/{name}" for name in LIBRARIES)}
+    bundled = {f"bin/{PYTHON}", f"{TIME_ZONES}/UTC", *(f"lib/{name}" for name in libraries)}
     for record in (python / "conda-meta").glob("*.json"):
         package = json.loads(record.read_text())
         if bundled.isdisjoint(package["files"]):
@@ -266,6 +308,7 @@ def make_file(tree: Path, program: Path, version: str) -> Path:
     values = {
         "VERSION": f"{version}-{hashlib.sha256(packed).hexdigest()[:10]}",
         "MACHINE": platform.machine(),
+        "GLIBC": f"{GLIBC[0]}.{GLIBC[1]}",
         "LINE": str(stub.count("\n") + 1),
         "ROOM": str(len(archive) // 1_000_000 + 20),
     }

@@ -39,6 +39,21 @@ clean() {
     done
 }
 
+# Explains a Python that does not start on this host. The shell would only say "not found".
+check_host() {
+    "$1" -I -S -c '' </dev/null >/dev/null 2>&1 && return
+    if [ "$(uname -m)" != @MACHINE@ ]; then
+        echo "error: this rpk is built for @MACHINE@, and this host is $(uname -m)"
+        echo "hint: run make dist on a host with that architecture"
+    elif ! getconf GNU_LIBC_VERSION >/dev/null 2>&1; then
+        echo "error: rpk needs glibc @GLIBC@ or later, and this host has another C library, such as musl"
+        echo "hint: use a distribution or a container image with glibc, such as Debian, Ubuntu or RHEL"
+    else
+        return 0
+    fi
+    return 1
+}
+
 unpack() {
     umask 022
     for program in flock tar gzip; do
@@ -54,11 +69,15 @@ unpack() {
         mkdir "$new" || exit
         { tail -n +@LINE@ "$me" | gzip -dc || : >"$new.damaged"; } | tar -x --no-same-owner -C "$new" || exit
         [ ! -e "$new.damaged" ] || exit
+        check_host "$new/bin/python" >&8 || exit 99
         # Sync before renaming, so that after a power failure the directory is either complete or absent.
         : >"$new/.done" && { sync -f "$new" || sync; } && mv "$new" "$1/$version"
-    ) 2>/dev/null; then
+    ) 8>&2 2>/dev/null; then
         clean "$1"
         return
+    elif [ $? -eq 99 ]; then
+        rm -rf "$new"
+        exit 1
     fi
     free=$(df -Pk "$1" | awk 'END { print $4 }')
     rm -rf "$1"/.new.*
