@@ -49,7 +49,9 @@ def plan_selections(
             if boot_command or persist.sets_at_boot(path, sysctl=sysctl, udev="", serial="")
         ]
         tuners = [
-            replace(tuner, warnings=conflicts(facts.tuned, tuner, persisted)) if tuner.enabled else tuner
+            replace(tuner, warnings=(*tuner.warnings, *conflicts(facts.tuned, tuner, persisted)))
+            if tuner.enabled
+            else tuner
             for tuner in tuners
         ]
     if boot_command is not None or facts.files.get(persist.UDEV) is not None:

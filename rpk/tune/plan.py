@@ -75,6 +75,7 @@ class Proposal:
     broker_settings: Mapping[str, object] | None = None
     reboot: str | None = None
     notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -42,6 +42,7 @@ def combine(tuner: Tuner, proposals: Sequence[Proposal]) -> Proposal:
         refused=(*dict.fromkeys(refusal for each in working for refusal in each.refused), *missing),
         ban_irqs=tuple(sorted({irq for each in working for irq in each.ban_irqs})),
         notes=tuple(dict.fromkeys(note for each in working for note in each.notes)),
+        warnings=tuple(dict.fromkeys(text for each in working for text in each.warnings)),
     )
 
 
@@ -78,6 +79,7 @@ def make_plan(
             refused=proposal.refused + _unchangeable(proposal.settings),
             reboot=proposal.reboot,
             notes=proposal.notes,
+            warnings=proposal.warnings,
         )
         if enabled and proposal.unsupported is None:
             before = [step for step in shared if step.tuner == tuner.name and _comes_first(step.action)]

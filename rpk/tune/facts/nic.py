@@ -7,7 +7,8 @@ import ipaddress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from rpk.tune.facts.device_irqs import irqs_of
+from rpk.tune.facts.device_irqs import has_own_irqs, irqs_of
+from rpk.tune.irq.nic_queues import is_control
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -55,6 +56,8 @@ class Nic:
     channels: Channels | None = None
     ntuple: bool | None = None
     addresses: tuple[str, ...] = ()
+    has_unknown_irqs: bool = False
+    """Whether the device's queues have IRQs, but none was found."""
 
     @property
     def receive_queues(self) -> int:
@@ -80,21 +83,34 @@ def probe_nics(
         if hardware and node is None:  # virtio: the PCI parent knows
             node = host.number(f"{host.resolve(f'{base}/device').rpartition('/')[0]}/numa_node")
         ethtool = host.ethtool if hardware else None
+        irqs = _irqs(host, name, labels) if hardware else ()
         nics[name] = Nic(
             name=name,
             hardware=hardware,
             driver=host.resolve(f"{base}/device/driver").rpartition("/")[2] if hardware else "",
             up=host.read(f"{base}/operstate") not in ("down", "lowerlayerdown", "notpresent"),
             lower=_lower(host, base),
-            irqs=irqs_of(host, f"{base}/device", labels, xen_word=name) if hardware else (),
+            irqs=irqs,
             numa_node=node if node is not None and node >= 0 else None,
             rx=_rx(host, base),
             tx=_tx(host, base),
             channels=ethtool.channels(name) if ethtool else None,
             ntuple=ethtool.ntuple(name) if ethtool else None,
             addresses=addresses.get(name, ()),
+            has_unknown_irqs=hardware and not irqs and has_own_irqs(host, f"{base}/device"),
         )
     return nics
+
+
+def _irqs(host: HostReader, name: str, labels: Mapping[int, str]) -> tuple[int, ...]:
+    """Return the interface's IRQs, or none if only control IRQs were found: those must not pass for its queues."""
+    irqs = irqs_of(host, f"{NET}/{name}/device", labels, xen_word=name, interface=name)
+    # The interface's own name may look like that of a control IRQ, as in lan-mgmt.
+    return (
+        ()
+        if all(is_control(labels[irq].replace(f"{name}-", "").removesuffix(name)) for irq in irqs)
+        else irqs
+    )
 
 
 def _lower(host: HostReader, base: str) -> tuple[str, ...]:

@@ -38,7 +38,7 @@ def classify(labels: Mapping[int, str], *, rx_queues: int, tx_queues: int) -> Qu
 
     Drivers allocate IRQs for their maximum queue count and use the first ones. Some number them from 1.
     """
-    data = {irq: label for irq, label in labels.items() if not _CONTROL.search(_XEN_CHIP.sub("", label))}
+    data = {irq: label for irq, label in labels.items() if not is_control(label)}
     indexes = _indexes(_QUEUE, data) or _indexes(_NUMBERED, data)
     if not indexes:
         return QueueIrqs(receive=tuple(sorted(data or labels)), transmit=(), idle=())
@@ -55,6 +55,11 @@ def classify(labels: Mapping[int, str], *, rx_queues: int, tx_queues: int) -> Qu
         transmit=tuple(transmit[:tx_count]),
         idle=tuple(irq for irq in irqs if irq in idle),
     )
+
+
+def is_control(label: str) -> bool:
+    """Return whether the IRQ with this label carries no packets."""
+    return _CONTROL.search(_XEN_CHIP.sub("", label)) is not None
 
 
 def _indexes(pattern: re.Pattern[str], labels: Mapping[int, str]) -> dict[int, int]:

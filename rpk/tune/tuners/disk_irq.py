@@ -41,6 +41,11 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         ban_irqs=tuple(sorted(queues.keys() | already_banned)),
         broker_settings=broker_settings(layout),
         notes=(*notes, *ban_notes(facts.cpu, parameters)),
+        warnings=tuple(
+            f"found no IRQs of {disk.name}, so they are not placed; check that /proc/interrupts lists them"
+            for disk in disks
+            if disk.controllers and not disk.irqs
+        ),
     )
 
 

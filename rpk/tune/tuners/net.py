@@ -80,6 +80,12 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         ban_irqs=tuple(sorted(ban)),
         broker_settings=broker_settings(cpu_layout(facts.cpu, parameters)),
         notes=(*notes, *ban_notes(facts.cpu, parameters)),
+        warnings=tuple(
+            f"found no queue IRQs of {name}, so they are not placed; check that the interface is up, "
+            "and that /proc/interrupts lists them under its name"
+            for name in facts.nic_targets
+            if facts.nics[name].has_unknown_irqs
+        ),
     )
 
 

@@ -1,7 +1,9 @@
 """Device names, queue names of drivers, isolated CPUs, and the daemons that compete with tuning."""
 
 import json
+import re
 import socket
+from pathlib import Path
 
 import pytest
 
@@ -234,3 +236,36 @@ def test_a_large_plan_fits_a_screen_and_verbose_lists_every_value(machine, invok
     assert "8 IRQs: managed by the kernel" in applied
     assert not any("smp_affinity" in line and "refused" in line for line in applied.splitlines())
     assert "ERROR" not in applied and "GCP" not in brief + applied
+
+
+def without_msi_list(fake_host, device, *, legacy):
+    """Empty the MSI list of a PCI device, and give it a legacy IRQ."""
+    for entry in Path(f"{fake_host.root}{device}/msi_irqs").iterdir():
+        entry.unlink()
+    fake_host.file(f"{device}/irq", str(legacy))
+
+
+@pytest.mark.parametrize("name", ["ec2_ena", "gcp_virtio", "nvme_server"])
+@pytest.mark.parametrize("legacy", [0, 11])
+def test_queues_are_found_by_name_without_an_msi_list(machine, name, legacy):
+    fake_host = machine(name)
+    fake_host.irq("IO-APIC 11-fasteoi uhci_hcd:usb1", number=11)
+    # Xen's interrupt chip does not show the device's address.
+    fake_host.irqs = [(irq, re.sub(r"\S*PCI-MSI\S*", "xen-pirq", label)) for irq, label in fake_host.irqs]
+    fake_host.finish()
+    expected = values(plan_of(fake_host.kernel(), ["net", "disk_irq"]))
+    for listing in list(Path(f"{fake_host.root}/sys/devices").rglob("msi_irqs")):
+        without_msi_list(fake_host, str(listing.parent).removeprefix(fake_host.root), legacy=legacy)
+    assert any("/irq/" in path for path in expected)
+    assert values(plan_of(fake_host.kernel(), ["net", "disk_irq"])) == expected
+
+
+def test_a_management_irq_does_not_pass_for_queues_that_were_not_found(machine, invoke):
+    fake_host = machine("ec2_ena")
+    without_msi_list(fake_host, f"{PCI}/0000:00:05.0", legacy=0)
+    fake_host.irqs = [each for each in fake_host.irqs if "Tx-Rx" not in each[1]]
+    enable(fake_host.finish(), "net")
+    assert not any("/irq/" in path for path in values(plan_of(fake_host.kernel(), ["net"])))
+    done = invoke("redpanda", "tune", "net", "--root", fake_host.root)
+    assert done.status == 0
+    assert "warning: net: found no queue IRQs of eth0" in done.stderr
