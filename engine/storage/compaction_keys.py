@@ -46,7 +46,7 @@ def map_key(key: bytes) -> bytes:
     """
     if len(key) <= _PLAIN_KEY_BYTES:
         return key
-    return b"#" + hashlib.blake2b(key, digest_size=_PLAIN_KEY_BYTES).digest()
+    return b"#" + hashlib.sha256(key).digest()
 
 
 class _Scratch:

@@ -80,7 +80,10 @@ def to_id_partitions(partitions: Collection[TopicPartition], topics: Topics) -> 
 
 def metadata_hash_of(topics: Sequence[KnownTopic]) -> int:
     """Return an int64 hash that changes when a topic is created, deleted or given more partitions."""
-    state = hashlib.blake2b(digest_size=8)
-    for topic in topics:
-        state.update(f"{topic.name} {topic.topic_id} {topic.partitions}\n".encode())
-    return int.from_bytes(state.digest(), "big", signed=True) if topics else 0
+    text = "".join(f"{topic.name} {topic.topic_id} {topic.partitions}\n" for topic in topics).encode()
+    try:
+        digest = hashlib.blake2b(text, digest_size=8, usedforsecurity=False).digest()
+    except (TypeError, ValueError):
+        # RHEL's Python in FIPS mode. A stored hash of the other kind only starts one more group epoch.
+        digest = hashlib.sha256(text).digest()[:8]
+    return int.from_bytes(digest, "big", signed=True) if topics else 0
