@@ -20,7 +20,7 @@ from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
 from rpk.redpanda import reserved_ports, service_unit
 from rpk.redpanda.ports import RPC_PORT, shard_ports
-from rpk.system import accounts, files, paths, systemd
+from rpk.system import accounts, files, paths, selinux, systemd
 from rpk.system.host import HostReader
 from rpk.system.program import program
 from rpk.tune import config_copy, root_program, unit_inputs
@@ -78,6 +78,9 @@ def command(
     directory = os.path.abspath(str(file.get("redpanda.data_directory", default=DATA_DIRECTORY)))
     token = read_join_token(join_token_file) if join_token_file is not None else None
     argv = program(run.environment)
+    if not dry_run:
+        check_host()
+        selinux.restore_label(argv[0])  # first, so that root needs no copy of a relabeled program
     as_root = root_program.choose(run.environment)
     host, tuning = HostReader(), public_config(read_mapping(path) or {}, path)
     config = unit_inputs.choose_config(host, path, tuning, original=path, copy=config_copy.OF_SERVICE)
@@ -99,7 +102,6 @@ def command(
         data = {"ok": True, "message": "dry run: nothing was changed", **facts}
         run.out.document(data, Text(*unit.splitlines()))
         return
-    check_host()
     accounts.ensure(user, home=HOME)
     # The tuners run as root, and may already have created the ballast file.
     ballast = os.path.basename(str(file.get("rpk.ballast_file_path") or BALLAST_NAME))
@@ -112,6 +114,8 @@ def command(
     ):
         accounts.grant_read(str(secret), user)
     accounts.verify_can_run(argv, user)
+    if warning := selinux.denial_warning(argv[0]):
+        run.out.warning(warning)
     root_program.prepare(as_root.preparation)
     reserve_ports(_rpc_ports(file))
     unit = unit_text()  # only now, because granting access can create a group

@@ -1,4 +1,4 @@
-"""The rpk that units run as root to tune the host: this one if only root can modify it, otherwise a copy.
+"""The rpk that units run as root to tune the host: this one if only root can modify it and systemd may run it, otherwise a copy.
 
 The copy has its own directory, so it never replaces the broker's program, and the `make dist` executable, which deletes
 unused versions in /opt/rpk, leaves it alone.
@@ -12,7 +12,7 @@ import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from rpk.system import installation
+from rpk.system import installation, selinux
 from rpk.system.program import FILE, program
 from rpk.system.remote import Local
 from rpk.tune.parameters import BROKER_UNIT
@@ -40,7 +40,7 @@ def choose(environment: Mapping[str, str]) -> RootProgram:
     argv = program(environment)
     is_one_file = argv == [environment.get(FILE)]
     code = [argv[0]] if is_one_file else [argv[0], __file__, sys.executable]
-    if all(map(only_root_can_modify, code)):
+    if all(map(only_root_can_modify, code)) and not selinux.may_deny_service(argv[0]):
         return RootProgram(tuple(argv))
     if is_one_file:
         version, steps = "", [f"cat {shlex.quote(argv[0])} >{COPY}.new"]

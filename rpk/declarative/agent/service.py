@@ -10,7 +10,7 @@ from rpk.config.keys import KEYS
 from rpk.config.resolve import merge
 from rpk.config.settings import Settings
 from rpk.out.errors import AuthError, OperationFailed
-from rpk.system import accounts, files, systemd, unit_failure
+from rpk.system import accounts, files, selinux, systemd, unit_failure
 from rpk.tune.persist import unit_line
 
 NAME = host_access.AGENT_UNIT
@@ -106,6 +106,7 @@ def install(
     for path in readable:
         accounts.grant_read(path, USER)
     accounts.verify_can_run(program, USER)
+    selinux.restore_label(program[0])
     if has_config:
         files.remove(HOST_VARIABLES)
     else:

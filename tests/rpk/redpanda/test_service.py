@@ -201,6 +201,18 @@ stat -c %U:%G /var/lib/redpanda/data {config}; grep -E '^[A-Za-z]*Groups?=' /etc
 
 
 @pytest.mark.root
+def test_install_restores_the_selinux_label_of_its_program(tmp_path):
+    tool = tmp_path / "bin" / "restorecon"
+    script = f"""
+printf '#!/bin/sh\\necho "$*" >>/run/relabeled' >{tool}; chmod +x {tool}
+{QUOTED_RPK} redpanda service install --dry-run --config /etc/redpanda/redpanda.yaml >/dev/null
+{QUOTED_RPK} redpanda service install --config /etc/redpanda/redpanda.yaml >/dev/null; cat /run/relabeled
+"""
+    done = on_private_host(tmp_path, script)
+    assert done.stdout == f"{RPK.resolve()}\n", done.stderr
+
+
+@pytest.mark.root
 def test_install_prepares_the_host_idempotently(tmp_path):
     install = (
         f"{QUOTED_RPK} redpanda service install --now --config /etc/redpanda/redpanda.yaml --format json"
