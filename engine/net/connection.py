@@ -12,6 +12,7 @@ Starting requests, continuing a long one and sending large responses all happen 
 import asyncio
 import logging
 import socket
+import sys
 from typing import TYPE_CHECKING, Protocol, cast
 
 # Import modules, not names: when compiled, their .pxd files bind the same names to C.
@@ -752,5 +753,6 @@ def _configure_socket(sock: socket.socket | None) -> None:
         return
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    if hasattr(socket, "TCP_USER_TIMEOUT"):
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MS)
+    if sys.platform == "linux":
+        option = getattr(socket, "TCP_USER_TIMEOUT", 18)  # older conda builds lack the name
+        sock.setsockopt(socket.IPPROTO_TCP, option, TCP_USER_TIMEOUT_MS)
