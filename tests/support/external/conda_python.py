@@ -1,0 +1,19 @@
+"""conda-forge's builds of Python, which are made for an old C library and so lack names that others have."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.cache import conda_environment
+
+OLDEST, NEWEST = "3.11", "3.14"
+BUILDS = ("3.11.0", "3.12.3", "3.13", NEWEST)
+"""One of each supported version. Those up to 3.11.9 and 3.12.3 were built for glibc 2.12, and later ones for 2.17."""
+
+
+def conda_python(version: str) -> Path:
+    """Return a cached interpreter, or skip the test."""
+    python = conda_environment(f"python-{version}", f"python={version}") / "python"
+    if not python.exists():
+        pytest.skip(f"micromamba could not install Python {version}")
+    return python
