@@ -22,6 +22,8 @@ IDLE_S = 60
 """How long an unused connection stays open, also after this process is killed."""
 HOLD_S = 40.0
 """How long a script of `Remote.holding` may take."""
+PROBE_S = 30.0
+"""How long sudo may take to accept or refuse a password."""
 FAILED = 255
 """The exit status with which ssh reports its own failure. Any other status is the script's."""
 LOCK = """
@@ -156,27 +158,28 @@ class Remote:
         """
         line = self._line(f"echo '{_OUTPUT_START}'\n{script}")
         start = sudo.preamble(self._password, has_input=bool(file or stdin))
-        try:
-            with _concatenated(start, file) if file else nullcontext() as source:
-                done = subprocess.run(
-                    line,
-                    stdin=source,
-                    input=None if file else start + stdin.encode(),
-                    capture_output=True,
-                    timeout=timeout_s,
-                    check=False,
-                )
-        except subprocess.TimeoutExpired as error:
-            raise TransientError(f"{self.name}: timed out after {timeout_s:g} s") from error
-        except OSError as error:
-            raise _no_ssh(error) from error
+        done = self._execute(line, start if file else start + stdin.encode(), file, timeout_s)
         stderr = done.stderr.decode(errors="replace")
         if warn:
             for warning in re.findall(r"^warning: (.*)", stderr, re.MULTILINE):
                 warn(warning)
         if done.returncode:
-            raise self._failure(done.returncode, stderr)
+            raise self._script_failure(done.returncode, stderr)
         return done.stdout.decode(errors="replace").partition(f"{_OUTPUT_START}\n")[2]
+
+    def asks_for_password(self, given: str | None = None) -> bool:
+        """Return whether sudo asks for a password, or for another one after `given`. False means that it succeeded.
+
+        Raises as `run` does if it does neither.
+        """
+        line = self._shell(sudo.probe())
+        done = self._execute(line, sudo.preamble(given, has_input=False), None, PROBE_S)
+        if not done.returncode:
+            return sudo.ASKED.encode() in done.stdout
+        failure = self._failure(done.returncode, done.stderr.decode(errors="replace"))
+        if isinstance(failure, sudo.PasswordNeeded):
+            return True
+        raise failure
 
     def locked(self) -> AbstractContextManager[None]:
         """Hold the host's deployment lock, which is also released if this process is killed.
@@ -207,7 +210,7 @@ class Remote:
             deadline.cancel()
             if not is_held:
                 _, stderr = holder.communicate()
-                raise self._failure(holder.returncode, stderr.decode(errors="replace"))
+                raise self._script_failure(holder.returncode, stderr.decode(errors="replace"))
             try:
                 yield
             finally:
@@ -220,10 +223,39 @@ class Remote:
         return sudo.passwords().get(self.name)
 
     def _line(self, script: str) -> list[str]:
-        command = sudo.as_root(script, has_password=self._password is not None)
+        return self._shell(sudo.as_root(script, has_password=self._password is not None))
+
+    def _shell(self, command: str) -> list[str]:
         # The login shell may be tcsh or fish, which treat these characters specially even in single quotes.
         escaped = re.sub(r"[\n!'\\]", lambda match: f"\\0{ord(match[0]):03o}", command)
         return [*self._connection.command(), f"""exec sh -c 'eval "$(printf %b "$1")"' sh '{escaped}'"""]
+
+    def _execute(
+        self, line: Sequence[str], start: bytes, file: str | None, timeout_s: float
+    ) -> subprocess.CompletedProcess[bytes]:
+        try:
+            with _concatenated(start, file) if file else nullcontext() as source:
+                return subprocess.run(
+                    line,
+                    stdin=source,
+                    input=None if file else start,
+                    capture_output=True,
+                    timeout=timeout_s,
+                    check=False,
+                )
+        except subprocess.TimeoutExpired as error:
+            raise TransientError(f"{self.name}: timed out after {timeout_s:g} s") from error
+        except OSError as error:
+            raise _no_ssh(error) from error
+
+    def _script_failure(self, status: int, stderr: str) -> OperationFailed | TransientError:
+        failure = self._failure(status, stderr)
+        # Each implementation of sudo has its own words for a missing password.
+        if type(failure) is sudo.SudoFailed and self._password is None:
+            with suppress(OperationFailed, TransientError):
+                if self.asks_for_password():
+                    return sudo.password_needed(self.name, failure.cause)
+        return failure
 
     def _failure(self, status: int, stderr: str) -> OperationFailed | TransientError:
         # sudo warns about a host name that is missing from /etc/hosts, but runs the script.
@@ -251,18 +283,12 @@ class Local(Remote):
     def __init__(self, address: str, *, is_explicit: bool = True) -> None:
         super().__init__(LOCAL, address, (), is_explicit=is_explicit)
 
-    @staticmethod
-    def authenticate() -> None:
-        """Let sudo prompt for the user's password now, so that the scripts can run without a prompt."""
-        if os.geteuid() != 0 and shutil.which("sudo"):
-            subprocess.run(["sudo", "--validate"], check=False)
-
     @property
-    def _password(self) -> None:
-        return None  # an SSH host may have the same name
+    def _password(self) -> str | None:
+        return sudo.passwords().get(sudo.THIS_HOST)
 
-    def _line(self, script: str) -> list[str]:
-        return ["sh", "-c", sudo.as_root(script)]
+    def _shell(self, command: str) -> list[str]:
+        return ["sh", "-c", command]
 
 
 @contextmanager
