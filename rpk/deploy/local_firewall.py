@@ -5,7 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-RULES = "nft list ruleset 2>/dev/null; grep -qs . /proc/net/ip_tables_names && iptables -S 2>/dev/null; true"
+RULES = """exec 2>/dev/null
+# On Debian, firewalld depends on the Python library of nftables, but not on nft.
+nft list ruleset || /usr/bin/python3 -I -c 'import nftables; print(nftables.Nftables().cmd("list ruleset")[1])'
+grep -qs . /proc/net/ip_tables_names && iptables -S; true"""
 """Prints the rules, which include those of firewalld and ufw."""
 _NFT_INPUT = re.compile(r"hook input\b.*?^\s*}\s*$", re.DOTALL | re.MULTILINE)
 _NFT_CLOSES = re.compile(r"policy drop|^\s*(counter( packets \d+ bytes \d+)? )?(drop|reject)\b", re.MULTILINE)
