@@ -134,7 +134,7 @@ def power_cycle(server):
 
 
 def test_every_trait_has_a_host():
-    assert reduce(or_, TRAITS) == ~Host.PLAIN
+    assert reduce(or_, TRAITS) == ~traits.OF_DISTRIBUTIONS
 
 
 @contextmanager

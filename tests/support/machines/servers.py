@@ -17,7 +17,7 @@ import subprocess
 import sys
 import termios
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import psutil
@@ -38,7 +38,7 @@ DOCUMENTED_RULES = (
     f"ip saddr {PRIVATE}.0/24 tcp dport 33145-33345 accept",
 )
 _KERNEL_TREES_UNIT = """[Unit]
-Before=redpanda.service rpk-tune.service ssh.service
+Before=redpanda.service rpk-tune.service ssh.service tuned.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
@@ -148,7 +148,7 @@ class Server:
         (self.root / "etc" / "kernel-trees.sh").write_text(tunable_host.MOUNT_KERNEL_TREES)
         units = self.root / "etc" / "systemd" / "system"
         (units / "kernel-trees.service").write_text(_KERNEL_TREES_UNIT)
-        for name in ("ssh", "redpanda", "rpk-tune"):  # none may start with this machine's trees
+        for name in ("ssh", "redpanda", "rpk-tune", "tuned"):  # none may start with this machine's trees
             (units / f"{name}.service.requires").mkdir()
             (units / f"{name}.service.requires" / "kernel-trees.service").symlink_to(
                 "../kernel-trees.service"
@@ -212,7 +212,8 @@ class Server:
         environment = {
             name: value for name, value in os.environ.items() if name != "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY"
         }
-        capabilities = "CAP_IPC_LOCK,CAP_NET_ADMIN" if Host.FIREWALL in self.traits else "CAP_IPC_LOCK"
+        has_firewall = self.traits & (Host.FIREWALL | Host.FIREWALLD)
+        capabilities = "CAP_IPC_LOCK,CAP_NET_ADMIN" if has_firewall else "CAP_IPC_LOCK"
         noexec = ("/tmp", "/var/tmp") if Host.NOEXEC_TMP in self.traits else ()
         self._system = subprocess.Popen(
             [
@@ -440,7 +441,9 @@ class Administrator:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, umask=self.umask,
         )  # fmt: skip
 
-    def at_terminal(self, *argv: str, prompt: str, answer: str, must_fail: bool = False) -> str:
+    def at_terminal(
+        self, *argv: str, prompt: str, answer: str | Callable[[], str], must_fail: bool = False
+    ) -> str:
         """Run rpk on a terminal, answer each `prompt`, check its status, and return what the terminal showed."""
         keyboard, terminal = os.openpty()
         termios.tcsetwinsize(terminal, (50, 500))
@@ -459,7 +462,7 @@ class Administrator:
                 elif has_exited:
                     break
                 if shown.count(prompt.encode()) > answered:
-                    os.write(keyboard, f"{answer}\n".encode())
+                    os.write(keyboard, f"{answer() if callable(answer) else answer}\n".encode())
                     answered += 1
         finally:
             process.kill()

@@ -1,5 +1,6 @@
 """The ways in which real hosts and workstations differ. Combine them with `|`."""
 
+import re
 import subprocess
 from enum import Flag, auto
 from pathlib import Path
@@ -35,6 +36,17 @@ class Host(Flag):
     """sshd and the shell's start-up file print text at each login."""
     STRICT_UMASK = auto()
     """Logins and sudo have umask 077."""
+    CLOUD_USER = auto()
+    """The user has no password, a NOPASSWD rule, and a group whose rule needs one, as cloud-init arranges."""
+    SUDO_RS = auto()
+    UUTILS = auto()
+    """The Rust coreutils replace GNU's."""
+    FAILLOCK = auto()
+    """pam_faillock locks an account after three failures."""
+    FIREWALLD = auto()
+    """It runs firewalld, whose default zone admits only ssh."""
+    TUNED = auto()
+    """It runs TuneD, whose profile sets vm.swappiness to `TUNED_SWAPPINESS`."""
 
 
 class Desk(Flag):
@@ -47,7 +59,13 @@ class Desk(Flag):
     """https_proxy names a proxy that refuses to connect to the servers."""
 
 
-OF_THE_USER = Host.SUDO_PASSWORD | Host.REQUIRETTY | Host.TCSH | Host.BANNERS | Host.STRICT_UMASK
+OF_DISTRIBUTIONS = Host.CLOUD_USER | Host.SUDO_RS | Host.UUTILS | Host.FAILLOCK | Host.FIREWALLD | Host.TUNED
+"""The parts of Ubuntu, RHEL and Amazon Linux. Hosts with these need `DISTRIBUTION_PACKAGES` of Debian 13."""
+# debootstrap does not resolve the virtual packages that dbus and libpam-systemd provide.
+DISTRIBUTION_PACKAGES = ("sudo-rs", "rust-coreutils", "dbus", "libpam-systemd", "firewalld", "tuned")
+OF_THE_USER = (
+    Host.SUDO_PASSWORD | Host.REQUIRETTY | Host.TCSH | Host.BANNERS | Host.STRICT_UMASK | Host.CLOUD_USER
+)
 """The administrator logs in to a host with one of these as `USER`. The tests' own root login lacks them."""
 USER = "ops"
 PASSWORD = "c0rrect 'horse' $tap!e\\n"
@@ -68,6 +86,12 @@ RemainAfterExit=yes
 ExecStart=/bin/sh -c 'until [ -e {LATE_SIGNAL} ]; do sleep 0.2; done'
 """
 _SSHD = "/etc/ssh/sshd_config.d/traits.conf"
+TUNED_SWAPPINESS = 30
+_FAILLOCK = """auth required pam_faillock.so preauth
+auth sufficient pam_unix.so
+auth [default=die] pam_faillock.so authfail
+"""
+"""With these, sudo-rs exits after a wrong password, while sudo asks again."""
 REFUSING_PROXY = """
 import http.server, sys, threading
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -87,6 +111,11 @@ def disk_path(traits: Host) -> str:
     if Host.LATE_DISK in traits:
         return _LATE_DEVICE
     return f"{CLOSED_DIRECTORY}/data" if Host.CLOSED_DIRECTORY in traits else DATA_DIRECTORY
+
+
+def set_password(root: Path, password: str) -> None:
+    """Set the password of `USER` on the host at `root`."""
+    subprocess.run(["chroot", root, "chpasswd"], input=f"{USER}:{password}\n", text=True, check=True)
 
 
 def configure(root: Path, traits: Host, jump_address: str) -> None:
@@ -116,7 +145,7 @@ def configure(root: Path, traits: Host, jump_address: str) -> None:
         at(CLOSED_DIRECTORY).chmod(0o700)
     if Host.SUDO_PASSWORD in traits:
         at(f"/etc/sudoers.d/{USER}").write_text(f"Defaults timestamp_timeout=0\n{USER} ALL=(ALL) ALL\n")
-        subprocess.run(["chroot", root, "chpasswd"], input=f"{USER}:{PASSWORD}\n", text=True, check=True)
+        set_password(root, PASSWORD)
     if Host.REQUIRETTY in traits:
         append(REQUIRETTY_FILE, "Defaults requiretty\n")
     start_up = f"/home/{USER}/{'.cshrc' if Host.TCSH in traits else '.bashrc'}"
@@ -129,3 +158,37 @@ def configure(root: Path, traits: Host, jump_address: str) -> None:
     if Host.STRICT_UMASK in traits:
         append(start_up, "umask 077\n")
         append("/etc/sudoers.d/umask", "Defaults umask=0077\n")
+    _configure_distribution(root, traits)
+
+
+def _configure_distribution(root: Path, traits: Host) -> None:
+    units, pam, programs = root / "etc/systemd/system", root / "etc/pam.d", root / "usr/bin"
+    # In a container, user@.service hangs and delays each login.
+    session = pam / "common-session"
+    session.write_text(re.sub(r".*pam_systemd.*\n", "", session.read_text()))
+    for trait, unit in ((Host.FIREWALLD, "firewalld.service"), (Host.TUNED, "tuned.service")):
+        if trait not in traits:
+            (units / unit).symlink_to("/dev/null")
+    if Host.FIREWALLD in traits:
+        # The fake kernel trees lack the files that this setting protects.
+        (units / "firewalld.service.d").mkdir()
+        (units / "firewalld.service.d/trees.conf").write_text("[Service]\nProtectHostname=no\n")
+    if Host.TUNED in traits:
+        # A stock profile also uses system calls, which would reach this machine's kernel.
+        profile = root / "etc/tuned/profiles/site/tuned.conf"
+        profile.parent.mkdir()
+        profile.write_text(f"[sysctl]\nvm.swappiness={TUNED_SWAPPINESS}\n")
+        (root / "etc/tuned/active_profile").write_text("site\n")
+        (root / "etc/tuned/profile_mode").write_text("manual\n")
+    if Host.CLOUD_USER in traits:
+        subprocess.run(["chroot", root, "usermod", "--append", "--groups", "sudo", USER], check=True)
+    if Host.FAILLOCK in traits:
+        (pam / "common-auth").write_text(_FAILLOCK)
+        account = pam / "common-account"
+        account.write_text(f"account required pam_faillock.so\n{account.read_text()}")
+    replacements = [root / "usr/lib/cargo/bin/sudo"] if Host.SUDO_RS in traits else []
+    if Host.UUTILS in traits:
+        replacements += (root / "usr/lib/cargo/bin/coreutils").iterdir()
+    for each in replacements:
+        (programs / each.name).unlink(missing_ok=True)
+        (programs / each.name).symlink_to(f"/{each.relative_to(root)}")
