@@ -131,6 +131,14 @@ def test_bootstrap_runs_an_existing_user_with_its_primary_group(run, service):
     run("rpk cluster restart && rpk redpanda service remove --yes")
 
 
+def test_the_agent_runs_an_existing_user_with_its_primary_group(run):
+    run("useradd --system --gid nogroup rpk-agent")
+    agent = "source: {url: 'https://127.0.0.1:1/cluster.yaml'}\nallow: {kinds: [topics]}"
+    run(f'echo "{agent}" >/etc/agent.yaml && rpk cluster agent -f /etc/agent.yaml --install')
+    assert run("ps -o group= -p $(systemctl show -P MainPID rpk-agent)").split() == ["nogroup"]
+    run("systemctl disable --now rpk-agent")
+
+
 def test_deb_package_installs_and_purges_cleanly(lan, run, program):
     """Installing the .deb makes rpk usable by all users, and purging it leaves no files."""
     (server,) = lan.servers
