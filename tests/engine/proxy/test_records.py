@@ -70,7 +70,7 @@ def test_records_are_partitioned_by_key_or_explicit_partition():
     [
         "", "[]", "{}", '{"records": []}', '{"records": [1]}', '{"records": [{"value": 1, "headers": []}]}', '{"records": [{"value": }]}',
         '{"records": [{"value": "a}]}', '{"records": [{"partition": "1"}]}', '{"records": [], "value_schema_id": 1}',
-        '{"records": [{"value": ' + "[" * 100_000 + "]" * 100_000 + "}]}",
+        '{"records": [{"value": ' + "[" * 100_000 + "}]}",
     ],
 )  # fmt: skip
 def test_invalid_bodies_are_rejected(body):

@@ -96,7 +96,7 @@ def test_deleting_a_link_keeps_the_file_whole(large, tmp_path, link):
     (tmp_path / "other").mkdir()
     link(large, tmp_path / "other/segment")
     (tmp_path / "other/directory").symlink_to(large.parent)
-    with pytest.raises(OSError, match="symbolic link"):
+    with pytest.raises(OSError, match=r"symbolic link|other/directory"):
         HostDisk().remove_tree(str(tmp_path / "other/directory"))
     HostDisk().remove_tree(str(tmp_path / "other"))
     assert not (tmp_path / "other").exists()

@@ -3,7 +3,7 @@
 import json
 import socket
 import threading
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -39,6 +39,10 @@ def http():
     """Yield the address of an HTTP server that is not an Admin API."""
 
     class Handler(BaseHTTPRequestHandler):
+        def handle(self):
+            with suppress(ConnectionError):  # a Kafka client leaves after the status line
+                super().handle()
+
         def do_GET(self):
             self.send_response(404)
             self.end_headers()

@@ -43,7 +43,8 @@ def host(machine, invoke, emulated_kernel):
 
     def reboot():
         for path, text in kernel.items():
-            path.write_text(text)
+            if not path.exists() or path.read_text() != text:  # only root can write a read-only file
+                path.write_text(text)
         fake.path(STATE_FILE).unlink(missing_ok=True)
         fake.file("/proc/sys/kernel/random/boot_id", "next")
 
