@@ -306,6 +306,8 @@ def test_the_libraries_that_the_tree_loads_are_added_with_their_own(tmp_path):
     link(tree / "bin/python", link(python / "lib/libcore.so.3"))
     module = link(tree / "lib/modules/a.so", direct, link(tmp_path / "libhost.so.6"))
     assert needed_libraries(module) == ["libdirect.so.1", "libhost.so.6"]
+    (script := module.with_name("libscript.so")).write_text("INPUT(-lm)\n")
+    assert needed_libraries(script) == []
     added = ["libcore.so.3", "libdirect.so.1", "libindirect.so.2"]
     assert sorted(add_libraries(tree, python)) == added
     assert sorted(path.name for path in (tree / "lib").glob("lib*")) == added

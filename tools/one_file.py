@@ -191,6 +191,9 @@ def add_libraries(tree: Path, python: Path) -> list[str]:
 def needed_libraries(binary: Path) -> list[str]:
     """Return the DT_NEEDED entries of a 64-bit little-endian ELF file; see elf(5). A build host may lack readelf."""
     dynamic_section, needed_tag = 6, 1
+    with binary.open("rb") as file:
+        if file.read(4) != b"\x7fELF":  # a linker script, for example
+            return []
     with binary.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
         magic, table, entry_bytes, count = struct.unpack_from("<6s34xQ10xHH", data)
         if magic != b"\x7fELF\2\1":
