@@ -15,8 +15,9 @@ FORMATS = {
     25: ("67345f6a", []),
     26: ("64f24137", []),
     27: ("87275367", []),
+    28: ("a671c3eb", []),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""
 
-PREVIOUS = "87275367"
+PREVIOUS = "a671c3eb"
 """The newest release, which may share its cluster version with an earlier one."""

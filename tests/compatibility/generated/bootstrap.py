@@ -4,7 +4,6 @@ import json
 
 import yaml
 
-from rpk.config.node_check import mappings
 from tests.compatibility.generated.comparison import Step, Subject
 from tests.compatibility.generated.fake_host import ADDRESS, NAME, SECOND_ADDRESS, FakeHost
 from tests.support.default_ports import IMAGINARY_NETWORK
@@ -95,38 +94,6 @@ def _left_out(difference):
     return {name for name in SERVICES if name not in config and config.get("redpanda", {}).get("kafka_api")}
 
 
-def _closed(difference):
-    """Return the changed facts of the services that the file disables, and that are now off."""
-    services = _left_out(difference) - set(difference.new.facts)
-    return {name for name in difference.changed if name.partition(".")[0] in services}
-
-
-def _only_disabled_services_close(difference):
-    return difference.changed == _closed(difference)
-
-
-def _advertised_address_is_served(difference):
-    """The old release advertised one of the host's addresses, and listened only on the other."""
-    old, new = difference.old.facts, difference.new.facts
-    advertised = mappings(old.get("redpanda.advertised_kafka_api"))
-    public = advertised[0]["address"] if advertised else None
-
-    def is_extended(name):
-        if len(own := mappings(old.get(name))) != 1:
-            return False
-        private = {**own[0], "name": "rpk-private"}
-        if "advertised" in name:
-            return new.get(name) == [own[0], private]
-        return own[0]["address"] != public and new.get(name) == [private, {**own[0], "address": public}]
-
-    changed = difference.changed - _closed(difference)
-    return (
-        public in (ADDRESS, SECOND_ADDRESS)
-        and "redpanda.rpc_server" not in changed
-        and all(map(is_extended, changed))
-    )
-
-
 def _disabled_services_open(difference):
     return difference.old.succeeded and bool(_left_out(difference) & set(difference.new.facts))
 
@@ -134,10 +101,7 @@ def _disabled_services_open(difference):
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={
-        "bootstrap of a host whose file has `kafka_api`": _only_disabled_services_close,
-        "bootstrap of a host that has its address for clients on a second interface": _advertised_address_is_served,
-    },
+    corrections={},
     known_regression=_disabled_services_open,
     sample=40,
 )

@@ -179,60 +179,10 @@ def _ends_with_a_warning(step):
     return step.facts["stdout"][-1] == "warning"
 
 
-def _added_warnings(difference):
-    """Return the number of new warnings, or None if anything else differs."""
-
-    def split(step):
-        lines = [*step.facts["stdout"], *step.facts["stderr"]]
-        counted = [int(each[1]) for line in lines if (each := re.search(r" with (\d+) warnings$", line))]
-        rest = sorted(re.sub(r" with \d+ warnings$", "", line) for line in lines if line != "warning")
-        return rest, lines.count("warning") + sum(counted)
-
-    (old, before), (new, after) = split(difference.old), split(difference.new)
-    return after - before if difference.changed <= {"stdout", "stderr"} and new == old else None
-
-
-def _warns_of_the_profile(difference):
-    """Return whether an empty --profile adds one warning, and changes nothing else."""
-    return "--profile" in difference.input["arguments"] and _added_warnings(difference) == 1
-
-
-def _columns_and_first_row(difference):
-    """Return the names of --columns, which may be absent, and the words of the first row."""
-    arguments = difference.input["arguments"]
-    columns = arguments[arguments.index("--columns") + 1] if "--columns" in arguments else ""
-    rows = [line for line in difference.input["stdin"].splitlines() if re.search(r"\w", line)]
-    first = next((line for line in rows if not line.startswith("sep=")), "")
-    return re.findall(r"[A-Za-z]+", columns), re.findall(r"\w+", first)
-
-
-def _header_was_a_record(difference):
-    """Return whether the previous release stored or counted a first row that has the names of --columns."""
-    given, first = _columns_and_first_row(difference)
-    return first != given and sorted(map(str.lower, first)) == sorted(map(str.lower, given))
-
-
-def _warns_of_a_similar_header(difference):
-    """Return whether a row that resembles the header adds one warning, and changes nothing else."""
-    given, first = ({*map(str.lower, names)} for names in _columns_and_first_row(difference))
-    rows = [{*re.findall(r"\w+", line.lower())} for line in difference.input["stdin"].splitlines()]
-    is_similar = len(given & first) > len(given) / 2 if given else bool(first) and rows.count(first) > 1
-    expected = 1 + ("--profile" in difference.input["arguments"])
-    return is_similar and _added_warnings(difference) == expected
-
-
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={
-        "`--format json` with `2>&1`": lambda each: (
-            _warnings_move(each) and _ends_with_a_warning(each.old) and not _ends_with_a_warning(each.new)
-        ),
-        "an empty `--profile`, `--config` or address list": _warns_of_the_profile,
-        "`produce --columns` with a header in another order or case": _header_was_a_record,
-        "a later CSV row with the header's names in another order or case, or a first one with most names of "
-        "`--columns`": _warns_of_a_similar_header,
-    },
+    corrections={},
     known_regression=lambda each: _warnings_move(each) and _ends_with_a_warning(each.new),
     sample=100,
 )

@@ -4,7 +4,6 @@ import json
 import os
 import random
 import tempfile
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -170,93 +169,6 @@ def _flag(step: list[str], flag: str) -> str:
     return step[step.index(flag) + 1] if flag in step else ""
 
 
-def dropped_an_unused_cpu_set(difference: Difference) -> bool:
-    """The old release kept the broker on a set that no device had any longer, and the new one drops only that."""
-    old, new, step = difference.old.facts, difference.new.facts, _step(difference)
-    if difference.changed == {"messages"}:
-        return _dropped_between_boot_commands(difference)
-    dropped = {*old.get("cpu_sets", ())} - {*new.get("cpu_sets", ())}
-    return (
-        (step == ["reboot"] or "--cpu-set" in step)
-        and difference.old.succeeded == difference.new.succeeded
-        and difference.changed <= {"cpu_sets", "unused_cpu_sets", "broker", "values", "tuners"}
-        and not dropped.isdisjoint(old["unused_cpu_sets"])
-        and dropped <= {*old["unused_cpu_sets"], "all"}  # alone, all is stored as no set
-        and set(new["cpu_sets"]) <= set(old["cpu_sets"])
-    )
-
-
-def _changed_messages(difference: Difference) -> tuple[Counter[str], Counter[str]]:
-    """Return the removed and the added messages."""
-    old, new = (Counter(step.facts["messages"]) for step in (difference.old, difference.new))
-    return old - new, new - old
-
-
-def _dropped_between_boot_commands(difference: Difference) -> bool:
-    """One boot command drops a set and warns about it, and a later one restores it, so no result differs.
-
-    That warning may replace another about taken CPUs, and accompany the one about kept CPUs.
-    """
-    takes, keeps = "warning: this tuning takes CPUs", "warning: the broker keeps CPUs"
-    removed, added = _changed_messages(difference)
-    taken = [line for line in added.elements() if not line.startswith(keeps)]
-    cpu_sets = {_flag(args, "--cpu-set") for _, args in difference.new.facts["boot_commands"]} - {""}
-    if removed.total() > len(taken) or not all(line.startswith(takes) for line in (*removed, *taken)):
-        return False
-    return len(cpu_sets) > 1 and ["reboot"] in difference.input["steps"]
-
-
-def kept_an_absent_device(difference: Difference) -> bool:
-    """The old release forgot devices in a run that named no new one of their kind."""
-    if "devices" not in difference.changed or not difference.earlier:
-        return False
-    before = next(each.facts["devices"] for each in reversed(difference.earlier) if "devices" in each.facts)
-    old, new, step = difference.old.facts["devices"], difference.new.facts["devices"], _step(difference)
-    kept = {name for was, now in zip(old, new, strict=True) for name in now if name not in was}
-    named = {name for flag in DEVICE_FLAGS for name in _flag(step, flag).split(",") if name}
-    stored = {*before[0], *before[1]}
-    new_devices = {each.removeprefix("/dev/") for each in named} - {
-        each.removeprefix("/dev/") for each in stored
-    }
-    return (
-        bool(kept)
-        and kept <= stored - named
-        and all(set(was) <= set(now) for was, now in zip(old, new, strict=True))
-        and set(map(_is_nic, new_devices)).isdisjoint(map(_is_nic, kept))
-    )
-
-
-def _is_nic(name: str) -> bool:
-    return name.startswith("e")
-
-
-def warned_about_kept_cpus(difference: Difference) -> bool:
-    """The only change is the warning that the broker has CPUs outside the given set."""
-    return difference.changed == {"messages"} and difference.old.facts["messages"] == [
-        line
-        for line in difference.new.facts["messages"]
-        if not line.startswith("warning: the broker keeps CPUs")
-    ]
-
-
-def named_a_kept_device(difference: Difference) -> bool:
-    """The only changes are the notice that an absent device stays stored, and possibly the warning about kept CPUs.
-
-    The notice may replace an error about that device, from a boot command for other ones. The next command
-    then does not repeat that one's warnings.
-    """
-    if difference.changed != {"messages"}:
-        return False
-    notice = " is not on this host, and stays in the stored tuning;"
-    removed, added = _changed_messages(difference)
-    new = difference.new.facts["messages"]
-    kept = [line.partition(notice)[0] for line in new if notice in line]
-    if not all(notice in line or line.startswith("warning: the broker keeps CPUs") for line in added):
-        return False
-    dropped = (line for line in removed if not (line.startswith("warning:") and line in new))
-    return bool(kept) and all(any(f" {name} not found" in line for name in kept) for line in dropped)
-
-
 def broker_kept_the_replaced_set(difference: Difference) -> bool:
     """The old release moved the broker to a named device's new set, and the new one adds a set of no device."""
     step = _step(difference)
@@ -271,12 +183,7 @@ def broker_kept_the_replaced_set(difference: Difference) -> bool:
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={
-        "`tune --cpu-set` drops a set that no device has": dropped_an_unused_cpu_set,
-        "`tune` for stored devices keeps absent ones": kept_an_absent_device,
-        "`tune --cpu-set` warns about CPUs outside the set": warned_about_kept_cpus,
-        "`tune` names an absent device that it keeps": named_a_kept_device,
-    },
+    corrections={},
     known_regression=broker_kept_the_replaced_set,
     sample=40,
 )
