@@ -37,6 +37,7 @@ ROOT = Path(__file__).resolve().parent.parent
 BUILD, DIST = (ROOT / "build" / "dist").resolve(), ROOT / "dist"
 CONDA_CACHE = BUILD / "conda"
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
+CONDA_PYTHON = BUILD / PYTHON
 SITE_PACKAGES = Path("lib", PYTHON, "site-packages")
 TIME_ZONES = Path("share", "zoneinfo")
 HOST_TIME_ZONES = "/usr/share/zoneinfo:/usr/lib/zoneinfo:/usr/share/lib/zoneinfo:/etc/zoneinfo"
@@ -79,9 +80,11 @@ def main() -> None:
         dependencies.result()
         add_packages(tree, "--no-deps", str(wheel))
         strip(shared_libraries(tree / SITE_PACKAGES))
-        libraries = add_libraries(tree, python.result())
-    copy_licenses(python.result(), libraries, tree / "share" / "licenses")
-    relocate_openssl(tree / "lib" / "libcrypto.so.3", python.result())
+        python.result()
+    libraries = add_libraries(tree, CONDA_PYTHON)
+    copy_licenses(CONDA_PYTHON, libraries, tree / "share" / "licenses")
+    for library in tree.glob("lib/libcrypto.so*"):
+        relocate_openssl(library, CONDA_PYTHON)
     strip([tree / "lib" / name for name in libraries])
     report("2 of 3: compiling bytecode")
     compile_bytecode(tree)
@@ -143,9 +146,9 @@ def check_glibc(wheel: Path) -> None:
         )
 
 
-def add_python(tree: Path) -> Path:
-    """Add conda-forge's latest build of this Python version to the tree, and return the environment that it came from."""
-    python = create_environment(BUILD / PYTHON, f"python {PYTHON.removeprefix('python')}.*", CONDA_CACHE)
+def add_python(tree: Path) -> None:
+    """Install conda-forge's latest build of this Python version in CONDA_PYTHON, and add it to the tree."""
+    python = create_environment(CONDA_PYTHON, f"python {PYTHON.removeprefix('python')}.*", CONDA_CACHE)
     library = tree / "lib" / PYTHON
     shutil.copytree(
         python / "lib" / PYTHON,
@@ -161,7 +164,6 @@ def add_python(tree: Path) -> Path:
     add_time_zones(tree, python)
     disable_user_site(library / "site.py")
     strip([tree / "bin" / "python", *shared_libraries(library / "lib-dynload")])
-    return python
 
 
 def add_time_zones(tree: Path, python: Path) -> None:
