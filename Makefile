@@ -8,6 +8,7 @@ PACKER := $(VENV)/.dist-tools
 CACHED := $(VENV)/.collected
 # pip install of the locked versions, through uv if possible.
 ADD    := $(BIN)/python tools/install.py
+CHOOSE := VENV=$(VENV) sh tools/python.sh
 LOCK   := requirements.lock
 # The slowest comes first.
 LINTS  := lint-types lint-unused lint-style lint-imports lint-macos
@@ -58,7 +59,7 @@ endif
 
 # Everything is installed again once this file is newer, which it is only in a new environment.
 $(CHOSEN): always
-	@sh tools/python.sh environment
+	@$(CHOOSE) environment
 	@test -e $@ || touch -r $(STAMP) $@ 2>/dev/null || touch $@
 
 $(STAMP): $(CHOSEN) pyproject.toml setup.py $(LOCK)
@@ -145,7 +146,7 @@ integration: $(DEV)
 	RPK_TEST_LOOP_GUARD=1 $(PYTEST) --tier integration -n 3 --dist loadgroup
 
 wheel:
-	@python=$$(sh tools/python.sh print) && RPK_MUST_COMPILE=1 "$$python" tools/install.py --wheel
+	@python=$$($(CHOOSE) print) && RPK_MUST_COMPILE=1 "$$python" tools/install.py --wheel
 
 # The wheel reuses the checkout's compiled modules.
 dist: compiled $(PACKER)
@@ -165,7 +166,7 @@ publish:
 
 # One resolution for all platforms and supported Python versions. Versions that are not updated stay as they are.
 lock:
-	@test -x build/uv/bin/uv || { python=$$(sh tools/python.sh print) && "$$python" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
+	@test -x build/uv/bin/uv || { python=$$($(CHOOSE) print) && "$$python" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
 	build/uv/bin/uv pip compile --quiet pyproject.toml --universal --python-version 3.11 --all-extras --group dev --no-annotate \
 		--custom-compile-command "make lock" --output-file $(LOCK) $(if $(PACKAGES),$(PACKAGES:%=--upgrade-package %),--upgrade)
 	@for name in $(PACKAGES); do grep -qi "^$${name%%=*}==" $(LOCK) || { echo "error: $$name is not in $(LOCK); check its spelling there" >&2; exit 2; }; done

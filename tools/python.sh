@@ -4,13 +4,14 @@
 #   python.sh environment   make sure that .venv runs a supported Python
 #   python.sh print         print the interpreter for a target that does not install into .venv
 #
-# Both run in the root of the clone, and read the variable PYTHON.
+# Both run in the root of the clone, and read the variables PYTHON and VENV.
+# shellcheck disable=SC2086  # make splits the path of the environment at spaces too
 set -eu
 
 OLDEST=11 NEWEST=14
 # The oldest py-rattler that is tested, and the oldest Python for which it has a wheel.
 RATTLER=0.25 OLDEST_FOR_RATTLER=8
-VENV=.venv OWN=.rpk-python
+VENV=${VENV:-.venv} OWN=.rpk-python
 PROBE='
 import glob, sys, sysconfig
 try:
@@ -151,8 +152,8 @@ inspect_environment() {
     elif [ "${created:-$present}" != "$present" ]; then
         obsolete="its Python has changed from 3.$created to 3.$present"
     elif [ -n "${PYTHON:-}" ] && probe "$PYTHON" && [ "$minor" != "$present" ]; then
-        if [ ! -e $VENV/bin/rpk ]; then
-            obsolete="it has Python 3.$present, and no installation of rpk"
+        if [ "$present" -gt $NEWEST ] && [ ! -e $VENV/bin/rpk ]; then
+            obsolete="its Python 3.$present is not supported"
         elif [ "${MAKELEVEL:-1}" -le 1 ]; then
             say "note: $VENV keeps its Python 3.$present; PYTHON takes effect after make clean"
         fi
@@ -174,10 +175,6 @@ environment() {
     "$python" -m venv --without-pip $clear $VENV
 }
 
-case $(uname -s) in
-Linux | Darwin) ;;
-*) fail "the broker does not run on $(uname -s)" "use Linux, macOS, or WSL 2 on Windows" ;;
-esac
 case ${1:-} in
 environment) environment ;;
 print) choose print ;;

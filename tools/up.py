@@ -140,6 +140,8 @@ def run(stages):
 
 
 def main():
+    if sys.platform not in ("linux", "darwin"):
+        fail(f"the broker does not run on {sys.platform}", "use Linux, macOS, or WSL 2 on Windows")
     if "--install-only" in sys.argv:  # the first step of make deploy
         run([("install into .venv", install)])
         return

@@ -16,7 +16,6 @@ ROOT = Path(__file__).resolve().parents[2]
 TOOLS = (
     "sh",
     "make",
-    "uname",
     "date",
     "sed",
     "grep",
@@ -231,12 +230,20 @@ def test_an_obsolete_environment_is_replaced_and_installed_in_one_run(host, caus
     assert not (host.venv / "extra").exists()
 
 
-def test_the_variable_replaces_an_environment_whose_installation_failed(host):
+@pytest.mark.parametrize(("present", "chosen"), [(15, "3.12"), (11, "3.11")])
+def test_the_variable_replaces_only_an_unsupported_environment_without_rpk(host, present, chosen):
     host.python("python3.12", 12)
-    host.environment(15)
+    host.environment(present)
     (host.venv / "bin" / "rpk").unlink()
     assert host.make("up", "PYTHON=python3.12").returncode == 0
-    assert host.versions() == {"3.12"}
+    assert host.versions() == {chosen}
+
+
+def test_the_environment_may_have_another_name(host):
+    host.python("python3", 12)
+    assert host.make("interpreted", "VENV=other").returncode == 0
+    assert (host.clone / "other" / ".installed").exists()
+    assert not host.venv.exists()
 
 
 @pytest.mark.parametrize("doubt", ["link", "no virtual environment", "fails", "no successor"])
