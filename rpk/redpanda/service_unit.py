@@ -63,7 +63,7 @@ StartLimitIntervalSec=0
 Type=notify
 NotifyAccess=main
 User={user}
-{group_setting(user)}
+{group_setting(user, PATH)}
 SyslogIdentifier={IDENTIFIER}
 
 # Run the tuners enabled in redpanda.yaml as root. The broker starts even if tuning fails.

@@ -38,11 +38,12 @@ def ensure(user: str, *, home: str) -> None:
         _run([*argv, user], f"cannot create the user {user}")
 
 
-def group_setting(user: str) -> str:
+def group_setting(user: str, unit_path: str) -> str:
     """Return the line of a unit that sets the groups of `user`, who may not exist yet.
 
     An existing user runs with its primary group. A separate group of the user's name is added, because files that the
-    service reads may belong to it.
+    service reads may belong to it. That group stays the main one if the installed unit has it so, since other users
+    may read the service's files through it.
     """
     try:
         primary = pwd.getpwnam(user).pw_gid
@@ -51,7 +52,11 @@ def group_setting(user: str) -> str:
     namesake = _group_id(user)
     if namesake is None:
         return "# The user's primary group applies."
-    return f"Group={user}" if namesake == primary else f"SupplementaryGroups={user}"
+    main = f"Group={user}"
+    with contextlib.suppress(OSError), open(unit_path, "rb") as installed:
+        if main.encode() in installed.read().splitlines():
+            return main
+    return main if namesake == primary else f"SupplementaryGroups={user}"
 
 
 def credentials(account: pwd.struct_passwd) -> dict[str, Any]:

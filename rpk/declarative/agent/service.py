@@ -36,7 +36,7 @@ After=network-online.target redpanda.service
 [Service]
 Type=exec
 User={USER}
-{accounts.group_setting(USER)}
+{accounts.group_setting(USER, PATH)}
 StateDirectory={os.path.basename(HOME)}
 EnvironmentFile=-{HOST_VARIABLES}
 # RPK_BROKERS, RPK_USER, RPK_PASS and the secrets that the cluster file names.

@@ -186,8 +186,16 @@ rm -r /var/lib/redpanda; ln -s /run/unmounted/redpanda /var/lib/redpanda; {insta
             ["SupplementaryGroups=redpanda"],
             ["redpanda:brokers", "root:redpanda"],
         ),
+        (
+            "groupadd brokers; groupadd redpanda; useradd -r -g brokers redpanda; "
+            "chgrp -R redpanda /etc/redpanda; chmod -R g+rX /etc/redpanda; "
+            f"{QUOTED_RPK} redpanda service install --config /etc/redpanda/redpanda.yaml >/dev/null; "
+            "sed -i s/^SupplementaryGroups=/Group=/ /etc/systemd/system/redpanda.service",
+            ["Group=redpanda"],
+            ["redpanda:brokers", "root:redpanda"],
+        ),
     ],
-    ids=["own group", "shared group", "files of a separate group"],
+    ids=["own group", "shared group", "files of a separate group", "a service that runs with that group"],
 )
 def test_an_existing_user_keeps_its_primary_group(tmp_path, accounts, lines, owners):
     config = "/etc/redpanda/redpanda.yaml"
