@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from rpk.system.host import HostReader
 
+_NET = "/sys/class/net"
 _VIRTIO = re.compile(r"virtio\d+", re.ASCII)
 _PCI = re.compile(r"[0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]")
 
@@ -31,7 +32,12 @@ def irqs_of(
             words = [re.escape(xen_word)]
         else:
             words = _label_words(host, at, interface)
-        numbers = _labelled(words, labels) or _legacy(host, function)
+        # The label of the interface lan-2 is not that of a queue of lan.
+        longer = [
+            re.escape(name) for name in host.names(_NET) if interface and name.startswith(f"{interface}-")
+        ]
+        foreign = _labelled(longer, labels) if longer else set()
+        numbers = _labelled(words, labels) - foreign or _legacy(host, function)
     return tuple(sorted(number for number in numbers if number in labels))
 
 

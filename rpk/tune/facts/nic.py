@@ -105,12 +105,9 @@ def probe_nics(
 def _irqs(host: HostReader, name: str, labels: Mapping[int, str]) -> tuple[int, ...]:
     """Return the interface's IRQs, or none if only control IRQs were found: those must not pass for its queues."""
     irqs = irqs_of(host, f"{NET}/{name}/device", labels, xen_word=name, interface=name)
-    # The interface's own name may look like that of a control IRQ, as in lan-mgmt.
-    return (
-        ()
-        if all(is_control(labels[irq].replace(f"{name}-", "").removesuffix(name)) for irq in irqs)
-        else irqs
-    )
+    # A shared line lists several devices. The interface's own name may look like a control IRQ's, as in lan-mgmt.
+    parts = (part for irq in irqs for part in labels[irq].split(", "))
+    return () if all(is_control(part.replace(f"{name}-", "").removesuffix(name)) for part in parts) else irqs
 
 
 def _lower(host: HostReader, base: str) -> tuple[str, ...]:

@@ -269,3 +269,15 @@ def test_a_management_irq_does_not_pass_for_queues_that_were_not_found(machine, 
     done = invoke("redpanda", "tune", "net", "--root", fake_host.root)
     assert done.status == 0
     assert "warning: net: found no queue IRQs of eth0" in done.stderr
+
+
+@pytest.mark.parametrize(("other", "own_label"), [("eth0-2", "eth0"), ("lan-mgmt", "eth0, lan-mgmt")])
+def test_a_legacy_irq_is_not_confused_with_another_interface(machine, other, own_label):
+    fake_host = machine("ec2_ena")
+    without_msi_list(fake_host, f"{PCI}/0000:00:05.0", legacy=11)
+    fake_host.irqs = [each for each in fake_host.irqs if not re.search("eth0|ena|00:05", each[1])]
+    fake_host.irq(f"IO-APIC 11-fasteoi {own_label}", number=11)
+    fake_host.irq(f"IO-APIC 10-fasteoi {other}", number=10)
+    fake_host.directory(f"/sys/class/net/{other}")
+    planned = values(plan_of(fake_host.finish().kernel(), ["net"]))
+    assert [path for path in planned if "/irq/" in path] == ["/proc/irq/11/smp_affinity"]
