@@ -40,7 +40,12 @@ def authenticate(run: Run, hosts: Iterable[Remote]) -> None:
     if local and sudo.THIS_HOST not in known and os.geteuid() != 0 and shutil.which("sudo"):
         _authenticate_here(run, local)
     others = [each for each in targets if not isinstance(each, Local) and each.name not in known]
-    _prompt_for([host for host, result in fan_out(others, _needs_password).items() if result is True])
+    results = fan_out(others, _needs_password)
+    for result in results.values():
+        # The command itself reports a host that is down, or a sudo that refuses.
+        if isinstance(result, OperationFailed) and not isinstance(result, sudo.SudoFailed):
+            run.out.warning(f"cannot tell whether sudo needs a password: {result.message}")
+    _prompt_for([host for host, result in results.items() if result is True])
 
 
 def _needs_password(host: Remote) -> bool:

@@ -152,6 +152,13 @@ def test_authentication_without_a_password_needs_no_prompt(log_in, host):
     assert hosts[0].run("cat", timeout_s=60, stdin="text\n") == "text\n"
 
 
+def test_a_host_that_cannot_be_probed_is_named(log_in, home, capsys):
+    (home / "bash").write_text("#!/bin/sh\necho 'error: bash is broken' >&2; exit 1\n")
+    (home / "bash").chmod(0o755)
+    log_in({"a": SECRET}, [])
+    assert "cannot tell whether sudo needs a password: a: bash is broken" in capsys.readouterr().err
+
+
 class TestThisHost:
     @pytest.fixture
     def host(self):
