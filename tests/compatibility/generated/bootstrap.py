@@ -101,7 +101,7 @@ def _disabled_services_open(difference):
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={},
     known_regression=_disabled_services_open,
     sample=40,
+    setting_of=lambda name: name.rpartition(".")[2],
 )

@@ -8,8 +8,9 @@ from collections import defaultdict
 
 from confluent_kafka import admin
 
-from tests.compatibility.generated.comparison import Step, Subject
-from tests.compatibility.program import Program
+from tests.compatibility.cluster_versions import PREVIOUS
+from tests.compatibility.generated.comparison import Step, Subject, knows
+from tests.compatibility.program import Program, released_source
 from tests.compatibility.stored_broker import StoredBroker, results
 from tests.compatibility.stored_contents import offsets
 from tests.support.waiting import WAIT_SECONDS_MAX
@@ -132,13 +133,18 @@ def _printed(result, directory):
 
 
 def _kind(line):
-    """Return a line without what may change: the wording of a diagnostic, and random IDs."""
+    """Return a line without what may change: the wording of a diagnostic, new configs and random IDs."""
     if label := re.match(r"(warning|error|cause|hint): ", line):
         return label[1]
     if line.startswith('{"code":'):
         error = json.loads(line)
         return f"JSON error {error['name']} with {len(error.get('warnings', ()))} warnings"
+    line = re.sub(r',?\{"key":"([\w.]+)","value":[^{}]*\}', _if_released, line)
     return re.sub(r"\b[0-9a-f]{32}\b", "ID", line)
+
+
+def _if_released(config):
+    return config[0].lstrip(",") if knows(released_source(PREVIOUS), config[1]) else ""
 
 
 def _stored(broker, client):
@@ -182,7 +188,6 @@ def _ends_with_a_warning(step):
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={},
     known_regression=lambda each: _warnings_move(each) and _ends_with_a_warning(each.new),
     sample=100,
 )

@@ -80,7 +80,7 @@ def _stays_local(difference: Difference) -> bool:
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={},
     known_regression=_stays_local,
     sample=120,
+    setting_of=str,
 )

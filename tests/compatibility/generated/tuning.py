@@ -3,13 +3,15 @@
 import json
 import os
 import random
+import re
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from tests.compatibility.cluster_versions import PREVIOUS
 from tests.compatibility.generated.comparison import Difference, Step, Subject
 from tests.compatibility.generated.tuning_host import DATA_DISK, DIRECTORIES, DISKS, NICS, RENAMED, Host
-from tests.compatibility.program import Program
+from tests.compatibility.program import Program, released_source
 
 KEYS = ("tune_network", "tune_disk_irq", "tune_disk_scheduler", "tune_disk_nomerges", "tune_swappiness")
 TUNERS = {
@@ -88,10 +90,20 @@ def observe(checkout: Path, directory: Path, inputs: Sequence[dict]) -> list[lis
     parent = MEMORY if os.access(MEMORY, os.W_OK) else directory
     with tempfile.TemporaryDirectory(dir=parent) as root, Program(directory, checkout) as program:
         host = Host(Path(root))
-        return [list(_steps(program, host, given)) for given in inputs]
+        listed = program.json("redpanda", "tune", "list", "--root", root)
+        released = released_source(PREVIOUS) / "rpk/tune/tuners"
+        added = [each["name"] for each in listed if not (released / f"{each['name']}.py").exists()]
+        return [list(_steps(program, host, given, added)) for given in inputs]
 
 
-def _steps(program: Program, host: Host, given: dict) -> Iterator[Step]:
+def _without(added: Sequence[str], text: str) -> str:
+    """Return text without these tuners in its lists of names, and without the total number of tuners."""
+    for name in added:
+        text = re.sub(rf", ?{name}\b|\b{name}, ?", "", text)
+    return re.sub(r" of \d+ tuners", " tuners", text)
+
+
+def _steps(program: Program, host: Host, given: dict, added: Sequence[str]) -> Iterator[Step]:
     messages: list[str] = []
 
     def tune(*args: str) -> dict:
@@ -111,6 +123,7 @@ def _steps(program: Program, host: Host, given: dict) -> Iterator[Step]:
             case ["tune", *args]:
                 result = tune(*args)
                 states = {each["name"]: each["state"] for each in result.get("tuners", ())}
+                states = {name: state for name, state in states.items() if name not in added}
                 yield outcome(succeeded=not result["exit"], exit=result["exit"], tuners=states)
             case ["revert", *_]:
                 status = tune(*step)["exit"]
@@ -130,8 +143,8 @@ def _steps(program: Program, host: Host, given: dict) -> Iterator[Step]:
                         break
                 yield outcome(succeeded=active, a_command_failed=failed)
             case ["review"]:
-                # Compared last, because a difference in wording would hide the later steps.
-                yield Step(True, {"messages": messages, "boot_commands": host.boot_commands()})
+                review = json.dumps({"messages": messages, "boot_commands": host.boot_commands()})
+                yield Step(True, json.loads(_without(added, review)))
             case ["enable", key]:
                 settings[key] = True
                 host.configure(settings)
@@ -183,7 +196,6 @@ def broker_kept_the_replaced_set(difference: Difference) -> bool:
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
-    corrections={},
     known_regression=broker_kept_the_replaced_set,
     sample=40,
 )
