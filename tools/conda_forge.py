@@ -54,9 +54,13 @@ def trust_as_the_host(prefix: Path) -> None:
 
 
 if __name__ == "__main__":
+    status = 1
     try:
         trust_as_the_host(create_environment(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))
+        status = 0
+    except SystemExit as error:
+        sys.stderr.write(f"{error}\n")
     except KeyboardInterrupt:
-        sys.exit(130)
+        status = 130
     # A thread of py-rattler may still be completing the last call, and aborts an interpreter that is shutting down.
-    os._exit(0)
+    os._exit(status)

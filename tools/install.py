@@ -38,6 +38,7 @@ TRANSLATED = {
     "root-user-action": None,
     "break-system-packages": None,
     "require-virtualenv": None,
+    "user": None,
 }
 """pip's settings and uv's variables for them; None if a setting does not affect what is installed, or from where."""
 
@@ -74,7 +75,10 @@ def pip_command():
 
 def run(*argv, **variables):
     """Run an installer with the locked versions, and return whether it succeeded."""
-    return subprocess.run(argv, env=os.environ | LOCKED | variables, check=False).returncode == 0
+    return (
+        subprocess.run(argv, env=os.environ | LOCKED | {"PIP_USER": "0"} | variables, check=False).returncode
+        == 0
+    )
 
 
 def find_uv():

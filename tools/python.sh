@@ -54,6 +54,12 @@ on_path() (
     done
 )
 
+# Environments contain their own path, so each records the clone in which it was completed.
+was_made_here() {
+    # shellcheck disable=SC3013
+    [ -e "$1/.clone" ] && read -r clone <"$1/.clone" && [ "$clone" -ef . ]
+}
+
 # Prints python3, then the versioned names from the newest to the oldest.
 candidates() {
     on_path python3 | head -n 1
@@ -63,7 +69,7 @@ candidates() {
         version=$((version - 1))
     done
     on_path python3 | tail -n +2
-    [ ! -e $OWN/.done ] || echo "$PWD/$OWN/bin/python3"
+    ! was_made_here $OWN || echo "$PWD/$OWN/bin/python3"
 }
 
 # Prints the first candidate that passes a test.
@@ -102,11 +108,16 @@ install_own() (
     trap 'rm -rf $scratch' EXIT
     trap 'exit 130' INT TERM
     locked=$(sed -n 's/^py-rattler==\([^ ]*\).*/\1/p' requirements.lock)
-    "$older" -m venv --clear $scratch &&
-        $scratch/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --only-binary :all: \
+    if ! output=$("$older" -m venv --clear $scratch 2>&1); then # captured, because Ctrl-C gives a traceback
+        say "$output"
+        exit 1
+    fi
+    PIP_USER=0 $scratch/bin/python -m pip install --quiet --disable-pip-version-check --no-compile --only-binary :all: \
             "py-rattler>=$RATTLER,<=$locked" &&
         $scratch/bin/python -m tools.conda_forge "$PWD/$OWN" "python 3.$NEWEST.*" "$PWD/$scratch/cache" &&
-        is_supported $OWN/bin/python3 && : >$OWN/.done
+        $OWN/bin/python3 -c "$PROBE" >/dev/null && pwd >$OWN/.clone && exit
+    say "That failed. It needs access to PyPI and conda-forge, and a clone whose path is short and has no quotes."
+    exit 1
 ) >&2
 
 is_musl() { ! getconf GNU_LIBC_VERSION >/dev/null 2>&1 && ls /lib/ld-musl-* >/dev/null 2>&1; }
@@ -144,6 +155,10 @@ inspect_environment() {
         obsolete="its Python no longer exists"
         return
     fi
+    if [ -e $VENV/.clone ] && [ ! -L $VENV ] && ! was_made_here $VENV; then
+        obsolete="the clone was moved or copied"
+        return
+    fi
     probe $VENV/bin/python || fail "$VENV/bin/python does not run" "run it to see why, or delete the environment with make clean"
     present=$minor
     created=$(sed -n 's/^version[a-z_]* *= *3\.\([0-9]*\).*/\1/p' $VENV/pyvenv.cfg 2>/dev/null | head -n 1)
@@ -173,6 +188,7 @@ environment() {
     python=$(choose environment)
     [ -z "$clear" ] || say "Replacing $VENV, because $obsolete."
     "$python" -m venv --without-pip $clear $VENV
+    pwd >$VENV/.clone
 }
 
 case ${1:-} in

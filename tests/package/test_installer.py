@@ -26,6 +26,7 @@ def test_settings_are_translated_with_the_precedence_of_pip():
         ("", {"uv", "pip"}, ["uv"]),
         ("", {"pip"}, ["uv", "pip"]),
         ("", set(), ["uv", "pip"]),
+        ("global.user='true'", {"uv", "pip"}, ["uv"]),
         ("global.no-index='1'", {"uv", "pip"}, ["pip"]),
         (":env:.extra-index-url='https://mirror.example'", {"uv", "pip"}, ["pip"]),
     ],

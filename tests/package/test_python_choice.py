@@ -157,6 +157,19 @@ def test_conda_forge_is_installed_once_and_announced(host):
     assert (done.returncode, done.stderr) == (0, "")
 
 
+def test_a_copied_clone_gets_its_own_python_and_environment(host):
+    host.python("python3", 9)
+    host.serve_conda_forge()
+    host.make("up")
+    host.clone = shutil.copytree(host.clone, host.home / "copy")
+    stderr = host.make("up").stderr
+    assert "installing conda-forge's Python" in stderr
+    assert "Replacing .venv, because the clone was moved or copied." in stderr
+    host.clone = host.home / "link"
+    host.clone.symlink_to("copy")
+    assert host.make("up").stderr == ""
+
+
 def test_an_unsupported_newer_python_is_the_last_resort(host):
     host.python("python3", 15)
     done = host.make("up")
