@@ -7,9 +7,13 @@ from collections.abc import Iterator, Sequence
 
 from rich.cells import cell_len
 
+from rpk.out import other_programs
+
 _WORD = re.compile(r" *[^ ]+")
 _MESSAGE_WORD = re.compile(r" *(?:-X )?[^ ]+")
-_COMMAND = re.compile(r"""(?<![\w/.-])(?:sudo |export |rpk )(?:'[^']*'|"[^"]*"|(?!, |\. |: )[^;()`])*""")
+_OWN_END = rf", |\. |: | {other_programs.LEAD_IN}{other_programs.START}"
+_OWN = rf"""(?<![\w/.-])(?:sudo |export |rpk )(?:'[^']*'|"[^"]*"|(?!{_OWN_END})[^;()`])*"""
+_COMMAND = re.compile(rf"(?P<other>{other_programs.COMMAND})|{_OWN}")
 _SHELL_WORD = re.compile(r""" *(?:--?[a-zA-Z][\w-]* (?!-))?(?:'[^']*'|"[^"]*"|[^ ])+""")
 _EXAMPLE = re.compile(r"(?:.*[|&(] *)?(?:if |sudo |\w+=\S* )*rpk ")
 _CONTINUED = " \\"
@@ -44,20 +48,20 @@ def wrap_list(word: str, width_max: int, width: int) -> list[str]:
 def wrap_message(text: str, width: int, commands: Sequence[str] = ()) -> list[str]:
     """Wrap `text` so that commands in it can be pasted: each stays on one line or continues after a backslash.
 
-    commands: the commands that the author marked. Between them, only rpk, sudo and export are recognized.
+    commands: the commands that the author marked. Between them, rpk, sudo, export and `other_programs` are recognized.
     """
     if cells(text) <= width:
         return [text]
     lines: list[str] = []
     words: list[str] = []
     at = 0
-    for command_match, is_marked in _find_commands(text, commands):
+    for command_match, is_exact in _find_commands(text, commands):
         # Punctuation that touches the command stays with it.
         start = text.rfind(" ", 0, command_match.start()) + 1
         end = (text + " ").index(" ", command_match.start() + len(command_match[0].rstrip()))
         command = text[start:end]
         fits = cells(command) <= width
-        if start < at or not (is_marked or fits or " -" in command or "=" in command):
+        if start < at or not (is_exact or fits or " -" in command or "=" in command):
             continue
         words += _MESSAGE_WORD.findall(text[at:start])
         if not fits:
@@ -70,14 +74,14 @@ def wrap_message(text: str, width: int, commands: Sequence[str] = ()) -> list[st
 
 
 def _find_commands(text: str, marked: Sequence[str]) -> Iterator[tuple[re.Match[str], bool]]:
-    """Yield the commands in `text` in order, each with whether it is marked."""
+    """Yield the commands in `text` in order, each with whether its end is known."""
     at = 0
     longest_first = sorted(filter(None, marked), key=len, reverse=True)
     for match in re.finditer("|".join(map(re.escape, longest_first)), text) if longest_first else ():
-        yield from ((each, False) for each in _COMMAND.finditer(text, at, match.start()))
+        yield from ((each, bool(each["other"])) for each in _COMMAND.finditer(text, at, match.start()))
         yield match, True
         at = match.end()
-    yield from ((each, False) for each in _COMMAND.finditer(text, at))
+    yield from ((each, bool(each["other"])) for each in _COMMAND.finditer(text, at))
 
 
 def wrap_example(line: str, width: int) -> list[str]:
