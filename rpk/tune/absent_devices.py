@@ -1,4 +1,4 @@
-"""Finds the named devices that a host lacks, and decides when a run forgets them."""
+"""Finds the named devices that a host lacks, and decides when a run forgets or retires them."""
 
 from __future__ import annotations
 
@@ -54,6 +54,26 @@ def kept_devices(host: HostReader, intent: Intent, given: Sequence[Selection]) -
     present = (each for each in given if each.names_devices and not absent_devices(host, [each]))
     kinds = {device.kind for each in present for device in each.devices}
     return sorted(each for each in absent_devices(host, intent.applied.selections) if each.kind in kinds)
+
+
+def retired_devices(
+    host: HostReader, intent: Intent, given: Sequence[Selection], *, persist: bool
+) -> frozenset[Device]:
+    """Return the absent devices whose absence is no failure, in a run of these selections and after it.
+
+    A run retires a device by naming the rest of its selection, and expects it again by naming it. Only a run with
+    `persist` does so for a persisted device, because the boot service repeats commands without the user's review.
+    """
+    absent = absent_devices(host, (*intent.applied.selections, *intent.persisted.selections))
+    named = {_identity(host, device) for each in given if each.names_devices for device in each.devices}
+    omitted = set(kept_devices(host, intent, given)).intersection(
+        device
+        for each in intent.applied.selections
+        if named.issuperset(_identity(host, device) for device in each.devices if device not in absent)
+        for device in each.devices
+    )
+    fixed = set() if persist else intent.persisted.devices
+    return frozenset(absent.intersection(intent.retired) - (named - fixed) | omitted - fixed)
 
 
 def _identity(host: HostReader, device: Device) -> Device:

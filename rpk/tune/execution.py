@@ -96,6 +96,7 @@ def _intent_after(session: Session, plan: Plan, names: Sequence[str], *, persist
         intent.after(tuning, persisted),
         configs={**intent.configs, session.stored_config_path: session.public_config()},
         state_file=session.flags.state_file if writes_state else intent.state_file,
+        retired=tuple(session.retired),
     )
 
 

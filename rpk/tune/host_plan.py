@@ -91,7 +91,8 @@ def with_unreadable(session: Session, tuner: TunerPlan, selections: Sequence[Sel
 def _proposals(
     session: Session, selections: Sequence[Selection], probe: Callable[[ProbeRequest], HostFacts]
 ) -> dict[str, Proposal]:
-    parts: dict[str, list[Proposal]] = {}
+    parts: dict[str, list[Proposal]] = {each.tuner: [] for each in selections}
     for name, request, parameters in session.parts(selections):
-        parts.setdefault(name, []).append(TUNERS[name].plan(probe(request), parameters))
-    return {name: combine(TUNERS[name], proposals) for name, proposals in parts.items()}
+        parts[name].append(TUNERS[name].plan(probe(request), parameters))
+    only_retired = Proposal(notes=("its devices are retired, and not on this host",))
+    return {name: combine(TUNERS[name], proposals or [only_retired]) for name, proposals in parts.items()}

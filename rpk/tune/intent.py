@@ -185,6 +185,7 @@ class Intent:
     """The tuning that a host should have now (`applied`) and after a reboot (`persisted`).
 
     configs: the tuning settings of each redpanda.yaml, for users who cannot read that file.
+    retired: stored devices that were absent when their command was repeated without them. Their absence is no failure.
     journal_only: tuners that a release without an intent applied. Only the journal knows their values.
     """
 
@@ -195,6 +196,7 @@ class Intent:
     state_file: str = STATE_FILE
     configs: dict[str, dict[str, Any]] = field(default_factory=dict)
     journal_only: tuple[str, ...] = ()
+    retired: tuple[Device, ...] = ()
 
     def in_boot(self, boot_id: str) -> Intent:
         """Return the intent of this boot. Unpersisted selections remain, so that status reports their loss."""

@@ -48,6 +48,9 @@ def write_intent(host: HostWriter, intent: Intent, entries: Sequence[Entry]) -> 
         intent,
         configs={path: settings for path, settings in intent.configs.items() if path in used},
         journal_only=tuple(sorted(journaled - intent.applied.tuners)),
+        retired=tuple(
+            sorted((intent.applied.devices | intent.persisted.devices).intersection(intent.retired))
+        ),
     )
     try:
         if used:

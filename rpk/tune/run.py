@@ -154,6 +154,7 @@ def command(
     The mode, CPU set and devices are stored until the next reboot, or beyond it with --persist. A run without these
     flags keeps them; --mode auto and --cpu-set all restore the defaults. A CPU set that is given with devices applies
     only to those, and replaces the set that they had. Naming a new device forgets stored ones that are absent.
+    Repeating a command without an absent device retires that one: it stays stored, but its absence is no failure.
 
     Each tuner's state is applied, already-ok, refused (by the kernel, or for lack of permission), unsupported, failed or
     reboot-needed. Exits 1 if an enabled tuner failed or is unsupported. If this user or container cannot tune the host,
@@ -223,12 +224,14 @@ def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], giv
         advice = "; add --persist to remove it from the boot service too" if is_persisted else ""
         run.out.notice(f"this run forgets {device.name}, which is no longer on this host{advice}")
     for device in session.kept:
-        tuners = ",".join(
-            dict.fromkeys(each.tuner for each in session.intent.applied.selections if device in each.devices)
-        )
+        with_persist = ", with --persist" if device in session.intent.persisted.devices else ""
         run.out.notice(
             f"{device.name} is not on this host, and stays in the stored tuning; "
-            f"if it is gone for good, run rpk redpanda tune revert {tuners}, and tune the other devices again"
+            + (
+                "it is tuned if it returns, and its absence is no failure"
+                if device in session.retired
+                else f"if it is gone for good, repeat its tuning command without it{with_persist}"
+            )
         )
     selections = [each for each in session.selections(names) if each.tuner in session.parameters.enabled]
     flags = with_devices_of(session.flags, selections)

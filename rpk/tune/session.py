@@ -20,7 +20,7 @@ from rpk.system.host import HostReader
 from rpk.system.host_writer import HostWriter
 from rpk.tune import config_copy
 from rpk.tune import parameters as defaults
-from rpk.tune.absent_devices import absent_devices, devices_to_forget, kept_devices
+from rpk.tune.absent_devices import absent_devices, devices_to_forget, kept_devices, retired_devices
 from rpk.tune.facts.cpu import probe_cpu
 from rpk.tune.facts.files import snapshot
 from rpk.tune.facts.host import HostFacts, ProbeRequest, probe_host
@@ -70,6 +70,8 @@ class Session:
     """The absent devices that this run removes. `intent` already lacks them."""
     kept: Sequence[Device]
     """The absent devices that stay stored although this run names others of their kind. It does not fail on them."""
+    retired: frozenset[Device]
+    """The absent devices on which neither this run nor a later one fails."""
 
     @property
     def stored_config_path(self) -> str:
@@ -102,11 +104,12 @@ class Session:
         """Yield the tuner and inputs of each group of devices that is planned together.
 
         A group shares a CPU set. Stored devices that are absent form their own, so that the rest are still tuned.
+        Retired ones are in none.
         """
         absent = absent_devices(self.host, self.intent.applied.selections)
         for each in selections:
             groups: dict[tuple[str, bool], list[Device]] = {}
-            for device in each.devices:
+            for device in (device for device in each.devices if device not in self.retired):
                 cpu_set = self.layout.cpu_set_of(device) if each.tuner in IRQ_TUNERS else self.flags.cpu_set
                 groups.setdefault((cpu_set, device in absent), []).append(device)
             cache = WRITE_BACK_CACHE[each.write_back_cache]
@@ -272,6 +275,7 @@ def _session(
         layout=layout,
         forgotten=forgotten,
         kept=kept_devices(host, intent, running),
+        retired=retired_devices(host, intent, running, persist=persist),
     )
     if choices.cpu_set:
         layout = _layout_with_cpu_set(session, running, persist=persist)

@@ -11,6 +11,7 @@ from pathlib import Path
 from tests.compatibility.cluster_versions import PREVIOUS
 from tests.compatibility.generated.comparison import Difference, Step, Subject
 from tests.compatibility.generated.tuning_host import DATA_DISK, DIRECTORIES, DISKS, NICS, RENAMED, Host
+from tests.compatibility.generated.tuning_retirement import ABSENT, RETIREMENT
 from tests.compatibility.program import Program, released_source
 
 KEYS = ("tune_network", "tune_disk_irq", "tune_disk_scheduler", "tune_disk_nomerges", "tune_swappiness")
@@ -51,7 +52,7 @@ def generate(rng: random.Random) -> dict:
             steps.append(rng.choice([["reboot"], ["reboot"], ["status"], ["enable", rng.choice(KEYS)]]))
     if any("--persist" in step for step in steps) and steps[-1] != ["reboot"]:
         steps.append(["reboot"])
-    steps += [["status"], ["review"]]
+    steps.append(["status"])
     return {"devices": devices, "settings": settings, "irqbalance": rng.random() < 0.2, "steps": steps}
 
 
@@ -97,23 +98,35 @@ def observe(checkout: Path, directory: Path, inputs: Sequence[dict]) -> list[lis
 
 
 def _without(added: Sequence[str], text: str) -> str:
-    """Return text without these tuners in its lists of names, and without the total number of tuners."""
+    """Return text without these tuners in its lists of names."""
     for name in added:
         text = re.sub(rf", ?{name}\b|\b{name}, ?", "", text)
-    return re.sub(r" of \d+ tuners", " tuners", text)
+    return text
 
 
 def _steps(program: Program, host: Host, given: dict, added: Sequence[str]) -> Iterator[Step]:
-    messages: list[str] = []
-
-    def tune(*args: str) -> dict:
+    def run(*args: str) -> dict:
         result = program.run("redpanda", "tune", *args, "--root", str(host.root), "--format", "json")
         stdout, stderr = (text.replace(str(host.root), "") for text in (result.stdout, result.stderr))
-        messages.extend(sorted(_messages(stderr)))
-        return {"exit": result.status, **json.loads(stdout or "{}")}
+        messages = sorted(_messages(_without(added, stderr)))
+        return {"exit": result.status, "messages": messages, **json.loads(stdout or "{}")}
 
-    def outcome(*, succeeded: bool, **facts: object) -> Step:
-        return Step(succeeded, {**facts, **host.facts(), **host.stored()})
+    def tune(*args: str) -> dict:
+        result = run(*args)
+        tuners = [each for each in result.get("tuners", ()) if each["name"] not in added]
+        return {
+            "arguments": [_without(added, each) for each in args],
+            "exit": result["exit"],
+            "messages": result["messages"],
+            "tuners": {each["name"]: each["state"] for each in tuners},
+            "failures": {each["name"]: _cause(each["reason"]) for each in tuners if not each["ok"]},
+            "changed": sorted({each["tuner"] for each in result.get("changes", ()) if each["verified"]}),
+        }
+
+    def outcome(*commands: dict, succeeded: bool = True) -> Step:
+        boot = json.loads(_without(added, json.dumps(host.boot_commands())))
+        facts = {"commands": list(commands), "boot_commands": boot}
+        return Step(succeeded, facts | host.facts() | host.stored())
 
     settings = dict(given["settings"])
     host.install(given["devices"], irqbalance=given["irqbalance"])
@@ -122,55 +135,58 @@ def _steps(program: Program, host: Host, given: dict, added: Sequence[str]) -> I
         match step:
             case ["tune", *args]:
                 result = tune(*args)
-                states = {each["name"]: each["state"] for each in result.get("tuners", ())}
-                states = {name: state for name, state in states.items() if name not in added}
-                yield outcome(succeeded=not result["exit"], exit=result["exit"], tuners=states)
+                yield outcome(result, succeeded=not result["exit"])
             case ["revert", *_]:
-                status = tune(*step)["exit"]
-                yield outcome(succeeded=not status, exit=status)
+                result = run(*step)
+                yield outcome(
+                    {key: result[key] for key in ("exit", "messages")}, succeeded=not result["exit"]
+                )
             case ["status"]:
-                result = tune("status")
+                result = run("status")
                 rows = {row["path"]: _status_row(row) for row in result.pop("changes", ())}
                 yield Step(not result["exit"], result | rows)
             case ["reboot"]:
                 host.reboot()
-                failed, active = False, True
+                results, active = [], True
                 for is_optional, args in host.boot_commands():
-                    status = tune(*args)["exit"]
-                    failed |= bool(status)
-                    if status and not is_optional:
+                    results.append(tune(*args))
+                    if results[-1]["exit"] and not is_optional:
                         active = False
                         break
-                yield outcome(succeeded=active, a_command_failed=failed)
-            case ["review"]:
-                review = json.dumps({"messages": messages, "boot_commands": host.boot_commands()})
-                yield Step(True, json.loads(_without(added, review)))
+                yield outcome(*results, succeeded=active)
             case ["enable", key]:
                 settings[key] = True
                 host.configure(settings)
-                yield outcome(succeeded=True)
+                yield outcome()
             case [change, slot, *name]:
                 if slot in host.names:
                     host.detach(slot)
                 if change == "attach":
                     host.attach(slot, *name)
-                yield outcome(succeeded=True)
+                yield outcome()
 
 
 def _messages(stderr: str) -> Iterator[str]:
-    """Yield each notice, warning and error. An error in JSON includes the warnings."""
+    """Yield each notice, warning and error, except the summary of failed tuners. An error in JSON includes the warnings."""
     for line in stderr.splitlines():
         if line.startswith("{"):
             error = json.loads(line)
             yield from (f"warning: {each}" for each in error.pop("warnings", ()))
-            yield json.dumps(error)
+            if error["name"] != "ITEMS_FAILED":
+                yield json.dumps(error)
         else:
             yield line
 
 
+def _cause(reason: str) -> str:
+    """Return a tuner's reason, or ABSENT if it only names missing devices: which of several it names is arbitrary."""
+    missing = r"(\w+: )?((disk|network interface) \S+ not found|directory \S+ does not exist)"
+    return ABSENT if re.fullmatch(rf"{missing}(; {missing})*", reason) else reason
+
+
 def _status_row(row: dict) -> list:
     """Drop the journal's IDs, and the boot unit's text, which names the release's program."""
-    keys = ("tuner", "state", "reason", "survives_reboot")
+    keys, row = ("tuner", "state", "reason", "survives_reboot"), row | {"reason": _cause(row["reason"])}
     return [row[key] for key in keys + (() if row["tuner"] == "persist" else ("before", "wanted", "now"))]
 
 
@@ -198,4 +214,5 @@ SUBJECT = Subject(
     observe=observe,
     known_regression=broker_kept_the_replaced_set,
     sample=40,
+    corrections={"`tune` retires an absent device that a repeated command omits": RETIREMENT},
 )

@@ -170,6 +170,7 @@ class Host:
                 sorted({name for each in tuning["selections"] for name in _names(each)})
                 for tuning in (applied, persisted)
             ],
+            "selections": [[each["tuner"], _names(each)] for each in applied["selections"]],
             "cpu_sets": sorted(cpu_sets),
             "unused_cpu_sets": sorted(cpu_sets.difference(held.values())),
         }

@@ -339,7 +339,6 @@ def test_an_absent_device_is_reported_until_a_new_one_is_named(host, tuner, flag
     link.rename(host.path("/detached"))
     assert any(present in row["path"] for row in host.tune(*boot_commands(host)[0], status=1)["changes"])
     host.tune(tuner, flag, present)  # as another command of the boot service would
-    host.tune(tuner, flag, present, "--persist")
     host.tune(tuner, flag, "typo", "--persist", status=1)
     assert problems(host) == {(tuner, "failed")}
     assert boot_commands(host)[0] == [tuner, flag, f"{absent},{present}"]
@@ -351,13 +350,56 @@ def test_an_absent_device_is_reported_until_a_new_one_is_named(host, tuner, flag
     assert problems(host, 0) == set()
 
 
+@pytest.mark.parametrize("persist", [(), ("--persist",)])
+@pytest.mark.parametrize(
+    ("tuner", "flag", "absent", "present", "directory"),
+    [("net", "--nic", "eth0", "eth1", "net"), ("disk_nomerges", "--disks", "nvme1n1", "nvme0n1", "block")],
+)
+def test_a_retired_device_is_no_failure_and_is_tuned_if_it_returns(
+    host, tuner, flag, absent, present, directory, persist
+):
+    link, detached = host.path(f"/sys/class/{directory}/{absent}"), host.path("/detached")
+    host.tune(tuner, flag, f"{absent},{present}", *persist)
+    link.rename(detached)
+    assert problems(host) == {(tuner, "failed")}
+    host.tune(tuner, flag, present, *persist)
+    assert "its absence is no failure" in host.stderr
+    assert problems(host, 0) == set()
+    if persist:
+        host.reboot()
+        for arguments in boot_commands(host):
+            host.tune(*arguments)
+        assert problems(host, 0) == set()
+    host.tune(tuner)
+
+    host.tune(tuner, flag, f"{absent},{present}", *persist, status=1)
+    assert problems(host) == {(tuner, "failed")}
+    host.tune(tuner, flag, present, *persist)
+
+    detached.rename(link)
+    if persist:
+        assert any(absent in row["path"] for row in host.tune(tuner)["changes"])
+    host.tune(tuner)
+    link.rename(detached)
+    assert problems(host) == {(tuner, "failed")}
+
+
+def test_a_run_for_part_of_the_other_devices_retires_nothing(host):
+    host.tune("net", "--nic", "eth0,eth1,bond0")
+    host.path("/sys/class/net/bond0").unlink()
+    host.tune("net", "--nic", "eth0")
+    assert "repeat its tuning command without it\n" in host.stderr
+    assert problems(host) == {("net", "failed")}
+
+
 @pytest.mark.parametrize("name", ["nvme0n1", "/dev/disk/by-id/nvme-1"])
 def test_a_run_for_a_stored_disk_keeps_an_absent_one_that_is_not_persisted(host, name):
     host.link("/dev/disk/by-id/nvme-1", "../../nvme0n1")
     host.tune("disk_nomerges", "--disks", "nvme0n1,nvme1n1")
     host.path("/sys/class/block/nvme1n1").unlink()
     host.tune("disk_nomerges", "--disks", name)
-    assert problems(host) == {("disk_nomerges", "failed")}
+    assert "nvme1n1" in host.path(INTENT_FILE).read_text()
+    assert problems(host, 0) == set()
 
 
 def test_a_run_warns_about_lost_cpus_and_omitted_nics(host):
@@ -490,4 +532,4 @@ def test_moving_one_nic_succeeds_and_names_another_that_is_absent(host):
     host.tune("net", "--nic", "eth0", "--cpu-set", "4-5", "--persist")
     assert "eth1 is not on this host, and stays in the stored tuning" in host.stderr
     assert ["net", "--nic", "eth1", "--cpu-set", "2-3"] in boot_commands(host)
-    assert ("net", "failed") in problems(host)
+    assert problems(host, 0) == set()
