@@ -6,12 +6,14 @@ import ipaddress
 from collections.abc import Sequence
 from dataclasses import replace
 
+from rpk.config.node_check import mappings
 from rpk.config.node_profile import EVERY_ADDRESS
 from rpk.deploy import public_listeners
 from rpk.deploy.options import Options
 from rpk.deploy.servers import Server
 from rpk.out.errors import OperationFailed
 from rpk.redpanda.config_bootstrap import bind_address, is_ip_address, listener_host, moved_listeners
+from rpk.redpanda.default_addresses import PROXY, REGISTRY
 
 
 def resolve(inspected: Sequence[Server], options: Options) -> list[Server]:
@@ -80,8 +82,27 @@ def with_public_listeners(server: Server, setting: public_listeners.Setting) -> 
         return {}
     used = {each.port for each in server.listeners if each.address == own[0]}
     return public_listeners.added(
-        setting, bind, own[0], used - public_listeners.ports_at(server.setting, own[0])
+        setting,
+        bind,
+        own[0],
+        used - public_listeners.ports_at(server.setting, own[0]),
+        bound_privately(server),
     )
+
+
+def bound_privately(server: Server) -> list[str]:
+    """Return the listener keys of the HTTP services to which the host's file gives one private address.
+
+    Loopback is no choice of the user: packaged files have it. Nor do the Kafka and Admin APIs count, because the
+    deployment itself must reach them at the address for clients.
+    """
+    public = (*EVERY_ADDRESS, server.client_address, *server.client_ip_addresses)
+    bound = {key: [*map(listener_host, mappings(server.setting(key)))] for key in (REGISTRY, PROXY)}
+    return [
+        key
+        for key, each in bound.items()
+        if len(each) == 1 and each[0] not in public and not is_loopback(each[0])
+    ]
 
 
 def preset(server: Server) -> tuple[str, str]:

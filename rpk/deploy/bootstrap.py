@@ -42,6 +42,7 @@ OUTPUT = {
     "added": "list of strings, the hosts that joined an existing cluster",
     "replaced": "list of integers, the brokers that were decommissioned because their hosts were emptied",
     "not_tuned": "list of strings, the hosts on which a tuner could not be applied",
+    "services_off": "{schema_registry, pandaproxy}, each a list of the hosts whose file leaves that service off",
     "hosts": "list of {host, address, public_address, shards, kafka, admin, rpc}; with --dry-run only",
     "client": "object, the properties with which an application connects",
     "java_client": "object, the same for the Java client, with placeholders for its login",

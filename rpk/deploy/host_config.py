@@ -22,7 +22,7 @@ SEEDS = "redpanda.seed_servers"
 ADVERTISED_RPC = "redpanda.advertised_rpc_api"
 ADVERTISED_KAFKA = "redpanda.advertised_kafka_api"
 ADVERTISED_PROXY = "pandaproxy.advertised_pandaproxy_api"
-_SERVICES = {REGISTRY: "Schema Registry", PROXY: "HTTP Proxy"}
+SERVICES = {REGISTRY: "Schema Registry", PROXY: "HTTP Proxy"}
 
 
 def changes(server: Server, seeds: Sequence[str], options: Options) -> dict[str, object]:
@@ -79,13 +79,13 @@ def disabled_services(server: Server) -> list[str]:
     """Return the listener keys of the HTTP services that a file with its own Kafka listeners leaves out."""
     if not (server.is_member or listeners(server, KAFKA)):
         return []
-    return [key for key in _SERVICES if key.partition(".")[0] not in (server.config or {})]
+    return [key for key in SERVICES if key.partition(".")[0] not in (server.config or {})]
 
 
 def describe_disabled(server: Server) -> list[str]:
     """Return a line for each of the `disabled_services`."""
     return [
-        f"leave the {_SERVICES[key]} off: the file has kafka_api, and no {key.partition('.')[0]} section"
+        f"leave the {SERVICES[key]} off: the file has kafka_api, and no {key.partition('.')[0]} section"
         for key in disabled_services(server)
     ]
 

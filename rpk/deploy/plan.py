@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from rpk.config.yaml_file import dump, parse_mapping
 from rpk.deploy import addresses as host_addresses
-from rpk.deploy import config_checks, host_config, servers
+from rpk.deploy import config_checks, exposure, host_config, servers
 from rpk.deploy.options import Options
 from rpk.deploy.release import Release
 from rpk.deploy.servers import CONFIG, FIRST_PROPERTIES, FSTAB, Server
@@ -154,7 +154,8 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
     )
     completed = [host_config.planned(each, plan.seeds, options) for each in others]
     config_checks.check(completed, members, is_open=options.is_open)
-    return plan
+    exposed = (text for each in plan.hosts for text in exposure.of(each, plan.seeds, options).warnings())
+    return replace(plan, warnings=[*warnings, *exposed])
 
 
 def _check_same_cluster(members: Sequence[Server]) -> None:

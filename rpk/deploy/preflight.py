@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from rpk.config.endpoints import Endpoint as HttpEndpoint
 from rpk.config.endpoints import join_host_port
-from rpk.deploy import firewall_rules, host_config, local_firewall, proxy_route
+from rpk.deploy import exposure, firewall_rules, host_config, local_firewall, proxy_route
 from rpk.deploy.addresses import is_loopback
 from rpk.deploy.host_ports import HostPorts, endpoints_of, ports_of, spans
 from rpk.deploy.options import Options
@@ -140,7 +140,11 @@ def check(plan: Plan, release: Release, options: Options) -> list[str]:
     with enter_all(listeners), ThreadPoolExecutor(HOSTS_AT_ONCE) as pool:
         running = pool.map(probe, plan.hosts)
         own = _connect(
-            [(each.server.client_address, port) for each in targets for port in _client_ports(each, plan)]
+            [
+                (each.server.client_address, port)
+                for each in targets
+                for port in _client_ports(each, plan, options)
+            ]
         )
         proxy = _proxy_problems(targets, pool)
         results = list(zip(plan.hosts, running, strict=True))
@@ -192,10 +196,13 @@ def _target(server: Server, plan: Plan, options: Options) -> _Target:
     )
 
 
-def _client_ports(target: _Target, plan: Plan) -> list[int]:
+def _client_ports(target: _Target, plan: Plan, options: Options) -> list[int]:
     ports = target.ports
     direct_admin = () if target.proxied else ports.admin
-    return [*ports.kafka, *direct_admin, *(() if target.server in plan.members else ports.http)]
+    # The plan already warns of the services that stay private.
+    kept = {port for each in exposure.of(target.server, plan.seeds, options).kept.values() for port in each}
+    http = () if target.server in plan.members else (port for port in ports.http if port not in kept)
+    return [*ports.kafka, *direct_admin, *http]
 
 
 def _proxy_problems(targets: Sequence[_Target], pool: ThreadPoolExecutor) -> list[_Problem]:

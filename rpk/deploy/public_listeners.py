@@ -21,11 +21,14 @@ Setting = Callable[[str], object]
 """Returns the value of SECTION.NAME in redpanda.yaml."""
 
 
-def added(setting: Setting, private: str, public: str, taken: Collection[int]) -> dict[str, object]:
+def added(
+    setting: Setting, private: str, public: str, taken: Collection[int], kept: Collection[str] = ()
+) -> dict[str, object]:
     """Return the keys with which each API that listens only on the IP address `private` also listens on `public`.
 
-    Listeners that the user named, or gave their own certificates, stay as they are. So do those whose port is
-    `taken` on the public address. If Kafka's is, a forwarder serves the clients, and the APIs that it omits stay private.
+    Listeners that the user named, or gave their own certificates, stay as they are. So do the `kept` keys, and
+    those whose port is `taken` on the public address. If Kafka's is, a forwarder serves the clients, and the APIs that
+    it omits stay private.
     """
     if any(as_int(each.get("port")) in taken for each in mappings(setting(KAFKA))):
         return {}
@@ -34,7 +37,7 @@ def added(setting: Setting, private: str, public: str, taken: Collection[int]) -
         own = mappings(setting(key))
         if len(own) != 1 or own[0].get("name") or listener_host(own) != private or setting(tls):
             continue
-        if as_int(own[0].get("port")) in taken:
+        if key in kept or as_int(own[0].get("port")) in taken:
             continue
         values[key] = [{**own[0], "name": PRIVATE}, {**own[0], "address": public}]
         if key in ADVERTISED and (advertised := mappings(setting(ADVERTISED[key]))):

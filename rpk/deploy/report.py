@@ -7,7 +7,7 @@ from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run
 from rpk.config.scalars import as_text
 from rpk.config.settings import Settings
-from rpk.deploy import host_config
+from rpk.deploy import exposure, host_config
 from rpk.deploy.deployment import Deployment
 from rpk.deploy.host_ports import ports_of, spans
 from rpk.deploy.options import Options
@@ -60,6 +60,7 @@ def _steps(server: Server, plan: Plan, chosen: Release, options: Options) -> lis
             steps += [f"update {CONFIG}", *(f"set {key} to {_brief(value)}" for key, value in values.items())]
             steps += host_config.describe_disabled(server)
         steps += ["tune and check the server", "install and start the redpanda service"]
+    steps += exposure.of(server, plan.seeds, options).steps()
     steps += [
         f"add {', '.join(missing)} to seed_servers in {CONFIG}"
         for member, missing in plan.missing_seeds
@@ -96,10 +97,21 @@ def show_result(run: Run, deployment: Deployment, stages: Stages) -> None:
         "added": [server.name for server in deployment.plan.joining],
         "replaced": deployment.replaced,
         "not_tuned": sorted(deployment.not_tuned),
+        "services_off": _services_off(deployment.plan),
         "client": _client_properties(deployment.cluster.run.settings),
         "java_client": _java_properties(deployment.cluster.run.settings),
     }
     run.out.document(data, Text(sentence, *_changes(deployment), *_usage(deployment)))
+
+
+def _services_off(plan: Plan) -> dict[str, list[str]]:
+    """Return, by section of redpanda.yaml, the hosts that do not run that HTTP service."""
+    return {
+        key.partition(".")[0]: [
+            each.name for each in plan.hosts if each.config and key in host_config.disabled_services(each)
+        ]
+        for key in host_config.SERVICES
+    }
 
 
 def _changes(deployment: Deployment) -> list[str]:
@@ -120,6 +132,14 @@ def _changes(deployment: Deployment) -> list[str]:
             "Topics keep their replication factor; docs/clusters.md explains how to raise it.",
             f"To give new topics {REPLICAS} replicas: rpk cluster config set default_topic_replications {REPLICAS}",
         ]
+    off = _services_off(plan)
+    for key, service in host_config.SERVICES.items():
+        section = key.partition(".")[0]
+        if names := ", ".join(off[section]):
+            lines.append(
+                f"The {service} is off on {names}: {CONFIG} has no {section} section. "
+                f"To enable it, add one with a listener in {key.partition('.')[2]}, and restart the broker."
+            )
     if deployment.not_tuned:
         names = ", ".join(sorted(deployment.not_tuned))
         lines.append(f"Not fully tuned: {names}. For details, run rpk redpanda tune all there.")

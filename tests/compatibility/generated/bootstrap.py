@@ -4,7 +4,7 @@ import json
 
 import yaml
 
-from tests.compatibility.generated.comparison import Step, Subject
+from tests.compatibility.generated.comparison import Correction, Step, Subject
 from tests.compatibility.generated.fake_host import ADDRESS, NAME, SECOND_ADDRESS, FakeHost
 from tests.support.default_ports import IMAGINARY_NETWORK
 
@@ -98,10 +98,43 @@ def _disabled_services_open(difference):
     return difference.old.succeeded and bool(_left_out(difference) & set(difference.new.facts))
 
 
+def _keep_private(given, steps):
+    """Remove the public listener, and the names that came with it, of a service that the file binds privately."""
+    (step,), config = steps, given["config"] or {}
+    facts = dict(step.facts)
+    for name in SERVICES:
+        key, advertised = f"{name}.{name}_api", f"{name}.advertised_{name}_api"
+        own = (config.get(name) or {}).get(f"{name}_api") or []
+        own, written = [own] if isinstance(own, dict) else own, facts.get(key)
+        if len(own) != 1 or not isinstance(written, list) or written[0].get("name") != "rpk-private":
+            continue
+        if own[0]["address"] in ("127.0.0.1", "0.0.0.0", written[1]["address"]):
+            continue
+        private = {**own[0], "address": written[0]["address"]}
+        facts[key] = private if isinstance(config[name][f"{name}_api"], dict) else [private]
+        if advertised in facts:
+            facts[advertised] = [each for each in facts[advertised] if each.get("name") != "rpk-private"]
+    return [Step(step.succeeded, facts)]
+
+
+_BOUND_PRIVATELY = {
+    "config": {
+        name: {f"{name}_api": [{"address": ADDRESS, "port": port}]}
+        for name, port in zip(SERVICES, (8082, 8081), strict=True)
+    },
+    "used_ports": [],
+    "flags": ["--hosts", f"{NAME}={ADDRESS}", "--public-addresses", f"{NAME}={SECOND_ADDRESS}"],
+}
+
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
     known_regression=_disabled_services_open,
     sample=40,
+    corrections={
+        "bootstrap of a host whose file gives the registry or the proxy a private address": Correction(
+            _keep_private, _BOUND_PRIVATELY
+        )
+    },
     setting_of=lambda name: name.rpartition(".")[2],
 )
