@@ -8,6 +8,7 @@ from typing import Annotated, TypeAlias
 
 from typer import Option
 
+from rpk.config.lists import comma_separated
 from rpk.config.parameters import NAMES
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, OperationFailed, UsageError
@@ -50,6 +51,11 @@ def find_code(project: Project, command: str) -> str:
     if not existing:
         raise UsageError(f"{project.name}.wasm does not exist", hint="run rpk transform build")
     return existing[0]
+
+
+def output_topics(values: Sequence[str] | None) -> list[str]:
+    """Return the names in the values of --output-topic. A blank value is kept, so that no default replaces it."""
+    return [name for value in values or () for name in comma_separated([value]) or [value]]
 
 
 def stem(location: str) -> str:

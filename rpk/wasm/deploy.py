@@ -11,11 +11,10 @@ from typer import Argument, Option
 
 from rpk.client.admin import connect
 from rpk.config.moments import parse_time
-from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
-from rpk.wasm.code_file import AllowedHosts, Variables, find_code, read_code, stem, variables
+from rpk.wasm.code_file import AllowedHosts, Variables, find_code, output_topics, read_code, stem, variables
 from rpk.wasm.project import Project, read_project
 
 EXAMPLES = (
@@ -66,8 +65,12 @@ def command(
     ] = None,
     output_topic: Annotated[
         list[str] | None,
-        Option("-o", "--output-topic", metavar="TOPIC", help="An output topic; up to 8."),
-        NAMES,
+        Option(
+            "-o",
+            "--output-topic",
+            metavar="TOPIC",
+            help="Output topics, comma-separated or repeated; up to 8.",
+        ),
     ] = None,
     name: Annotated[
         str | None, Option("--name", metavar="NAME", help="The transform's name. Default: the file name.")
@@ -117,6 +120,7 @@ def command(
     """
     if file and file_option:
         raise UsageError("FILE cannot be combined with --file")
+    output_topic = output_topics(output_topic)
     if on_write is not None:
         if input_topic or output_topic or not on_write:
             raise UsageError("--on-write takes one topic, and cannot be combined with -i or -o")

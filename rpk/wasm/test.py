@@ -8,13 +8,21 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
 
-from rpk.config.parameters import NAMES
 from rpk.config.run import current
 from rpk.out.errors import DifferencesFound, OperationFailed, UsageError
 from rpk.out.sizes import human_size
 from rpk.out.tables import Column, Table, Text, View
 from rpk.system import files
-from rpk.wasm.code_file import AllowedHosts, Variables, find_code, read_code, read_file, stem, variables
+from rpk.wasm.code_file import (
+    AllowedHosts,
+    Variables,
+    find_code,
+    output_topics,
+    read_code,
+    read_file,
+    stem,
+    variables,
+)
 from rpk.wasm.offline import run_offline
 from rpk.wasm.project import Project, read_project
 
@@ -68,8 +76,9 @@ def command(
     ] = None,
     output_topic: Annotated[
         list[str] | None,
-        Option("-o", "--output-topic", metavar="TOPIC", help="An output topic. Default: output."),
-        NAMES,
+        Option(
+            "-o", "--output-topic", metavar="TOPIC", help="Output topics, as for deploy. Default: output."
+        ),
     ] = None,
     var: Variables = None,
     allow_host: AllowedHosts = None,
@@ -100,7 +109,7 @@ def command(
         file_name=os.path.basename(location),
         name=project.name or stem(location),
         input_topic=input_topic or project.input_topic or "input",
-        output_topics=output_topic or project.output_topics or ["output"],
+        output_topics=output_topics(output_topic) or project.output_topics or ["output"],
         environment=variables(project.environment, var or ()),
         allowed_hosts=allow_host or (),
         limits={},

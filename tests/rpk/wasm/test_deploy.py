@@ -29,6 +29,13 @@ def sent(tmp_path, monkeypatch):
     return requests
 
 
+@pytest.mark.parametrize("values", [["a,b,c"], ["a, b", "c"], ["a\nb,c\n"]])
+def test_output_topics_are_a_list(invoke, sent, values):
+    flags = [word for value in values for word in ("-o", value)]
+    assert invoke("transform", "deploy", "mask.js", "-i", "users", *flags).status == 0
+    assert sent[0][0]["output_topics"] == ["a", "b", "c"]
+
+
 def test_deploy_sends_flags_and_code(invoke, sent):
     words = [
         "--var",
