@@ -262,6 +262,7 @@ class CsvReader:
             self._read_header(header or self._columns or cells)
             if header:
                 self._header = _column_names(cells)
+                self._warn_of_reordered_columns()
                 return None
             self._warn_of_similar_header(cells)
         names = self._names
@@ -290,6 +291,13 @@ class CsvReader:
             self._warn(
                 f"the first row names the columns and is not produced, but {name[:100]!r} looks like data; "
                 "if the input has no header, name the columns with --columns"
+            )
+
+    def _warn_of_reordered_columns(self) -> None:
+        if self._columns and self._names != self._columns:
+            self._warn(
+                f"line {self._line} has the names of --columns in another order, and its order is followed; "
+                "to name the cells in the order of --columns instead, remove that line from the input"
             )
 
     def _warn_of_similar_header(self, cells: list[str]) -> None:

@@ -5,11 +5,12 @@ import io
 import json
 import re
 from collections import defaultdict
+from itertools import pairwise
 
 from confluent_kafka import admin
 
 from tests.compatibility.cluster_versions import PREVIOUS
-from tests.compatibility.generated.comparison import Step, Subject, knows
+from tests.compatibility.generated.comparison import Correction, Step, Subject, knows
 from tests.compatibility.program import Program, released_source
 from tests.compatibility.stored_broker import StoredBroker, results
 from tests.compatibility.stored_contents import offsets
@@ -17,6 +18,7 @@ from tests.support.waiting import WAIT_SECONDS_MAX
 
 TOPICS = ("orders", "users", "clicks.v1")
 LOADED = "loaded"
+USAGE_ERROR = 2
 COLUMNS = {
     "id": ("1", "2", "007", "1.000"),
     "total": ("9.5", "2,50", "1e+05", "", "NA"),
@@ -185,9 +187,45 @@ def _ends_with_a_warning(step):
     return step.facts["stdout"][-1] == "warning"
 
 
+def _reorders_columns(given):
+    """Return whether the first row, split as the flags say, has the names of --columns in another order."""
+    flags = dict(pairwise(given["arguments"]))
+    columns = re.findall(r"\w+", flags.get("--columns", "").lower())
+    declared, row = re.match(r"\ufeff?\n?(?:sep=(.)\n)?(.*)", given["stdin"].lower()).groups()
+    separator = flags.get("--separator", declared or ("tab" if flags.get("-f") == "tsv" else "[,;\t|]"))
+    pattern = {"tab": "\t", "|": r"\|"}.get(separator, separator)
+    names = [cell.strip('"\r') for cell in re.split(pattern, row)]
+    while names and not names[-1]:
+        names.pop()
+    return names != columns and sorted(names) == sorted(columns)
+
+
+def _warn_of_reordered_columns(given, steps):
+    """Expect one more warning before any other output, unless the flags are refused."""
+    (step,) = steps
+    if step.facts["status"] == USAGE_ERROR or not _reorders_columns(given):
+        return steps
+    stream = "stdout" if given["merged"] else "stderr"
+    return [step.having({stream: ["warning", *step.facts[stream]]})]
+
+
 SUBJECT = Subject(
     generate=generate,
     observe=observe,
     known_regression=lambda each: _warnings_move(each) and _ends_with_a_warning(each.new),
     sample=100,
+    corrections={
+        "`produce --columns` with a first row of those names in another order": Correction(
+            _warn_of_reordered_columns,
+            {
+                "token": "t00000000000c",
+                "arguments": [
+                    *("topic", "produce", LOADED, "-f", "csv", "-H", "input:t00000000000c"),
+                    *("-o", "%k %v\n", "--columns", "total,id"),
+                ],
+                "stdin": "id,total\n1,9.5\n",
+                "merged": False,
+            },
+        )
+    },
 )

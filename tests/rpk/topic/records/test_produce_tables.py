@@ -291,8 +291,22 @@ def test_single_named_column_is_not_split(cell):
 
 @pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,'])
 def test_a_header_with_the_names_of_the_columns_decides_their_order(header):
-    rows = [{"id": "1", "total": "9.50"}]
-    assert read(header + b"\n9.50,1\n", columns=["id", "total"], key_column="id") == (rows, None)
+    rows, warnings = [{"id": "1", "total": "9.50"}], []
+    options = {"columns": ["id", "total"], "key_column": "id"}
+    assert read(header + b"\n9.50,1\n", warn=warnings.append, **options) == (rows, None)
+    assert ["its order is followed" in each for each in warnings] == [True]
+
+
+@pytest.mark.parametrize("start", [b"", b"\n", b"sep=;\n"])
+def test_removing_the_line_that_the_warning_names_gives_the_order_of_the_columns(start):
+    lines, warnings = (start + b"payer;payee\nann;bob\n").splitlines(keepends=True), []
+    read(b"".join(lines), columns=["payee", "payer"], warn=warnings.append)
+    del lines[int(warnings[0].split()[1]) - 1]
+    assert read(b"".join(lines), columns=["payee", "payer"]) == ([{"payee": "ann", "payer": "bob"}], None)
+
+
+def test_a_header_in_the_order_of_the_columns_is_skipped_quietly():
+    assert read(b"ID,Total\n1,2\n", columns=["id", "total"]) == ([{"id": "1", "total": "2"}], None)
 
 
 @pytest.mark.parametrize(
@@ -306,7 +320,7 @@ def test_a_first_row_with_most_names_of_the_columns_warns(first, warns):
 
 
 def test_a_repeated_header_is_refused_in_the_spelling_of_the_input():
-    rows, error = read(b"Total,ID\n2,1\nTotal,ID\n", columns=["id", "total"])
+    rows, error = read(b"Total,ID\n2,1\nTotal,ID\n", columns=["id", "total"], warn=[].append)
     assert (len(rows), "the header is repeated" in error) == (1, True)
 
 
@@ -315,7 +329,7 @@ def test_a_single_name_before_a_separator_is_a_header():
 
 
 def test_columns_that_differ_only_in_case_are_told_apart():
-    assert read(b"A,a\n1,2\n", columns=["a", "A"]) == ([{"A": "1", "a": "2"}], None)
+    assert read(b"A,a\n1,2\n", columns=["a", "A"], warn=[].append) == ([{"A": "1", "a": "2"}], None)
     assert read(b"a,a\n", columns=["a", "A"]) == ([{"a": "a", "A": "a"}], None)
 
 
