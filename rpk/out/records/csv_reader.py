@@ -100,7 +100,8 @@ class CsvReader:
         try:
             text = self._newlines.decode(self._decoder.decode(data, final=at_end), at_end)
             self._pending += text + "\n" * at_end
-            if at_end or not self._is_still_quoted():
+            ends_a_line = "\n" in text or "\r" in text
+            if at_end or (ends_a_line and not self._is_still_quoted()):
                 self._quoted_chars = 0
                 records.extend(self._records(at_end=at_end))
             if len(self._pending) > (0 if at_end else ROW_CHARS_MAX):

@@ -15,6 +15,7 @@ from difflib import get_close_matches
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.records.errors import InputError, UnexpectedEnd
 from rpk.out.records.incoming import RECORD_BYTES_MAX, InputRecord
+from rpk.out.records.json_text import Extent
 
 ENVELOPE = frozenset(
     [
@@ -50,7 +51,8 @@ KCAT = frozenset(
 )
 _SPACE = " \t\r\n"
 _BETWEEN_OBJECTS = _SPACE + MARK  # concatenated files have a mark each
-_REPARSE_BACKOFF_CHARS = 1 << 20
+_REPARSE_CHARS_MAX = 1 << 20
+"""An incomplete object is parsed with each piece, to report errors early, until it is this long."""
 _VALUES_HINT = (
     "to produce each line as a value, omit -f; "
     '-f json reads records as consume prints them, such as {"key":"k","value":"v"}'
@@ -193,8 +195,10 @@ class JsonReader:
         self._convert = convert
         self._decode = TextDecoder()
         self._scan = json.JSONDecoder(parse_float=_number, parse_constant=_reject_constant).raw_decode
-        self._pending = ""
-        self._reparse_at_length = 0
+        self._pending: list[str] = []
+        self._pending_chars = 0
+        self._extent: Extent | None = None
+        """Follows a long pending object, which is parsed only once it is complete."""
         self._records = 0
 
     def feed(self, data: bytes) -> list[InputRecord]:
@@ -208,16 +212,17 @@ class JsonReader:
         if self.error is not None:
             return []
         try:
-            text = self._pending + self._decode.decode(data, final=at_end)
+            text = self._decode.decode(data, final=at_end)
         except UnicodeDecodeError as error:
             self.error = InputError(
                 f"the input is not {error.encoding.upper()}: {error.reason}", self._records + 1
             )
             return []
-        self._pending = ""
-        if len(text) < self._reparse_at_length and not at_end:
-            self._pending = text
+        if self._extent and not at_end and self._extent.end(text.encode()) < 0:
+            self._keep(text)
             return []
+        text = "".join([*self._pending, text])
+        self._pending, self._pending_chars, self._extent = [], 0, None
         records: list[InputRecord] = []
         at, end = 0, len(text)
         while True:
@@ -248,11 +253,16 @@ class JsonReader:
     def _wait(self, rest: str, *, at_end: bool) -> None:
         if at_end:
             self.error = UnexpectedEnd("the input ends inside a JSON object", self._records + 1)
-        elif len(rest) > RECORD_BYTES_MAX:
+            return
+        self._keep(rest)
+        if len(rest) >= _REPARSE_CHARS_MAX and (extent := Extent()).end(rest.encode()) < 0:
+            self._extent = extent
+
+    def _keep(self, text: str) -> None:
+        self._pending.append(text)
+        self._pending_chars += len(text)
+        if self._pending_chars > RECORD_BYTES_MAX:
             self.error = InputError(f"the record exceeds {RECORD_BYTES_MAX} bytes", self._records + 1)
-        else:
-            self._pending = rest
-            self._reparse_at_length = 0 if len(rest) < _REPARSE_BACKOFF_CHARS else len(rest) * 9 // 8
 
 
 def _is_incomplete(error: json.JSONDecodeError, end: int) -> bool:

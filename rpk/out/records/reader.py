@@ -35,13 +35,14 @@ class LayoutReader:
             return []
         if self._pending:
             self._pending += data
-            if not self._may_complete_record():
+            if not self._may_complete_record(data):
                 return []
             data = bytes(self._pending)
             self._pending.clear()
         if self._split is not None:
             records, used = self._split(data)
-            if self._layout.by_line and used != data.rfind(b"\n") + 1:  # a blank or malformed line
+            is_irregular = self._layout.by_line and used != data.rfind(b"\n") + 1  # a blank or malformed line
+            if is_irregular or not used:  # the steps know which delimiter a long record waits for
                 return self._parse(data, at_end=False)
             self._records += len(records)
             self._keep(data, used)
@@ -57,13 +58,16 @@ class LayoutReader:
         self._pending.clear()
         return self._parse(data, at_end=True)
 
-    def _may_complete_record(self) -> bool:
+    def _may_complete_record(self, new: bytes) -> bool:
         """Return whether the new bytes could complete the pending record. This keeps parsing of huge records linear."""
         waiting, size = self._waiting, len(self._pending)
         if size < waiting.size:
             return False
         if waiting.delimiter and self._pending.find(waiting.delimiter, waiting.scanned) < 0:
             waiting.scanned = max(0, size - len(waiting.delimiter) + 1)
+            self._check_size(size)
+            return False
+        if waiting.find_end and waiting.find_end(new) < 0:
             self._check_size(size)
             return False
         return True
@@ -98,9 +102,9 @@ class LayoutReader:
                 # unknown, wait for an eighth more, so that a record of any size is parsed a bounded number of
                 # times.
                 size = need.size - at if need.size else 0
-                if not need.size and not need.delimiter and len(data) - at > 1 << 16:
-                    size = (len(data) - at) * 9 // 8
-                self._waiting = NeedMore(size, need.delimiter, max(0, need.scanned - at))
+                if not (need.size or need.delimiter or need.find_end) and len(data) - at > 1 << 16:
+                    size = min((len(data) - at) * 9 // 8, RECORD_BYTES_MAX + 1)
+                self._waiting = NeedMore(size, need.delimiter, max(0, need.scanned - at), need.find_end)
                 self._keep(data, at)
                 return records
             except InputError as error:
@@ -133,14 +137,19 @@ def _splitter(layout: InputLayout) -> Splitter:
         fields = (_until_within_line(delimiter) for delimiter in delimiters)
         expression = re.compile(b"^" + b"".join(fields), re.MULTILINE)
     else:
-        expression = re.compile(b"".join(_until(delimiter) for delimiter in delimiters), re.DOTALL)
-    overhead = sum(map(len, delimiters))
+        # An incomplete record matches as a row of empty fields, or the search would restart at each of its bytes.
+        expression = re.compile(b"".join(map(_until, delimiters)) + b"|.+", re.DOTALL)
+    empty_record = b"".join(delimiters)
+    overhead = len(empty_record)
 
     def cut(data: bytes) -> tuple[list[InputRecord], int]:
         rows = expression.findall(data)
         if len(columns) == 1:
             rows = [(row,) for row in rows]
         used = len(rows) * overhead + sum([len(field) for row in rows for field in row])
+        if not layout.by_line and rows and not any(rows[-1]) and data[used - overhead :] != empty_record:
+            rows.pop()
+            used -= overhead
         if any(is_topic):
             rows = [
                 tuple(
@@ -168,5 +177,5 @@ def _until_within_line(delimiter: bytes) -> bytes:
 def _until(delimiter: bytes) -> bytes:
     if len(delimiter) == 1:
         byte = b"\\x%02x" % delimiter[0]
-        return b"([^" + byte + b"]*)" + byte
-    return b"(.*?)" + re.escape(delimiter)
+        return b"([^" + byte + b"]*+)" + byte
+    return b"(?>(.*?)" + re.escape(delimiter) + b")"

@@ -22,13 +22,20 @@ class NeedMore(Exception):  # a signal between reader and steps, not an error
     """The buffer ends inside a record.
 
     Parsing is worth retrying only once the buffer holds `size` bytes (0 if unknown), or `delimiter` appears
-    at or after position `scanned`.
+    at or after position `scanned`, or `find_end`, which takes each further piece of input, returns a position.
     """
 
-    def __init__(self, size: int = 0, delimiter: bytes = b"", scanned: int = 0) -> None:
+    def __init__(
+        self,
+        size: int = 0,
+        delimiter: bytes = b"",
+        scanned: int = 0,
+        find_end: Callable[[bytes], int] | None = None,
+    ) -> None:
         self.size = size
         self.delimiter = delimiter
         self.scanned = scanned
+        self.find_end = find_end
 
 
 class Cursor:
@@ -175,10 +182,10 @@ def json_value(letter: str, setter: Setter) -> Step:
     from rpk.out.records import json_text
 
     def step(data: bytes, at: int, cursor: Cursor) -> int:
-        while at < len(data) and data[at] in json_text.SPACE:
-            at += 1
+        at = json_text.value_start(data, at)
+        find_end = json_text.Extent().end if data.startswith((b"{", b"[", b'"'), at) else None
         try:
-            end = json_text.value_end(data, at, at_end=cursor.at_end)
+            end = find_end(data, at) if find_end else json_text.scalar_end(data, at, at_end=cursor.at_end)
             if end >= 0:
                 setter(cursor, json_text.compact(data[at:end]))
                 return end
@@ -186,7 +193,7 @@ def json_value(letter: str, setter: Setter) -> Step:
             raise InputError(f"expected one JSON value for %{letter}: {error}") from None
         if cursor.at_end:
             raise UnexpectedEnd(f"the input ends inside the JSON value of %{letter}")
-        raise NeedMore
+        raise NeedMore(find_end=find_end)
 
     return step
 
