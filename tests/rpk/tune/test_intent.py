@@ -378,6 +378,7 @@ def test_a_retired_device_is_no_failure_and_is_tuned_if_it_returns(
 
     detached.rename(link)
     if persist:
+        host.reboot()
         assert any(absent in row["path"] for row in host.tune(tuner)["changes"])
     host.tune(tuner)
     link.rename(detached)
