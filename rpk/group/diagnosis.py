@@ -40,6 +40,8 @@ _REPORTED = {
 """Each cause's identifier and severity: FATAL if the lag never clears or keeps growing."""
 ADMIN_SECONDS_MAX = 3.0
 """The Admin API timeout. It is short because the metrics only show whether quotas contribute to the lag."""
+RECENT_S = 45.0
+"""A group without members and offsets is sampled if it was active within this time, or within the sampling period."""
 _THROTTLED = re.compile(
     r"^redpanda_kafka_quotas_client_quota_throttle_time_sum\{[^}]*fetch[^}]*\} (\S+)$", re.M
 )
@@ -65,8 +67,8 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
     groups = sampler.start([name])
     if any(each.lag or each.unassigned for each in groups):
         sampler.watch(groups, seconds, lambda _: True)
-    elif any(each.is_unknown for each in groups):
-        # Most such groups are idle, so a short --timeout shortens the sample instead of failing.
+    elif any(each.is_unknown and not _is_abandoned(run, client, each, seconds) for each in groups):
+        # The group may be idle after all, so a short --timeout shortens the sample instead of failing.
         sampler.watch(groups, min(seconds, run.timeout_s(2 * seconds) / 2), lambda _: True)
     if name in sampler.group_errors:
         raise sampler.group_errors[name]
@@ -92,6 +94,18 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         if not all(each.members for each in group.samples):
             group.restarts = _restarts(run, name)
     return group, causes(group)
+
+
+def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: float) -> bool:
+    """Return whether the group is known to have had no member lately, so that a sample is unlikely to see one."""
+    from rpk.group.activity import is_idle  # other groups do not need the consumer
+
+    return (
+        group.first.state == "Empty"
+        and is_idle(run, client, group, max(RECENT_S, seconds))
+        # Unlike the timestamps of the log, this evidence does not depend on the local clock.
+        and not _restarts(run, group.name)
+    )
 
 
 def causes(group: GroupHistory) -> list[Cause]:

@@ -10,11 +10,11 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
 
 _TOPIC_AUTHORIZATION_FAILED = 29
-_OPERATIONS = {"write": 4, "delete": 6}
+_OPERATIONS = {"read": 3, "write": 4, "delete": 6}
 
 
 def require_permission(
-    client: KafkaClient, topic: str, operation: Literal["write", "delete"], action: str
+    client: KafkaClient, topic: str, operation: Literal["read", "write", "delete"], action: str
 ) -> None:
     """Raise AuthError with the message `action` if the broker reports that the operation is not authorized."""
     if not client.bootstrap().supports("Metadata", 8):

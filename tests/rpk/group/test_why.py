@@ -1,13 +1,16 @@
 """`rpk group why` with real consumers."""
 
 import json
+import time
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from rpk.group import empty_ranges
+from rpk.group import activity, diagnosis, empty_ranges
 from rpk.group.sampler import Sampler
+from rpk.out.errors import AuthError
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -116,3 +119,43 @@ def test_static_member_that_has_left_is_named(invoke, tmp_path, monkeypatch):
     (cause,) = json.loads(result.stdout)["causes"]
     assert "have left the group" in cause["finding"]
     assert "pod-b" in cause["evidence"]
+
+
+def test_only_a_recently_active_empty_group_is_sampled(invoke, tmp_path, monkeypatch):
+    def visit(group):
+        settings = {"bootstrap.servers": broker.bootstrap, "group.id": group, "enable.auto.commit": False}
+        with closing(Consumer(settings | {"auto.offset.reset": "earliest"})) as consumer:
+            consumer.subscribe(["t"])
+            assert consumer.poll(60)
+
+    def is_sampled(group):
+        watched.clear()
+        result = invoke("group", "why", group, "--for", "1ms", "--timeout", "1m")
+        assert (result.status, "no committed offsets" in result.stdout) == (0, True), result.stderr
+        return bool(watched)
+
+    watched = []
+    monkeypatch.setattr(Sampler, "watch", lambda *arguments: watched.append(arguments))
+    with BrokerProcess(tmp_path / "broker", cluster={"group_topic_partitions": 1}) as broker:
+        monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
+        assert invoke("topic", "create", "t").status == 0
+        assert invoke("topic", "produce", "t", stdin="x\n").status == 0
+        visit("job")
+        assert is_sampled("job")
+
+        # From here on, only what follows counts as recent.
+        since_s = time.time() + 0.002
+        wait_until(lambda: time.time() > since_s)
+        clock = SimpleNamespace(time=lambda: since_s + diagnosis.RECENT_S)
+        monkeypatch.setattr(activity, "time", clock)
+        monkeypatch.setattr(activity, "SECONDS_MAX", 15.0)
+        assert not is_sampled("job")
+
+        visit("job-2")
+        assert (is_sampled("job"), is_sampled("job-2")) == (False, True)
+
+        def deny(*_):
+            raise AuthError("denied")
+
+        monkeypatch.setattr(activity, "require_permission", deny)
+        assert is_sampled("job")
