@@ -51,6 +51,12 @@ class Source(Protocol):
     def check_readable(self) -> None:
         """Raise RpkError if corrupt data is blocking a partition."""
 
+    def awaits_verdict(self) -> bool:
+        """Return whether a broker is about to decide whether the records that block a partition are lost."""
+
+    def check_overdue(self) -> None:
+        """Raise the error that a pending verdict has held back."""
+
     def finish(self, partitions: Sequence[TopicPartition]) -> None:
         """Stop fetching these partitions."""
 
@@ -253,7 +259,8 @@ class ConsumeSession:
         behind = [key for key, end in ends.items() if positions.get(key, -1) < end]
         if not behind:
             return True
-        self._behind_since_s = self._behind_since_s or now_s
+        if self._behind_since_s is None or self._source.awaits_verdict():
+            self._behind_since_s = now_s
         if now_s - self._behind_since_s >= watch.outage_s:
             topic, partition = behind[0]
             raise TransientError(
@@ -265,6 +272,7 @@ class ConsumeSession:
 
     def _on_timeout(self) -> None:
         """Note whether requested records are missing; raise RpkError if a partition is unavailable."""
+        self._source.check_overdue()
         self.progress.timed_out = self._is_incomplete()
         watch = self._selection.watch
         if watch is not None and watch.end_offsets(self._watched()) is None:

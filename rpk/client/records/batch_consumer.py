@@ -22,6 +22,7 @@ from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
 from rpk.client.records.raw_records import RawRecord, raw_records
+from rpk.client.records.verdicts import Verdicts
 from rpk.out.errors import OperationFailed, RpkError, TransientError, result_or_raise
 
 if TYPE_CHECKING:
@@ -104,6 +105,12 @@ class BatchConsumer:
         self._failing_since_s: float | None = None
         self._failed: dict[TopicPartition, RpkError] = {}
         self._stuck_since_s: dict[TopicPartition, float] = {}
+        self._storage_errors: set[TopicPartition] = set()
+        """The stuck partitions whose last response was KAFKA_STORAGE_ERROR."""
+        self._overdue: dict[TopicPartition, RpkError] = {}
+        """The errors of stuck partitions that are held back while the broker's verdict is pending."""
+        self._verdicts = Verdicts(run, self._client)
+        self._has_timeout = run.options.timeout is not None
         self.reached: dict[TopicPartition, int] = {}
         self.throttle_ms = 0
         """The longest delay that a quota has imposed; the caller may reset it."""
@@ -146,7 +153,7 @@ class BatchConsumer:
         """Stop fetching these partitions."""
         for key in partitions:
             self._failed.pop(key, None)
-            self._stuck_since_s.pop(key, None)
+            self._clear_stuck(key)
             if self._next_offsets.pop(key, None) is not None:
                 self._by_broker = None
 
@@ -201,6 +208,21 @@ class BatchConsumer:
         """Raise RpkError if a partition has stopped at corrupt data."""
         for key, failure in list(self._failed.items()):
             self._fail([key], failure)
+
+    def awaits_verdict(self) -> bool:
+        """Return whether a caller's default limit on stalls should yield, because a broker is about to decide
+        whether records are lost. An explicit --timeout does not yield.
+        """
+        stuck_s = {key: time.monotonic() - self._stuck_since_s[key] for key in self._storage_errors}
+        return not self._has_timeout and any(
+            seconds >= STUCK_MAX_S / 2 and self._verdicts.is_pending(key, seconds)
+            for key, seconds in stuck_s.items()
+        )
+
+    def check_overdue(self) -> None:
+        """Raise the error that a pending verdict has held back. Call this when the read has no time left."""
+        for error in self._overdue.values():
+            raise error
 
     def _fail(self, keys: Iterable[TopicPartition], error: RpkError) -> None:
         if self._on_error is None:
@@ -364,17 +386,29 @@ class BatchConsumer:
         if position == start and (response_part.error or (is_first and position < end)):
             self._check_stuck(response_part, position)
         else:
-            self._stuck_since_s.pop(key, None)
+            self._clear_stuck(key)
         return position
+
+    def _clear_stuck(self, key: TopicPartition) -> None:
+        self._stuck_since_s.pop(key, None)
+        self._storage_errors.discard(key)
+        self._overdue.pop(key, None)
 
     def _check_stuck(self, response_part: _PartitionResponse, position: int) -> None:
         """Fail the partition if its broker has not served an offset for longer than a repair or a tiered storage read takes."""
         key = response_part.key
-        if time.monotonic() - self._stuck_since_s.setdefault(key, time.monotonic()) < STUCK_MAX_S:
+        stuck_s = time.monotonic() - self._stuck_since_s.setdefault(key, time.monotonic())
+        if response_part.error == _STORAGE_ERROR:
+            self._storage_errors.add(key)
+        else:
+            self._storage_errors.discard(key)
+        if stuck_s < STUCK_MAX_S:
             return
-        self._failed[key] = TransientError(
+        is_pending = key in self._storage_errors and self._verdicts.is_pending(key, stuck_s)
+        errors = self._overdue if is_pending else self._failed
+        errors[key] = TransientError(
             f"the records of {key[0]}/{key[1]} cannot be read at offset {position}",
-            cause=f"for {STUCK_MAX_S:g}s the broker has "
+            cause=f"for {stuck_s:.0f}s the broker has "
             + (
                 "returned KAFKA_STORAGE_ERROR"
                 if response_part.error

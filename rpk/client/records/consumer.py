@@ -292,6 +292,14 @@ class RecordConsumer:
         self._raise_if_corrupt()
         self._watch.check_now()
 
+    def awaits_verdict(self) -> bool:
+        """Return whether a broker is about to decide whether the records that block a partition are lost."""
+        return self._watch.awaits_verdict()
+
+    def check_overdue(self) -> None:
+        """Raise the error that a pending verdict has held back. Call this when the read has no time left."""
+        self._watch.check_overdue()
+
     def _raise_if_corrupt(self) -> None:
         for error in self._corruption_errors.values():
             raise error

@@ -83,7 +83,7 @@ def _read(
         for key in done:
             del positions[key]
             ranges.pop(key, None)
-        if items or done:
+        if items or done or source.awaits_verdict():
             give_up_s = time.monotonic() + stalled_s
         elif time.monotonic() > give_up_s:
             topic, partition = next(iter(ranges))

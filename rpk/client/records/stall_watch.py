@@ -70,6 +70,18 @@ class StallWatch:
         if lagging_positions := self._lagging_positions():
             self._fetch(lagging_positions)
 
+    def awaits_verdict(self) -> bool:
+        """See `BatchConsumer.awaits_verdict`."""
+        return self._probe is not None and self._probe.awaits_verdict()
+
+    def check_overdue(self) -> None:
+        """See `BatchConsumer.check_overdue`."""
+        if self._probe is not None:
+            # The consumer may have moved on since the last probe.
+            positions = self._lagging_positions()
+            self._probe.finish([key for key, at in self._probed.items() if positions.get(key) != at])
+            self._probe.check_overdue()
+
     def _end_probe(self) -> None:
         if self._probe is not None:
             self._probe.finish(self._probed)

@@ -69,6 +69,9 @@ class Member:
     def has_committed(self, record):
         return record[2] < self.committed.get(record[:2], 0)
 
+    def check_overdue(self):
+        pass
+
     def fetch(self, timeout_s):
         if keys := self.joining:
             self.joining = []
