@@ -179,7 +179,7 @@ def invalid_frame(error: FrameError) -> CloseReason:
             f"a request has {error.size} bytes, and the limit is {error.limit_bytes} (kafka_request_max_bytes; "
             "lower before authentication, and at most a quarter of the broker's memory)"
         )
-        return CloseReason(str(error), REQUEST_TOO_LARGE, cause)
+        return CloseReason(cause, REQUEST_TOO_LARGE)
     return CloseReason(str(error), TLS_NOT_ENABLED if error.protocol == "TLS" else NOT_KAFKA)
 
 

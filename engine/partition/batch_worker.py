@@ -16,7 +16,13 @@ from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
-from engine.wire.compression import DECOMPRESSED_BYTES_MAX, TooLarge, decompress_into, decompression_limit
+from engine.wire.compression import (
+    DECOMPRESSED_BYTES_MAX,
+    TooLarge,
+    decompress_into,
+    decompression_limit,
+    describe_limit,
+)
 from engine.wire.varint import Buffer
 
 KEPT_BYTES = 1024 * 1024
@@ -50,7 +56,7 @@ class DecompressionBuffer:
             size = decompress_into(codec, packed, self._view[:size_max])
         except TooLarge:
             self._used_bytes = size_max
-            raise
+            raise TooLarge(describe_limit(len(packed))) from None
         self._used_bytes = max(self._used_bytes, size)
         return self._view[:size]
 

@@ -49,6 +49,17 @@ def decompression_limit(packed_bytes: int) -> int:
     return min(DECOMPRESSED_BYTES_MAX, max(RATIO_EXEMPT_BYTES, RATIO_MAX * packed_bytes))
 
 
+def describe_limit(packed_bytes: int) -> str:
+    """Describe `decompression_limit` and the rule that sets it, for records that exceed it."""
+    limit = decompression_limit(packed_bytes)
+    rule = (
+        f"{DECOMPRESSED_BYTES_MAX >> 20} MiB"
+        if limit == DECOMPRESSED_BYTES_MAX
+        else f"the larger of {RATIO_EXEMPT_BYTES >> 20} MiB and {RATIO_MAX} times its {packed_bytes} compressed bytes"
+    )
+    return f"records decompress to more than {limit} bytes, the broker's fixed limit for a batch ({rule})"
+
+
 def compress(codec: int, data: Buffer) -> bytes:
     """Compress `data` with codec 0 … 4. Snappy uses xerial framing, which all clients can read."""
     if codec == NONE:
@@ -77,7 +88,10 @@ def decompress(codec: int, data: Buffer, *, max_bytes: int | None = None) -> byt
     if codec == NONE:
         return bytes(data)
     if max_bytes is None:
-        max_bytes = decompression_limit(len(data))
+        try:
+            return decompress(codec, data, max_bytes=decompression_limit(len(data)))
+        except TooLarge:
+            raise TooLarge(describe_limit(len(data))) from None
     # The size stated in the data is not trusted: the buffer starts small and grows up to the limit.
     capacity = min(max_bytes, max(_FIRST_GUESS_BYTES, _FIRST_GUESS_RATIO * len(data)))
     while True:

@@ -37,6 +37,10 @@ def over_client_limit(size_bytes: int, limit: int) -> RpkError:
     )
 
 
+def _payload_bytes(message: Message) -> int:
+    return len(message.key() or b"") + len(message.value() or b"")
+
+
 class AckedRecord(RecordProxy):
     """A delivery report extended with the record's headers and codec, which only the producer knows."""
 
@@ -102,6 +106,7 @@ class DeliveryReports:
         self.first_failure: RpkError | None = None
         self.has_fatal_error = False
         self._reported: set[tuple[str, int, bool]] = set()
+        self._largest_timed_out: dict[str, Message] = {}
 
     def drain(self) -> None:
         """Print the records acknowledged since the last call."""
@@ -137,6 +142,9 @@ class DeliveryReports:
         for (numbers, timestamp), message in failures:
             error = self._producer.fatal or message.error()
             violation = None
+            if int(error.code()) == codes.MESSAGE_TIMED_OUT:
+                largest = self._largest_timed_out.get(message.topic(), message)
+                self._largest_timed_out[message.topic()] = max(largest, message, key=_payload_bytes)
             if self._diagnosis is not None and int(error.code()) in _PER_RECORD_ERRORS:
                 violation = self._diagnosis.violation(message, timestamp)
             if violation is None:
@@ -190,6 +198,11 @@ class DeliveryReports:
         if code == codes.MESSAGE_TIMED_OUT:
             failure.cause = self._diagnosis.timeout(topic)
             failure.hint = "check rpk cluster health, or raise --delivery-timeout"
+            largest = self._largest_timed_out.get(topic)
+            if largest is not None and (excess := self._diagnosis.oversized_request(topic, largest)):
+                from rpk.client.kafka.request_limit import HINT
+
+                failure.cause, failure.hint = f"{failure.cause}; {excess}", HINT
         elif code == _TOO_LARGE and (limits := self._diagnosis.limits(topic)) and not limits.unchecked:
             return limits.batch_too_large()
         elif (topic, code, False) in self._reported:

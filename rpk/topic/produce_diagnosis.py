@@ -44,7 +44,47 @@ class Diagnosis:
         """Return the limit that a rejected record exceeds by itself; brokers reject its whole batch with it."""
         limits = self.limits(message.topic())
         record = {"key": message.key(), "value": message.value(), "timestamp": timestamp}
-        return None if limits is None else limits.violation(record, record_bytes(record))
+        if limits is None:
+            return None
+        size_bytes = record_bytes(record)
+        return limits.violation(record, size_bytes) or limits.decompression_violation(record, size_bytes)
+
+    def oversized_request(self, topic: str, message: Any) -> str | None:  # noqa: ANN401 - librdkafka's Message
+        """Return the request limit that explains a delivery timeout. `message` is the largest that timed out."""
+        from rpk.client.kafka import request_limit
+        from rpk.client.kafka.client import connect
+        from rpk.topic.produce_limits import batch_bytes
+
+        try:
+            with connect(self._run, deadline=Deadline(_REQUEST_S, retry_s=0.0)) as client:
+                (described,) = client.named_topics([topic])
+                leader = next((p.leader for p in described.partitions if p.index == message.partition()), -1)
+                if leader < 0:
+                    return None
+                limit = request_limit.request_limit(client, leader)
+        except RpkError:
+            return None
+        record = {"key": message.key(), "value": message.value()}
+        largest_bytes = record_bytes(record)
+        if limit is not None and largest_bytes > limit:
+            size_bytes = batch_bytes([record], self._options.compression)
+            if size_bytes > limit:
+                return request_limit.describe_excess(size_bytes, leader, limit)
+        # Only the broker knows the size of a batch, and a limit that its memory has lowered.
+        return self._reported_request(leader)
+
+    def _reported_request(self, node: int) -> str | None:
+        from rpk.client import admin
+
+        try:
+            with admin.connect(self._run, timeout_s=_REQUEST_S) as client:
+                conditions = client.cluster.conditions()["conditions"]
+        except RpkError:
+            return None
+        for each in conditions:
+            if (each["kind"], each["node_id"]) == ("request_too_large", node):
+                return f"broker {node} is disconnecting clients at {each['subject']}: {each['cause']}"
+        return None
 
     def timeout(self, topic: str) -> str:
         """Describe a delivery timeout, with the state of the brokers where it explains it."""

@@ -12,6 +12,7 @@ from kafka.record import MemoryRecordsBuilder
 
 from engine.model.topic_config import SCHEMA_CHECKS
 from engine.model.topic_name import INTERNAL_TOPICS
+from engine.wire.compression import RATIO_EXEMPT_BYTES, decompression_limit, describe_limit
 from rpk.client.kafka.configs import TOPIC, Config
 from rpk.client.kafka.topic_permissions import require_permission
 from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
@@ -138,6 +139,31 @@ class TopicLimits:
                 r"give a key with -k, or read it from the input, as in -f '%k %v\n'",
             )
         return self._timestamp_violation(record.get("timestamp", -1))
+
+    def decompression_violation(self, record: OutgoingRecord, size_bytes: int) -> RpkError | None:
+        """Return the limit on decompressed sizes that a rejected record exceeds, or None.
+
+        It predicts no rejection, because Apache Kafka has no limit for a batch.
+        """
+        key = "max.decompressed.message.bytes"
+        if self.codec == "none" or size_bytes <= min(RATIO_EXEMPT_BYTES, self._number(key)):
+            return None
+        plain, packed = (batch_bytes([record], codec) - BATCH_HEADER_BYTES for codec in ("none", self.codec))
+        if packed == plain:  # it was sent uncompressed
+            return None
+        if plain > decompression_limit(packed):
+            return self._error(
+                "MESSAGE_TOO_LARGE",
+                f"the record takes {plain} bytes: {describe_limit(packed)}",
+                "send smaller records, or use -z none and raise the topic's max.message.bytes",
+            )
+        if plain > self._number(key):
+            return self._error(
+                "INVALID_RECORD",
+                f"the record takes {plain} bytes decompressed, and the topic's {key} is {self._number(key)}",
+                f"raise the limit with rpk topic alter-config {self.name} --set {key}=SIZE",
+            )
+        return None
 
     def _timestamp_violation(self, timestamp_ms: int) -> RpkError | None:
         if timestamp_ms < 0 or self.configs.get("message.timestamp.type") == "LogAppendTime":

@@ -184,7 +184,7 @@ def batch_rejected(
     elif error.cause is RecordCause.RECORD_LIMIT:
         fix = f"send smaller records, or raise the limit: rpk topic alter-config {topic} --set max.decompressed.message.bytes=BYTES"
     elif error.cause is RecordCause.DECOMPRESSION_LIMIT:
-        fix = "send smaller batches: the limit on a batch's decompressed size is fixed"
+        fix = "send smaller batches (the producer's batch.size) or records, or send them uncompressed; no setting raises this limit"
     kind.report(topic, f"partition {index}, {_client(call)}: {message}", fix=fix)
 
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from rpk.client.deadline import Deadline
+from rpk.client.kafka import request_limit
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_leaders
@@ -18,6 +20,7 @@ from rpk.out.errors import RpkError
 PRODUCE_VERSION_MAX = 9
 _NO_PRODUCER = (-1, -1)
 _SEQUENCES = 1 << 31
+_LIMIT_REQUEST_S = 1.0
 
 
 class ProducerFields(NamedTuple):
@@ -110,15 +113,20 @@ class BatchProducer:
         topics: dict[str, list[dict[str, object]]] = {}
         for key in keys:
             topics.setdefault(key[0], []).append({"index": key[1], "records": batches[key].data})
-        response = client.node(leader).call(
-            "Produce",
-            PRODUCE_VERSION_MAX,
-            lowest=3,
-            transactional_id=None,
-            acks=self._acks,
-            timeout_ms=self._timeout_ms,
-            topic_data=[{"name": name, "partition_data": items} for name, items in topics.items()],
-        )
+        try:
+            response = client.node(leader).call(
+                "Produce",
+                PRODUCE_VERSION_MAX,
+                lowest=3,
+                transactional_id=None,
+                acks=self._acks,
+                timeout_ms=self._timeout_ms,
+                topic_data=[{"name": name, "partition_data": items} for name, items in topics.items()],
+            )
+        except RpkError as error:
+            if error.name == "CONNECTION_CLOSED":
+                _name_request_limit(error, client, leader, sum(len(batches[key].data) for key in keys))
+            raise
         self.throttle_ms = max(self.throttle_ms, response.throttle_time_ms or 0)
         appended: dict[TopicPartition, Appended | RpkError] = {}
         for topic in response.responses:
@@ -134,3 +142,12 @@ class BatchProducer:
                     else Appended(each.base_offset, each.log_append_time_ms)
                 )
         return appended
+
+
+def _name_request_limit(error: RpkError, client: KafkaClient, leader: int, size_bytes: int) -> None:
+    """Give a lost connection's error its cause, if the request was above the broker's limit."""
+    # One attempt, so that a broker that is down does not delay the search for the next leader.
+    with KafkaClient(client.settings, Deadline(_LIMIT_REQUEST_S, retry_s=0.0), debug=client.debug) as probe:
+        limit = request_limit.request_limit(probe, leader)
+    if limit is not None and size_bytes > limit:
+        error.cause, error.hint = request_limit.describe_excess(size_bytes, leader, limit), request_limit.HINT
