@@ -61,17 +61,19 @@ def retired_devices(
 ) -> frozenset[Device]:
     """Return the absent devices whose absence is no failure, in a run of these selections and after it.
 
-    A run retires a device by naming the rest of its selection, and expects it again by naming it. Only a run with
+    A run retires a device by repeating its selection for the other devices, and expects it again by naming it. Only a run with
     `persist` does so for a persisted device, because the boot service repeats commands without the user's review.
     """
     absent = absent_devices(host, (*intent.applied.selections, *intent.persisted.selections))
     named = {_identity(host, device) for each in given if each.names_devices for device in each.devices}
-    omitted = set(kept_devices(host, intent, given)).intersection(
-        device
-        for each in intent.applied.selections
-        if named.issuperset(_identity(host, device) for device in each.devices if device not in absent)
-        for device in each.devices
-    )
+    tuners = {each.tuner for each in given}
+
+    def is_repeated(selection: Selection) -> bool:
+        rest = {_identity(host, device) for device in selection.devices if device not in absent}
+        return selection.tuner in tuners and bool(rest) and rest <= named
+
+    repeated = (device for each in filter(is_repeated, intent.applied.selections) for device in each.devices)
+    omitted = set(kept_devices(host, intent, given)).intersection(repeated)
     fixed = set() if persist else intent.persisted.devices
     return frozenset(absent.intersection(intent.retired) - (named - fixed) | omitted - fixed)
 

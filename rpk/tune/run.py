@@ -23,7 +23,7 @@ from rpk.tune.boot_unit import BootCommand
 from rpk.tune.execution import execute, rejected_selections
 from rpk.tune.executors.results import TunerResult
 from rpk.tune.host_plan import plan_for
-from rpk.tune.intent import with_devices_of
+from rpk.tune.intent import Device, with_devices_of
 from rpk.tune.irq.modes import MODES
 from rpk.tune.plan import Plan
 from rpk.tune.run_warnings import run_warnings
@@ -224,14 +224,8 @@ def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], giv
         advice = "; add --persist to remove it from the boot service too" if is_persisted else ""
         run.out.notice(f"this run forgets {device.name}, which is no longer on this host{advice}")
     for device in session.kept:
-        with_persist = ", with --persist" if device in session.intent.persisted.devices else ""
         run.out.notice(
-            f"{device.name} is not on this host, and stays in the stored tuning; "
-            + (
-                "it is tuned if it returns, and its absence is no failure"
-                if device in session.retired
-                else f"if it is gone for good, repeat its tuning command without it{with_persist}"
-            )
+            f"{device.name} is not on this host, and stays in the stored tuning; {_advice_for(session, device)}"
         )
     selections = [each for each in session.selections(names) if each.tuner in session.parameters.enabled]
     flags = with_devices_of(session.flags, selections)
@@ -244,6 +238,18 @@ def _announce_stored_flags(run: Run, session: Session, names: Sequence[str], giv
     explicit = dict(_plan_flags(given))
     if stored := [arg for pair in _plan_flags(flags) if pair[0] not in explicit for arg in pair]:
         run.out.notice(f"keeping {shlex.join(stored)} from the stored tuning")
+
+
+def _advice_for(session: Session, absent: Device) -> str:
+    """Return what follows from a device's absence, or how to end its failures."""
+    if absent in session.retired:
+        return "it is tuned if it returns, and its absence is no failure"
+    own = [each for each in session.intent.applied.selections if absent in each.devices]
+    if any(device not in session.kept for each in own for device in each.devices):
+        flag = ", with --persist" if absent in session.intent.persisted.devices else ""
+        return f"if it is gone for good, repeat its tuning command without it{flag}"
+    tuners = ",".join(dict.fromkeys(each.tuner for each in own))
+    return f"if it is gone for good, run rpk redpanda tune revert {tuners}, and tune the other devices again"
 
 
 def show_plan(

@@ -238,7 +238,8 @@ def _session(
         selections=tuple(intent.in_effect()),
     )
     named = bool(choices.disks or choices.directories)
-    selections = intent.in_effect()
+    retired = retired_devices(host, intent, running, persist=persist)
+    selections = Tuning(selections=tuple(intent.in_effect())).without_devices(retired).selections
     stored = with_devices_of(choices, selections)
     default_nics = any(TUNERS[each.tuner].device_kind == "nic" and not each.nics for each in selections)
     request = ProbeRequest(
@@ -275,7 +276,7 @@ def _session(
         layout=layout,
         forgotten=forgotten,
         kept=kept_devices(host, intent, running),
-        retired=retired_devices(host, intent, running, persist=persist),
+        retired=retired,
     )
     if choices.cpu_set:
         layout = _layout_with_cpu_set(session, running, persist=persist)

@@ -180,7 +180,7 @@ def _messages(stderr: str) -> Iterator[str]:
 
 def _cause(reason: str) -> str:
     """Return a tuner's reason, or ABSENT if it only names missing devices: which of several it names is arbitrary."""
-    missing = r"(\w+: )?((disk|network interface) \S+ not found|directory \S+ does not exist)"
+    missing = r"([\w ]+: )?((disk|network interface) \S+ not found|directory \S+ does not exist)"
     return ABSENT if re.fullmatch(rf"{missing}(; {missing})*", reason) else reason
 
 

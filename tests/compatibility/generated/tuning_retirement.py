@@ -45,8 +45,9 @@ class _Devices:
                 for name in filter(self.is_absent, self.retired)
                 if name in fixed or name.removeprefix("/dev/") not in named
             }
-        for _, names in self.selections:
-            if all(self.is_absent(name) or name.removeprefix("/dev/") in named for name in names):
+        for tuner, names in self.selections:
+            rest = {name.removeprefix("/dev/") for name in names if not self.is_absent(name)}
+            if tuner in running and rest and rest <= named:
                 self.retired |= kept.intersection(names) - fixed
         excused = {
             tuner: "applied" if tuner in old["changed"] else "already-ok"
@@ -66,6 +67,8 @@ class _Devices:
             return line
         if match[1] in self.retired:
             return f"{match[0]}it is tuned if it returns, and its absence is no failure"
+        if all(self.is_absent(name) for _, names in self.selections if match[1] in names for name in names):
+            return line
         flag = ", with --persist" * (match[1] in self.persisted)
         return f"{match[0]}if it is gone for good, repeat its tuning command without it{flag}"
 

@@ -385,6 +385,17 @@ def test_a_retired_device_is_no_failure_and_is_tuned_if_it_returns(
     assert problems(host) == {(tuner, "failed")}
 
 
+def test_only_its_own_tuner_retires_a_disk_and_check_then_omits_it(host, invoke):
+    host.file(CONFIG_FILE, "rpk: {tune_disk_nomerges: true, tune_disk_scheduler: true}")
+    host.tune("disk_nomerges", "--disks", "nvme0n1,/dev/nvme1n1")
+    host.path("/sys/class/block/nvme1n1").unlink()
+    host.tune("disk_scheduler", "--disks", "nvme0n1")
+    assert problems(host) == {("disk_nomerges", "failed")}
+    assert "/dev/nvme1n1" in invoke("redpanda", "check", "--root", host.root, "--format", "json").stdout
+    host.tune("disk_nomerges", "--disks", "nvme0n1")
+    assert "/dev/nvme1n1" not in invoke("redpanda", "check", "--root", host.root, "--format", "json").stdout
+
+
 def test_a_run_for_part_of_the_other_devices_retires_nothing(host):
     host.tune("net", "--nic", "eth0,eth1,bond0")
     host.path("/sys/class/net/bond0").unlink()
@@ -533,4 +544,4 @@ def test_moving_one_nic_succeeds_and_names_another_that_is_absent(host):
     host.tune("net", "--nic", "eth0", "--cpu-set", "4-5", "--persist")
     assert "eth1 is not on this host, and stays in the stored tuning" in host.stderr
     assert ["net", "--nic", "eth1", "--cpu-set", "2-3"] in boot_commands(host)
-    assert problems(host, 0) == set()
+    assert ("net", "failed") in problems(host)
