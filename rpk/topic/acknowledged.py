@@ -200,9 +200,10 @@ class DeliveryReports:
             failure.hint = "check rpk cluster health, or raise --delivery-timeout"
             largest = self._largest_timed_out.get(topic)
             if largest is not None and (excess := self._diagnosis.oversized_request(topic, largest)):
-                from rpk.client.kafka.request_limit import HINT
+                from rpk.client.kafka.request_limit import COMMAND, HINT
 
                 failure.cause, failure.hint = f"{failure.cause}; {excess}", HINT
+                failure.commands = (COMMAND,)
         elif code == _TOO_LARGE and (limits := self._diagnosis.limits(topic)) and not limits.unchecked:
             return limits.batch_too_large()
         elif (topic, code, False) in self._reported:

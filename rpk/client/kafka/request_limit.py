@@ -10,9 +10,9 @@ from rpk.out.errors import RpkError, result_or_raise
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
 
+COMMAND = "rpk cluster config set kafka_request_max_bytes BYTES"
 HINT = (
-    "send smaller records or batches, or raise the limit: rpk cluster config set kafka_request_max_bytes BYTES "
-    "(Apache Kafka: socket.request.max.bytes)"
+    f"send smaller records or batches, or raise the limit: {COMMAND} (Apache Kafka: socket.request.max.bytes)"
 )
 _KEY = "socket.request.max.bytes"
 

@@ -151,3 +151,4 @@ def _name_request_limit(error: RpkError, client: KafkaClient, leader: int, size_
         limit = request_limit.request_limit(probe, leader)
     if limit is not None and size_bytes > limit:
         error.cause, error.hint = request_limit.describe_excess(size_bytes, leader, limit), request_limit.HINT
+        error.commands = (request_limit.COMMAND,)
