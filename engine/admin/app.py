@@ -15,7 +15,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from engine.admin.auth import PUBLIC, Authentication
 from engine.admin.callers import Callers
-from engine.admin.errors import ApiError, status_of
+from engine.admin.errors import ApiError, reason_of, status_of
 from engine.admin.forwarding import Forwarder, need_of
 from engine.admin.listings import Listings
 from engine.admin.responses import error_response, json_response
@@ -110,8 +110,8 @@ class _ErrorMiddleware:
             await self._app(scope, receive, send)
         except (ChangeRefused, ControllerError) as error:
             response = error_response(status_of(error), str(error))
-            if isinstance(error, ChangeRefused) and error.reason:
-                response.headers["X-Error-Reason"] = error.reason  # the body is Redpanda's
+            if reason := reason_of(error):
+                response.headers["X-Error-Reason"] = reason  # the body is Redpanda's
             await response(scope, receive, send)
         except BodyRefused as error:
             await error_response(error.status, error.message)(scope, receive, send)

@@ -8,6 +8,13 @@ class ApiError(ChangeRefused):
     """A request that a route rejects."""
 
 
+def reason_of(error: ChangeRefused | ControllerError) -> str:
+    """Return the stable name of an error, or "" if it has none."""
+    if isinstance(error, ChangeRefused):
+        return error.reason
+    return "OUTCOME_UNKNOWN" if error.may_still_apply else ""
+
+
 def status_of(error: ChangeRefused | ControllerError) -> int:
     """Return the HTTP status for an error."""
     match error:

@@ -24,6 +24,8 @@ class ControllerError(OperatingError):
     """Base of the controller's errors."""
 
     code = ErrorCode.UNKNOWN_SERVER_ERROR
+    may_still_apply = False
+    """Whether the command may have reached the log, so that it has committed or still can."""
 
 
 class UnknownRecord(ControllerError):
@@ -38,10 +40,13 @@ class ControllerUnavailable(ControllerError):
     """The controller is not accepting commands."""
 
     code = ErrorCode.NOT_CONTROLLER
+    may_still_apply = True
 
 
 class NotController(ControllerUnavailable):
     """The broker is not the controller leader; the command was not executed."""
+
+    may_still_apply = False
 
 
 class MetadataOutdated(NotController):
@@ -79,6 +84,7 @@ class ControllerTimeout(ControllerError):
     """The deadline passed before the response; the outcome is unknown."""
 
     code = ErrorCode.REQUEST_TIMED_OUT
+    may_still_apply = True
 
 
 class ControllerLogSuspended(ControllerTimeout):

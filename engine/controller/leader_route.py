@@ -110,8 +110,18 @@ class LeaderRoute:
     async def submit(self, command: Command, timeout_ms: int) -> Decision:
         """Execute the command on the controller leader, with retries up to the deadline (milliseconds, 1,000 to 300,000).
 
-        Raises `ControllerError`: `NotController` when it was certainly not executed.
+        Raises `ControllerError`, whose `may_still_apply` covers all attempts.
         """
+        unconfirmed: list[LeadershipLost] = []
+        try:
+            return await self._submit(command, timeout_ms, unconfirmed)
+        except ControllerError as error:
+            if error.may_still_apply or not unconfirmed:
+                raise
+            raise LeadershipLost(f"{error}; an earlier attempt may still apply") from error
+
+    async def _submit(self, command: Command, timeout_ms: int, unconfirmed: list[LeadershipLost]) -> Decision:
+        """Retry up to the deadline, and add each attempt whose outcome is unknown to `unconfirmed`."""
         loop = asyncio.get_running_loop()
         milliseconds = min(max(timeout_ms, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX)
         deadline = loop.time() + milliseconds / 1000
@@ -144,6 +154,7 @@ class LeaderRoute:
             except LeadershipLost as error:
                 if retry is None or loop.time() >= deadline:
                     raise
+                unconfirmed.append(error)
                 attempt = retry
                 refused = error
             except TimeoutError:

@@ -275,15 +275,20 @@ class Writer:
     async def _write(self, records: Sequence[Encoded]) -> None:
         """Append in batches, and wait until this broker has applied them."""
         batch: list[Encoded] = []
-        used = 0
+        used, is_partial = 0, False
         for index, record in enumerate(records):
             batch.append(record)
             used += len(record[1] or b"")
             if used < APPEND_BYTES_MAX and index + 1 < len(records):
                 continue
-            last = await self._append(batch)
+            try:
+                last = await self._append(batch)
+            except ControllerError as error:
+                if error.may_still_apply or not is_partial:
+                    raise
+                raise LeadershipLost(f"{error}; a part of the change was applied") from error
             await self._applier.wait(last + 1)
-            batch, used = [], 0
+            batch, used, is_partial = [], 0, True
 
     async def _append(self, batch: list[Encoded]) -> int:
         try:

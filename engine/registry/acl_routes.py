@@ -83,7 +83,10 @@ async def _execute(command: Awaitable[list[AclOutcome]]) -> list[AclOutcome]:
     except CommandRefused as error:
         raise RegistryError(errors.NOT_PERMITTED, str(error)) from error
     except ControllerError as error:
-        raise RegistryError(503, f"ACLs cannot be changed now: {error}") from error
+        problem = (
+            "the change of ACLs may still apply" if error.may_still_apply else "ACLs cannot be changed now"
+        )
+        raise RegistryError(503, f"{problem}: {error}") from error
     for at, outcome in enumerate(outcomes, 1):
         if outcome.error:
             raise RegistryError(_BAD_REQUEST, f"entry {at} was refused: {outcome.message}")

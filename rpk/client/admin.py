@@ -11,6 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import WeakKeyDictionary
 
+from rpk.client import unknown_outcome
 from rpk.client.admin_errors import BROKER_FENCED, no_response_error, status_error
 from rpk.client.deadline import Deadline
 from rpk.client.fan_out import alternating_hosts, fan_out
@@ -110,6 +111,13 @@ def connect_to(
 def _area(module: str, name: str) -> Json:
     """Return a property that imports a group of routes (`admin_api.Area`) on first use, to keep start-up fast."""
     return property(lambda client: getattr(import_module(f"rpk.client.admin_api.{module}"), name)(client))
+
+
+def _may_still_apply(error: TransientError) -> bool:
+    """Return whether a change may take effect after this error. A 503 or 429 without that reason is a refusal."""
+    if error.reason == unknown_outcome.OUTCOME_UNKNOWN:
+        return True
+    return error.name not in NEVER_SENT and error.code not in (408, 425, 429, 503)
 
 
 def _is_expected(path: str, response: Json) -> bool:
@@ -296,11 +304,31 @@ class AdminClient:
             target = f"{path}?{urlencode(query)}"
         else:
             target = path
+        is_change = method != "GET" and not (path.startswith(DRY_RUN) or query.get("dry_run"))
+        is_unknown = False
+
+        def send(each: str, wait_s: float, *, allow_untrusted: bool = True) -> bytes:
+            nonlocal is_unknown
+            try:
+                return self._send(each, method, target, body, wait_s, allow_untrusted=allow_untrusted)
+            except TransientError as error:
+                is_unknown = is_unknown or (is_change and _may_still_apply(error))
+                raise
+
+        try:
+            return self._attempt(method, path, send, address)
+        except TransientError as error:
+            if is_unknown:
+                unknown_outcome.mark(error, f"{method} {path}", unknown_outcome.check_for(path))
+            raise
+
+    def _attempt(self, method: str, path: str, send_to: Callable[..., bytes], address: str | None) -> bytes:
+        """Choose the addresses and timeouts of `_first`."""
         if address is not None:
             first_s = self.deadline.first_response_s(self._dial_timeout_s)
             is_proven = address in self._responsive or set(self.addresses) == {address}
             wait_s = self.deadline.remaining_s() if is_proven or method != "GET" else first_s
-            return self._send(address, method, target, body, wait_s)
+            return send_to(address, wait_s)
         possibly_applied = False
         is_slow = path in _WAITS_FOR_PEERS
 
@@ -310,7 +338,7 @@ class AdminClient:
                 self._check_reachable(each)
             wait_s = self.deadline.remaining_s() if is_slow else self._wait_s(method)
             try:
-                return self._send(each, method, target, body, wait_s, allow_untrusted=allow_untrusted)
+                return send_to(each, wait_s, allow_untrusted=allow_untrusted)
             except TransientError as error:
                 possibly_applied = possibly_applied or (method != "GET" and error.name not in NEVER_SENT)
                 raise

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from rpk.client.admin import AdminClient
     from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.connection import Connection
     from rpk.client.kafka.protocol import Message
     from rpk.config.run import Run
 
@@ -180,8 +181,8 @@ def _described(client: KafkaClient, name: str | None) -> dict[str, list[int]]:
 def _alter(
     client: KafkaClient, *, upsertions: Sequence[Message] = (), deletions: Sequence[Message] = ()
 ) -> None:
-    def attempt() -> None:
-        response = client.controller().call(
+    def attempt(controller: Connection) -> None:
+        response = controller.call(
             "AlterUserScramCredentials",
             0,
             deletions=deletions,
@@ -191,7 +192,7 @@ def _alter(
             _check(client, each, f"cannot change user {each.user}", "alter")
 
     if upsertions or deletions:
-        client.retry(attempt, "changing users")
+        client.change(attempt, "changing users", "rpk security user list")
 
 
 def _remove(client: KafkaClient, name: str, mechanisms: Iterable[int]) -> None:

@@ -46,7 +46,9 @@ async def switch_all(
         return
     if await _switch_each(switch, [node for node in nodes if node not in unchanged], enabled=not enabled):
         raise ChangeRefused(
-            503, f"only some shards of the host were changed; repeat the request: {errors[0]}"
+            503,
+            f"only some shards of the host were changed; repeat the request: {errors[0]}",
+            "OUTCOME_UNKNOWN",
         )
     raise errors[0]
 

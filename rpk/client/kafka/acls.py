@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.connection import Connection
     from rpk.client.kafka.protocol import Message
     from rpk.out.errors import RpkError
 
@@ -122,11 +123,11 @@ class Acls:
             for acl in acls
         ]
 
-        def attempt() -> list[RpkError | None]:
-            response = self._client.controller().call("CreateAcls", 3, lowest=1, creations=creations)
+        def attempt(controller: Connection) -> list[RpkError | None]:
+            response = controller.call("CreateAcls", 3, lowest=1, creations=creations)
             return [self._error(item, "cannot create the ACL", "alter") for item in response.results]
 
-        return self._client.retry(attempt, "creating ACLs")
+        return self._client.change(attempt, "creating ACLs", "rpk security acl list")
 
     def describe(self, filters: Sequence[Acl]) -> list[Acl]:
         """Return the ACLs that match any of the filters, sorted and without duplicates."""
@@ -147,8 +148,8 @@ class Acls:
         """Delete exactly these ACLs, and return the error or None for each, in order."""
         filters = [_filter(acl) for acl in acls]
 
-        def attempt() -> list[RpkError | None]:
-            response = self._client.controller().call("DeleteAcls", 3, lowest=1, filters=filters)
+        def attempt(controller: Connection) -> list[RpkError | None]:
+            response = controller.call("DeleteAcls", 3, lowest=1, filters=filters)
             return [self._error(item, "cannot delete the ACL", "alter") for item in response.filter_results]
 
-        return self._client.retry(attempt, "deleting ACLs")
+        return self._client.change(attempt, "deleting ACLs", "rpk security acl list")

@@ -398,6 +398,23 @@ class KafkaClient:
         self.deadline.progress(action)
         return result
 
+    def change(
+        self, send: Callable[[Connection], T], action: str, check: str, *, is_dry_run: bool = False
+    ) -> T:
+        """`retry` for a change on the controller. `send` may return the errors of its items, in a list or dict.
+
+        A temporary error after a request was sent says that the change may still apply, and to run `check`.
+        """
+        from rpk.client.unknown_outcome import Change
+
+        change = Change(action, check, is_dry_run=is_dry_run)
+        with change.explained():
+            result = self.retry(lambda: send(change.sent_on(self.controller())), action)
+        change.explain(
+            result.values() if isinstance(result, dict) else result if isinstance(result, list) else ()
+        )
+        return result
+
     def retry_each(
         self,
         keys: Iterable[K],

@@ -22,6 +22,7 @@ BROKER = 4
 GROUP = 32
 SET, DELETE, APPEND, SUBTRACT = 0, 1, 2, 3
 
+_CHECKS = {TOPIC: "rpk topic describe TOPIC -c", GROUP: "rpk group describe-config GROUP"}
 _SOURCES = {
     1: "DYNAMIC_TOPIC_CONFIG",
     2: "DYNAMIC_BROKER_CONFIG",
@@ -129,9 +130,15 @@ class Configs:
         self, kind: int, changes: Mapping[str, Sequence[Change]], *, validate_only: bool = False
     ) -> dict[str, RpkError | None]:
         """Apply changes by resource name."""
+        from rpk.client import unknown_outcome
+
+        action = "altering configurations"
+        attempts = unknown_outcome.Change(
+            action, _CHECKS.get(kind, "rpk cluster config get PROPERTY"), is_dry_run=validate_only
+        )
 
         def send(names: Sequence[str]) -> dict[str, RpkError | None]:
-            response = self._connection(kind, names[0]).call(
+            response = attempts.sent_on(self._connection(kind, names[0])).call(
                 "IncrementalAlterConfigs",
                 1,
                 resources=[
@@ -155,7 +162,10 @@ class Configs:
                 item.resource_name: self._error(item, "alter", "alter_configs") for item in response.responses
             }
 
-        return self._each(kind, list(changes), send, "altering configurations")
+        with attempts.explained():
+            results = self._each(kind, list(changes), send, action)
+        attempts.explain(results.values())
+        return results
 
     def _each(
         self,

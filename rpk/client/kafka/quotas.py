@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
+    from rpk.client.kafka.connection import Connection
     from rpk.out.errors import RpkError
 
     Entity = tuple[tuple[str, str | None], ...]
@@ -86,8 +87,8 @@ class Quotas:
             for entity, limits in changes.items()
         ]
 
-        def attempt() -> dict[Entity, RpkError | None]:
-            response = self._client.controller().call(
+        def attempt(controller: Connection) -> dict[Entity, RpkError | None]:
+            response = controller.call(
                 "AlterClientQuotas",
                 1,
                 entries=entries,
@@ -108,7 +109,9 @@ class Quotas:
                     )
             return errors
 
-        return self._client.retry(attempt, "changing quotas")
+        return self._client.change(
+            attempt, "changing quotas", "rpk cluster quotas describe", is_dry_run=validate_only
+        )
 
 
 def _by_type(part: tuple[str, str | None]) -> str:

@@ -263,3 +263,27 @@ def test_names_in_paths_are_percent_encoded():
         "/v1/security/roles/100%25%20ops",
         "/v1/partitions/kafka/a%23b/0/replicas",
     ]
+
+
+@pytest.mark.parametrize(
+    ("method", "first", "reason", "is_unknown"),
+    [
+        ("put", 503, "OUTCOME_UNKNOWN", True),
+        ("post", 503, "OUTCOME_UNKNOWN", True),
+        ("delete", 504, "", True),
+        ("put", None, "", True),
+        ("put", 503, "", False),
+        ("put", 429, "", False),
+        ("put", 503, "BROKER_FENCED", False),
+        ("get", 504, "", False),
+    ],
+)
+def test_a_change_is_unknown_once_any_attempt_may_apply(server, method, first, reason, is_unknown):
+    server.responses = {"/v1/cluster_config": (503, b'{"message": "no leader"}')}
+    server.fails_first, server.reason = [first], reason
+    with client(server.address) as admin, pytest.raises(TransientError) as caught:
+        admin.deadline = Deadline(0.5)
+        getattr(admin, method)("/v1/cluster_config")
+    assert caught.value.message.endswith("the outcome is unknown") == is_unknown
+    assert ("rpk cluster config get" in (caught.value.hint or "")) == is_unknown
+    assert not (is_unknown and "refused" in f"{caught.value.message} {caught.value.cause}")
