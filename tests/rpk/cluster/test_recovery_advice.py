@@ -1,5 +1,6 @@
 """The results and next steps that rpk prints while hosts are lost, against a fake Admin API."""
 
+import json
 from contextlib import nullcontext
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from rpk.client import admin
 from rpk.cluster.health.hints import main_hint
 from rpk.cluster.health.views import BrokerView, combine
+from rpk.cluster.partitions import late_losses
 from rpk.out.errors import TransientError
 from tests.support.fakes.admin import FakeAdmin
 
@@ -88,6 +90,39 @@ def test_recovery_resumes_once_after_a_partial_refusal(
     responses |= {"majority_lost": iter([lost(*"ab"), lost(*still_lost)]), "health_overview": OVERVIEW}
     assert invoke(*RECOVER, "2,5").status == status
     assert requests == requested
+
+
+@pytest.mark.parametrize(("later", "requested"), [("c", ["ab", "c"]), ("b", ["ab", "b"])])
+def test_one_run_recovers_what_a_starting_survivor_reveals(invoke, responses, monkeypatch, later, requested):
+    requests = []
+
+    def post(_client, _path, body):
+        requests.append("".join(item["ntp"]["topic"] for item in body["partitions_to_force_recover"]))
+
+    monkeypatch.setattr(FakeAdmin, "post", post)
+    monkeypatch.setattr(late_losses, "SETTLE_S", 0)
+    responses["majority_lost"] = iter([lost(*"ab"), lost(later)])
+    responses["health_overview"] = iter([OVERVIEW | LOST, OVERVIEW])
+    result = invoke(*RECOVER, "2,5", "--format", "json")
+    assert (result.status, requests) == (0, requested)
+    assert [row["topic"] for row in json.loads(result.stdout)["partitions"]] == sorted({*"ab", later})
+
+
+def test_a_partition_is_added_once_and_only_if_it_stays_listed():
+    late = late_losses.LateLosses()
+    polls = [("ab", 0), ("a", 2), ("ab", 3), ("ab", 5), ("ab", 6), ("ab", 60)]
+    assert ["".join(late.due(listed, now_s)) for listed, now_s in polls] == ["", "", "a", "", "b", ""]
+
+
+def test_a_survivor_that_cannot_start_gets_the_manual_step(invoke, monkeypatch):
+    def respond(*_):
+        raise TransientError("the Admin API is not responding", name="TIMED_OUT")
+
+    monkeypatch.setattr(admin, "connect", lambda *_, **__: nullcontext(FakeAdmin(respond)))
+    result = invoke(*RECOVER, "2,5")
+    assert result.status == 3
+    assert "no surviving broker is ready" in result.stderr
+    assert "rpk redpanda recover --majority-lost" in result.stderr
 
 
 def test_recovery_of_one_shard_names_the_other(invoke, responses):

@@ -1,9 +1,13 @@
 """The permanent loss of most hosts, and the operator's `unsafe-recover` of the controller and all partitions."""
 
 import asyncio
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from engine.admin.services.operations import LostMajorityView
 from engine.base.errors import ChangeRefused
+from rpk.cluster.partitions.late_losses import LateLosses
+from rpk.cluster.partitions.unsafe_recover import LEADERS_WAIT_S, POLL_S
 from tests.simulation.cluster.history import TOPIC, History
 from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.shard import Shard
@@ -32,9 +36,11 @@ async def recover(world: "World", shard: Shard) -> None:
     await asyncio.sleep(NOTICE_S)
     errors: list[str] = []
 
-    async def handle(shard: Shard) -> None:
+    def plan_on(shard: Shard) -> tuple[list[int], Sequence[LostMajorityView]]:
         lost = sorted(world.gone() & set(shard.cluster.controller.brokers))
-        plan = shard.operations.majority_lost(lost)
+        return lost, shard.operations.majority_lost(lost)
+
+    async def request(shard: Shard, lost: list[int], plan: Sequence[LostMajorityView]) -> None:
         for view in plan:
             if history := world.histories.get(view.group):
                 history.is_lossy |= not history.tolerates()
@@ -47,23 +53,24 @@ async def recover(world: "World", shard: Shard) -> None:
             deleted = {TOPIC} - shard.cluster.controller.topics.keys()
             errors.extend(result.error for result in results if result.error and result.topic not in deleted)
 
-    async def run_command() -> None:
-        if not await world.admin.request("unsafe-recover from the lost hosts", handle, [shard]) or errors:
-            raise Violation(f"unsafe-recover failed on {shard}: {errors}")
+    async def command(shard: Shard) -> None:
+        await request(shard, *plan_on(shard))
+        late, loop = LateLosses(), asyncio.get_running_loop()
+        deadline = loop.time() + LEADERS_WAIT_S
+        while (
+            not errors
+            and loop.time() < deadline
+            and not all(each.has_ended or each.leaders() for each in intact)
+        ):
+            await asyncio.sleep(POLL_S)
+            lost, plan = plan_on(shard)
+            if due := late.due([view[:3] for view in plan], loop.time()):
+                await request(shard, lost, [view for view in plan if view[:3] in due])
 
     world.faults.forget_refilled()
     intact = [each for each in world.histories.values() if _has_intact_survivors(world, each)]
-    starting = {each.node for each in world.shards if not each.is_gone and each not in world.ready()}
-    await run_command()
-    if starting:
-        # A starting broker reports its unverified replicas only once the controller is recovered.
-        await asyncio.sleep(NOTICE_S)
-        if any(
-            each.log_id in shard.operations._unverified_logs().get(node, ()) and not each.leaders()
-            for each in intact
-            for node in starting
-        ):
-            await run_command()
+    if not await world.admin.request("unsafe-recover from the lost hosts", command, [shard]) or errors:
+        raise Violation(f"unsafe-recover failed on {shard}: {errors}")
     world.counts["lost majorities"] += 1
     for history in intact:
         await world.until(
