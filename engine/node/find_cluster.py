@@ -21,6 +21,7 @@ from engine.node.lost_metadata import (
 )
 from engine.node.registration import BrokerIdentity, registration, rpc_address
 from engine.node.stop_stack import StopStack
+from engine.node.validation import needs_rpc_listener
 from engine.rpc.errors import HelloRefused, Refusal
 from engine.rpc.hello import NO_UUID, Hello, Identity
 from engine.rpc.network import RpcNetwork
@@ -107,7 +108,7 @@ async def find_cluster(local: LocalParts, identity: BrokerIdentity, stops: StopS
     try:
         await network.start(config.rpc_server.host, config.rpc_server.port)
     except OSError as error:
-        if shard is not None or any(seed != own_address for seed in seeds):
+        if needs_rpc_listener(config, is_sharded=shard is not None):
             raise
         logger.warning("%s; other brokers cannot join this one", error.strerror)
     known = await formation.find(registration(local, identity, None))

@@ -32,7 +32,6 @@ from engine.controller.tables.brokers import ShardPlace
 from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.crash_loop import CrashLoop
-from engine.node.formats import refuse_newer
 from engine.node.memory import plan_memory
 from engine.node.node_file import load_node_file, log_start, report_settings
 from engine.node.pid_file import PidFile
@@ -42,6 +41,7 @@ from engine.node.shards.directories import check_no_shard_omitted, mark_decommis
 from engine.node.shards.plan import shard_config
 from engine.node.shards.process import ShardReady
 from engine.node.shards.watchdog import send_heartbeats
+from engine.node.validation import validate_shard
 from engine.storage.disk import Buffer, Disk, HostDisk, PlainWrite
 from engine.storage.errors import StorageFailed
 from engine.storage.slow_disk import SlowableDisk
@@ -123,7 +123,7 @@ def _run_configured(config: NodeConfig, arguments: Arguments, started: float) ->
     if config.developer_mode and not arguments.bypass_fsync:
         disk = SlowableDisk()
     try:
-        refuse_newer(disk, config.data_directory, arguments.versions)
+        validate_shard(config, arguments, disk)
         if arguments.shard is None:
             enroll(config, disk, arguments.join_token_file)
     except StartFailed:

@@ -237,7 +237,8 @@ def command(
             arguments.append(f"--join-token-file={os.path.abspath(join_token_file)}")
         line = engines.bundled_command(path, [*unsaved, *arguments])
         if dry_run and (user := run.environment.get(start_check.USER_VARIABLE)):
-            start_check.check_as(run, user, [f"--redpanda-cfg={path}", *unsaved_flags(file), *arguments])
+            flags = [f"--redpanda-cfg={os.path.abspath(path)}", *unsaved_flags(file), *arguments]
+            start_check.check_as(run, user, flags)
     if dry_run:
         show(run, file, line)
     else:

@@ -8,6 +8,11 @@ from tests.support.waiting import wait_until
 
 SERVERS = 1
 CONFIG = "/etc/redpanda/redpanda.yaml"
+HARDENING = (
+    "ProtectHome=yes PrivateTmp=yes PrivateDevices=yes ProtectProc=invisible ProtectKernelTunables=yes "
+    "CapabilityBoundingSet= 'RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK' "
+    "TemporaryFileSystem=/mnt:ro BindReadOnlyPaths=/srv:/mnt/srv"
+)
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
 
 
@@ -128,7 +133,46 @@ def test_bootstrap_runs_an_existing_user_with_its_primary_group(run, service):
     assert run(f"ps -o user=,group= -p {service()['pid']}").split() == ["redpanda", "nogroup"]
     # Other users have nogroup too, so the secret goes to a separate group.
     assert run("stat -c '%G %a' /etc/redpanda/join_secret") == "redpanda 640\n"
-    run("rpk cluster restart && rpk redpanda service remove --yes")
+    run("rpk cluster restart")
+
+
+@pytest.mark.parametrize(
+    ("settings", "cause"),
+    [
+        ("ProtectSystem=strict", "read-only for the service"),
+        ("ReadOnlyPaths=/var/lib/redpanda/data/wal", "wal: Read-only file system"),
+        ("InaccessiblePaths=/etc/redpanda/join_secret", "join_secret cannot be read"),
+        ("ReadWritePaths=/gone", "226/NAMESPACE"),
+        (f"ProtectSystem=strict ReadWritePaths=/var/lib/redpanda {HARDENING}", None),
+        (
+            "ProtectSystem=strict StateDirectory=redpanda RuntimeDirectory=redpanda WorkingDirectory=-/srv",
+            None,
+        ),
+    ],
+    ids=["strict", "wal", "secret", "missing", "hardened", "state"],
+)
+def test_the_start_check_has_the_restrictions_of_the_unit(run, service, settings, cause):
+    drop_in = "/run/systemd/system/redpanda.service.d/restricted.conf"
+    before = service()["pid"]
+    run(f"printf '%s\\n' '[Service]' {settings} >{drop_in}; systemctl daemon-reload")
+    try:
+        output = run("rpk cluster restart 2>&1; echo status=$?")
+        assert ("status=0" in output, service()["pid"] != before) == (cause is None, cause is None), output
+        assert cause in output if cause else "start check" not in output and "may not start" not in output
+        assert run("systemctl list-units --all --plain --no-legend 'rpk-start-check*'") == ""
+        if cause:
+            run("! systemctl restart redpanda")
+    finally:
+        run(f"rm {drop_in}; systemctl daemon-reload; systemctl restart redpanda")
+
+
+def test_restart_does_not_replace_the_cluster_by_an_empty_one(run, service):
+    before = service()["pid"]
+    run(f"cp {CONFIG} /tmp/good; install -d -o redpanda /srv/empty")
+    run(f"sed -i 's|/var/lib/redpanda/data|/srv/empty|' {CONFIG}")
+    assert "would start a new, empty cluster" in run("! rpk cluster restart 2>&1")
+    assert service()["pid"] == before
+    run(f"cat /tmp/good >{CONFIG}; rpk redpanda service remove --yes")
 
 
 def test_the_agent_runs_an_existing_user_with_its_primary_group(run):

@@ -167,11 +167,7 @@ class Formation:
         `command` is this broker's registration. Raises `RegistrationRefused`, `StorageError`, OSError.
         """
         known = self._file.load()
-        if known is not None and self._node_id not in {None, known.node_id}:
-            raise RegistrationRefused(
-                f"node_id is configured as {self._node_id}, but this data directory belongs to node {known.node_id}: set "
-                f"node_id to {known.node_id}, or start with an empty data_directory"
-            )
+        reject_other_node_id(known, self._node_id)
         if known is not None and known.founders == (known.node_id,):
             # It bootstrapped alone, so no other bootstrap broker limits the version.
             known = replace(known, founding_version=self._versions.latest)
@@ -561,6 +557,15 @@ class _Backoff:
             logger.log(level, "%s", reason)
         await asyncio.sleep(self._seconds)
         self._seconds = min(self._seconds * 1.5, BACKOFF_S_MAX)
+
+
+def reject_other_node_id(known: Membership | None, configured: int | None) -> None:
+    """Raise `RegistrationRefused` if the configured node id is not the data directory's."""
+    if known is not None and configured not in {None, known.node_id}:
+        raise RegistrationRefused(
+            f"node_id is configured as {configured}, but this data directory belongs to node {known.node_id}: set "
+            f"node_id to {known.node_id}, or start with an empty data_directory"
+        )
 
 
 def is_loopback(host: str) -> bool:

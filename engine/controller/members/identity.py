@@ -29,9 +29,8 @@ def host_uuid(disk: Disk, directory: Path) -> UUID:
     path = str(directory / NAME)
     try:
         repair_copies(disk, path, _MAGIC, _VERSION)
-        known = read_with_fallback(disk, path, _MAGIC, _VERSION)
-        if known is not None:
-            return UUID(bytes=known)
+        if (known := stored_uuid(disk, directory)) is not None:
+            return known
         fresh = uuid4()
         replace_with_copy(disk, path, seal(_MAGIC, _VERSION, fresh.bytes))
     except (StorageError, ValueError) as error:
@@ -39,6 +38,15 @@ def host_uuid(disk: Disk, directory: Path) -> UUID:
     except OSError as error:
         raise StartFailed(f"cannot write the node's identity to {path}: {error.strerror}") from error
     return fresh
+
+
+def stored_uuid(disk: Disk, directory: Path) -> UUID | None:
+    """Return the data directory's uuid, if it has one, without repairing a copy. Raises `StartFailed`."""
+    try:
+        known = read_with_fallback(disk, str(directory / NAME), _MAGIC, _VERSION)
+        return None if known is None else UUID(bytes=known)
+    except (StorageError, ValueError) as error:
+        raise StartFailed(f"{error}; restore the file from a backup of this directory") from error
 
 
 def adopt_uuid(disk: Disk, directory: Path, new_uuid: UUID) -> None:

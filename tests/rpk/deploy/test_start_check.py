@@ -13,7 +13,7 @@ from rpk.config.run import Run
 from rpk.deploy import host_setup, start_check, upgrade
 from rpk.deploy.stages import Stages
 from rpk.out.errors import OperationFailed
-from rpk.redpanda import service_unit
+from rpk.redpanda import running_service, service_unit
 from rpk.redpanda import start_check as host_check
 from rpk.system.python import module_command
 from rpk.system.remote import Local
@@ -37,6 +37,7 @@ def host(home, monkeypatch):
     monkeypatch.setattr(start_check, "CONFIG", str(home / "redpanda.yaml"))
     monkeypatch.setattr(start_check, "_DROP_IN_DIRECTORIES", (str(home),))
     script(home / "id", "echo 0")
+    script(home / "systemctl", "exit 1")
     script(home / "program", RPK)
     (home / "redpanda.service").write_text(
         f"User={os.geteuid()}\n"
@@ -140,3 +141,22 @@ def test_the_check_reproduces_only_the_group_of_the_users_name(groups, overrides
         f"User=redpanda\nSupplementaryGroups={groups}\nExecStart=/bin/rpk redpanda start --config /c.yaml\n"
     )
     assert start_check.parse_service(unit, "").overrides == overrides
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@pytest.mark.parametrize("systemd_run", ["echo 'no bus' >&2; exit 1", "exit 0"])
+def test_the_check_runs_without_the_restrictions_if_systemd_does_not_run_it(host, home, capsys, systemd_run):
+    script(home / "systemctl", "echo ProtectSystem=strict")
+    script(home / "systemd-run", systemd_run)
+    start_check.require(Run(), [host({})])
+    assert "lacks the restrictions of the unit" in capsys.readouterr().err
+    with pytest.raises(OperationFailed, match="would not start"):
+        start_check.require(Run(), [host(MISSING)])
+
+
+def test_the_transient_unit_gets_the_restrictions_but_manages_no_directory():
+    shown = {"User": "u", "ProtectSystem": "strict", "PrivateTmp": "no", "RestrictAddressFamilies": "~"}
+    shown |= {"CapabilityBoundingSet": "", "RuntimeDirectory": "a b", "MainPID": "7"}
+    assert running_service.restrictions(shown) == [
+        "User=u", "ProtectSystem=strict", "CapabilityBoundingSet=", "ReadWritePaths=-/run/a", "ReadWritePaths=-/run/b",
+    ]  # fmt: skip
