@@ -13,13 +13,13 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
 from itertools import count
 from typing import Any
 
+from rpk.container import deletion
 from rpk.out.errors import OperationFailed, TransientError, UsageError
 from rpk.system import files, paths
 from rpk.system.process import Identity
@@ -142,8 +142,7 @@ class Cluster:
 
     def forget(self) -> None:
         """Delete the cluster's directory and all its data."""
-        shutil.rmtree(self.directory, ignore_errors=True)
-        if os.path.exists(self.directory):
+        if not deletion.delete(self.directory):
             raise OperationFailed(f"cannot delete all of {self.directory}", hint="check its permissions")
 
     def log_bytes(self, node: Node) -> int:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import os
-import shutil
 
 from rpk.config.run import Run, current
 from rpk.container import cluster as clusters
-from rpk.container import console, local_profile, selection
+from rpk.container import console, deletion, local_profile, selection
 from rpk.container.brokers import require_visible
 from rpk.container.cluster import DEFAULT_NAME, Cluster
 from rpk.container.runtimes import runtime
@@ -47,6 +46,8 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
         absent = (
             "" if cluster else f"No{selection.missing_cluster_error(run, name).message.removeprefix('no')}."
         )
+        for point in deletion.foreign_mounts(home):
+            run.out.warning(f"{point} is a mounted file system, so its files are kept")
         if run.options.dry_run:
             run.out.done(absent or f"Would stop {subject} and delete its data.", purged=cluster is not None)
             return
@@ -59,7 +60,7 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
                 broker_runtime.remove(cluster)
                 cluster.forget()
         elif os.path.isdir(home):
-            shutil.rmtree(home, ignore_errors=True)
+            deletion.delete(home)
         try:
             if selected := local_profile.remove(home, cluster, run.environment):
                 run.out.warning(f"profile {selected} is selected again: further commands use its cluster")

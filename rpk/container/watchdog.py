@@ -7,10 +7,10 @@ the brokers and deletes the directory. It runs in its own session, so Ctrl-C doe
 from __future__ import annotations
 
 import os
-import shutil
 import sys
 
 from rpk.container import cluster as clusters
+from rpk.container import deletion
 from rpk.system import process
 
 GRACE_S = 2.0
@@ -23,7 +23,7 @@ def main(directory: str, lifeline: int) -> None:
     cluster = clusters.load(directory)
     for node in cluster.nodes if cluster is not None else ():
         process.terminate(node.identity, grace_s=GRACE_S)
-    shutil.rmtree(directory, ignore_errors=True)
+    deletion.delete(directory)
 
 
 if __name__ == "__main__":
