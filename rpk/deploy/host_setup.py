@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from pathlib import PurePosixPath
 
 from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
 from rpk.config.scalars import as_int
@@ -22,6 +24,7 @@ from rpk.deploy.servers import (
     REMOVED,
     UNFINISHED,
     Server,
+    inspect_mounts,
     run_on_all,
     seed_host,
 )
@@ -39,6 +42,8 @@ POLL_S = 0.2
 FAILED_STARTS_MAX = 2
 ROUND_S = 3
 SLOW_START_S = 20.0
+DATA_SETTINGS = (FIRST_PROPERTIES, UNFINISHED, CONFIG, REMOVED)
+"""The files that are deleted with the data, in order."""
 SUDO_LINK = "/usr/sbin/rpk"
 """In the secure_path of RHEL's sudo, which lacks /usr/local/bin. /usr/bin/rpk belongs to the package."""
 
@@ -266,13 +271,31 @@ echo "$state $(systemctl show --property NRestarts --value redpanda)"
         self._host.run(f"{self._rpk} redpanda tune revert", timeout_s=STEP_S)
 
     def delete_data(self) -> None:
-        """Empty the data directory and delete redpanda.yaml. The files that identify the cluster go last."""
-        self._host.run(
-            f"[ ! -d {self._data} ] || find {self._data}/ -mindepth 1 -maxdepth 1 ! -name {LOST_AND_FOUND} "
-            f"! -name 'cluster_members*' -exec rm -rf --one-file-system {{}} + &&\n"
-            f"rm -f {self._data}/cluster_members* {FIRST_PROPERTIES} {UNFINISHED} {CONFIG} {REMOVED}",
-            timeout_s=DELETE_S,
+        """Empty the data directory, except for file systems that are mounted in it, and delete redpanda.yaml."""
+        self._host.run(data_deletion_script(*inspect_mounts(self.server)), timeout_s=DELETE_S)
+
+
+def data_deletion_script(directory: str, mounts: Sequence[str]) -> str:
+    """Return the script that empties a real path around the mount points in it. The cluster's identity goes last."""
+    kept: dict[PurePosixPath, set[str]] = {PurePosixPath(directory): {LOST_AND_FOUND}}
+    for point in map(PurePosixPath, mounts):
+        if not any(str(parent) in mounts for parent in point.parents):
+            for path in (point, *point.parents[: len(point.relative_to(directory).parts) - 1]):
+                kept.setdefault(path.parent, set()).add(path.name)
+
+    def empty(parent: PurePosixPath, condition: str = "") -> str:
+        patterns = (re.sub(r"[][*?\\]", r"\\\g<0>", name) for name in sorted(kept[parent]))
+        patterns = (each.replace("\ufffd", "*") for each in patterns)  # bytes that are not UTF-8
+        others = " ".join(f"! -name {shlex.quote(each)}" for each in patterns)
+        path = shlex.quote(str(parent))
+        return (
+            f"{{ [ ! -d {path} ] || find {path} -mindepth 1 -maxdepth 1 {others} {condition} "
+            "-exec rm -rf --one-file-system {} +; }"
         )
+
+    top, *deeper = kept
+    steps = [*map(empty, deeper), empty(top, "! -name 'cluster_members*'"), empty(top)]
+    return " &&\n".join([*steps, f"rm -f {' '.join(DATA_SETTINGS)}"])
 
 
 def wait_active(hosts: Sequence[HostSetup], warn: Callable[[str], object]) -> None:

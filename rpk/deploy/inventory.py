@@ -6,7 +6,8 @@ The file is `deployments/CLUSTER-UUID.json` next to rpk.yaml:
 
 `hosts` maps a broker address to the host's SSH name, or to null for the local host. The file only supplies
 names: the cluster itself lists its hosts. `remove-host --all` stops the cluster, so it first records all hosts and their
-`client_addresses`, and sets `removed` once their data is deleted.
+`client_addresses`, and sets `removing`. `cleaned` has the addresses of the hosts on which nothing of the cluster is left,
+and `removed` is set once that holds for all.
 """
 
 from __future__ import annotations
@@ -32,6 +33,13 @@ class Inventory(NamedTuple):
     ssh_config: str | None
     client_addresses: Sequence[str] = ()
     is_removed: bool = False
+    is_removing: bool = False
+    cleaned: Sequence[str] = ()
+
+    @property
+    def pending(self) -> dict[str, str | None]:
+        """The hosts that a removal has yet to clean. The others may belong to a new cluster."""
+        return {address: name for address, name in self.hosts.items() if address not in self.cleaned}
 
     def connect(self, addresses: Mapping[str, str], ssh_config: str | None) -> list[Remote]:
         """Return the host at each broker address. One that was not recorded is reached at the mapped address."""
@@ -54,6 +62,9 @@ def load(run: Run, cluster: str) -> Inventory:
             data["ssh_config"],
             data.get("client_addresses", ()),
             bool(data.get("removed")),
+            # Earlier releases marked a removal only by the addresses that it saved.
+            bool(data.get("removing") or data.get("client_addresses")),
+            list(data.get("cleaned", ())),
         )
     except (ValueError, KeyError, TypeError) as error:
         raise ConfigError(
@@ -73,10 +84,23 @@ def record(run: Run, cluster: str, hosts: Iterable[Remote], ssh_config: str | No
 def record_all(
     run: Run, cluster: str, hosts: Iterable[Remote], ssh_config: str | None, client_addresses: Iterable[str]
 ) -> None:
-    """Replace the hosts of a cluster's inventory, and add addresses at which clients reach them."""
+    """Begin a removal: replace the pending hosts, and add addresses at which clients reach them."""
     known = load(run, cluster)
     clients = sorted({*known.client_addresses, *client_addresses})
-    _save(run, cluster, Inventory(_names(hosts), _absolute(ssh_config) or known.ssh_config, clients))
+    names = _names(hosts)
+    done = {address: name for address, name in known.hosts.items() if address in known.cleaned}
+    cleaned = [address for address in known.cleaned if address not in names]
+    config = _absolute(ssh_config) or known.ssh_config
+    _save(run, cluster, Inventory(done | names, config, clients, is_removing=True, cleaned=cleaned))
+
+
+def record_progress(run: Run, cluster: str, cleaned: Iterable[str]) -> Inventory:
+    """Record that a removal has begun, add the addresses of hosts that it has finished, and return the result."""
+    known = load(run, cluster)
+    known = known._replace(is_removing=True, cleaned=sorted({*known.cleaned, *cleaned}))
+    if known.hosts:
+        _save(run, cluster, known)
+    return known
 
 
 def mark_removed(run: Run, cluster: str) -> None:
@@ -99,7 +123,12 @@ def _absolute(path: str | None) -> str | None:
 
 def _save(run: Run, cluster: str, known: Inventory) -> None:
     data = {"version": FORMAT_VERSION, "ssh_config": known.ssh_config, "hosts": known.hosts}
-    optional = {"client_addresses": known.client_addresses, "removed": known.is_removed}
+    optional = {
+        "client_addresses": known.client_addresses,
+        "removing": known.is_removing,
+        "cleaned": known.cleaned,
+        "removed": known.is_removed,
+    }
     text = json.dumps(data | {key: value for key, value in optional.items() if value}, indent=2)
     files.write_text(_path(run, cluster), text + "\n")
 

@@ -19,11 +19,20 @@ from rpk.config.parameters import NAMES
 from rpk.config.run import Run, current
 from rpk.config.settings import split_address
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import host_logins, inventory, privileges, rolling, saved_addresses, servers
+from rpk.deploy import (
+    host_logins,
+    inventory,
+    privileges,
+    recorded_clusters,
+    removed_files,
+    rolling,
+    saved_addresses,
+    servers,
+)
 from rpk.deploy.host_setup import HostSetup
 from rpk.deploy.remove_cluster import remove_cluster
 from rpk.deploy.servers import CONFIG, Server, run_on_all
-from rpk.deploy.stages import Stages, Step, plan_table
+from rpk.deploy.stages import Stages, Step
 from rpk.out.errors import NotFound, OperationFailed, RpkError, TransientError, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.out.tables import Text
@@ -42,7 +51,7 @@ OUTPUT = {
     "brokers": "list of integers, the brokers that were removed",
     "cleaned": "boolean, whether the host's service and keys were removed",
     "stages": "list of {stage, seconds}",
-    "plan": "list of {host, does}; with --dry-run only",
+    "plan": "list of {host, does, deletes}; with --dry-run only",
 }
 STALLED_S = 300.0
 POLL_S = 0.5
@@ -80,6 +89,9 @@ def command(
 
     --all removes the service, keys, tuning and installed programs of every host, even if the cluster is down. With
     --delete-data it also deletes the cluster's profile and CA on this machine, and the hosts can be deployed again.
+    If a host is down, the error gives the command that cleans it later.
+
+    --delete-data keeps file systems that are mounted inside the data directory.
     """
     run = current()
     if every_host:
@@ -98,13 +110,21 @@ def command(
 
 def _remove_one(run: Run, host: str, ssh_config: str | None, *, delete_data: bool, dry_run: bool) -> None:
     stages = Stages(run)
-    removal = stages.do("reach the servers", lambda: _Removal(run, host, ssh_config))
+    try:
+        removal = stages.do("reach the servers", lambda: _Removal(run, host, ssh_config))
+    except RpkError as error:
+        _advise_unfinished_removal(run, error, host, delete_data=delete_data)
+        raise
     removal.check()
-    steps = removal.steps(delete_data=delete_data)
+    planned = removal.steps(delete_data=delete_data)
+    steps = [step for step, _ in planned]
+    paths = [path for _, each in planned for path in each]
+    files = [removed_files.sentence(host, paths)] if paths else []
     if dry_run:
-        rows = [{"host": host, "does": name} for name, _ in steps]
-        run.out.document({"ok": True, "plan": rows}, plan_table(rows))
+        removed_files.show_plan(run, [(host, name, each) for (name, _), each in planned], files)
         return
+    for line in files:
+        run.out.notice(line)
     if not run.out.confirm(
         f"Remove {host} from cluster {removal.cluster}{' and delete its data' * delete_data}?"
     ):
@@ -115,6 +135,20 @@ def _remove_one(run: Run, host: str, ssh_config: str | None, *, delete_data: boo
     kept = [f"Its data is still in {server.data_directory}."] if server and not delete_data else []
     data = {"brokers": removal.nodes, "cleaned": server is not None, "stages": stages.as_json()}
     run.out.document({"ok": True, "message": sentence, **data}, Text(sentence, *kept))
+
+
+def _advise_unfinished_removal(run: Run, error: RpkError, host: str, *, delete_data: bool) -> None:
+    """Replace the hint if the host is a remainder of a cluster that --all has broken up."""
+    for cluster, known in recorded_clusters.unfinished(run).items():
+        for address, name in known.pending.items():
+            if host in (address, name or LOCAL, (name or "").rpartition("@")[2]):
+                command = recorded_clusters.removal_command(
+                    run, [name or LOCAL], known.ssh_config, delete_data=delete_data
+                )
+                error.hint = (
+                    f"{host} is left over from the removal of cluster {cluster}; finish that with {command}"
+                )
+                error.commands = (*error.commands, command)
 
 
 class _Removal:
@@ -185,20 +219,23 @@ class _Removal:
             return broker["node_id"] in self.server.node_ids  # another host may have its address by now
         return bool(broker["internal_rpc_address"] == (self.server or host).address)
 
-    def steps(self, *, delete_data: bool) -> list[Step]:
-        steps: list[Step] = (
-            [(f"decommission broker {id_ranges(self.nodes)}", self._decommission)] if self.nodes else []
-        )
-        steps.append(("update the seed servers and the profile", self._forget))
+    def steps(self, *, delete_data: bool) -> list[tuple[Step, Sequence[str]]]:
+        """Return each step with the files that it deletes outside the data directory."""
+        steps: list[tuple[Step, Sequence[str]]] = []
+        if self.nodes:
+            steps.append(((f"decommission broker {id_ranges(self.nodes)}", self._decommission), ()))
+        steps.append((("update the seed servers and the profile", self._forget), ()))
         if self.server:
-            if delete_data:
-                servers.require_own_data(self.server)
             host = HostSetup(self.server, self.server.installed_program)
             steps += [
-                ("remove the service and keys", host.remove_service),
-                ("revert the tuning", lambda: self._revert(host)),
+                (("remove the service and keys", host.remove_service), removed_files.SERVICE),
+                (("revert the tuning", lambda: self._revert(host)), removed_files.TUNING),
             ]
-            steps += [(f"delete the data in {self.server.data_directory}", host.delete_data)] * delete_data
+            if delete_data:
+                servers.require_own_data(self.server)
+                removed_files.warn_of_mounts(self._run, self.server)
+                name = f"delete the data in {self.server.data_directory}"
+                steps.append(((name, host.delete_data), removed_files.DATA))
         return steps
 
     def _decommission(self) -> None:

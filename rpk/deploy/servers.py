@@ -24,6 +24,7 @@ from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
 from rpk.redpanda.service_install import USER as SERVICE_USER
 from rpk.system.accounts import LOST_AND_FOUND
 from rpk.system.installation import DIRECTORY, LAUNCHER
+from rpk.system.mounts import parse_mounts
 from rpk.system.remote import Remote
 from rpk.tune.parameters import BALLAST_NAME
 
@@ -103,6 +104,10 @@ awk '{{ print "config=" $0 }}' {CONFIG} 2>/dev/null
 awk '{{ print "first_properties=" $0 }}' {FIRST_PROPERTIES} 2>/dev/null
 grep -E '^({FIRST_USER_VARIABLE}|{UUID_VARIABLE}|{AUTHORITY_VARIABLE})=' {service_unit.FIRST_START_FILE} 2>/dev/null
 true
+"""
+_INSPECT_MOUNTS = """
+printf 'real=%s\\n' "$(readlink -m "$data")"
+sed 's/^/mount=/' /proc/self/mountinfo || exit
 """
 _INSPECT_DATA = """
 ls -A "$data" 2>/dev/null | head -n 100 | sed 's/^/entry=/'
@@ -226,6 +231,8 @@ class Server:
     join_secret: str = field(default="", repr=False)
     unmounted: str = ""
     """A mount point of /etc/fstab that holds the data directory but is not mounted; empty if there is none."""
+    inner_mounts: Sequence[str] = ()
+    """The mount points inside the data directory."""
 
     @property
     def name(self) -> str:
@@ -446,7 +453,7 @@ def _with_data(server: Server, directory: str) -> Server:
         "fstab": FSTAB,
         "user": SERVICE_USER,
     }
-    facts = _facts(server.remote, _INSPECT_DATA, **variables)
+    facts = _facts(server.remote, _INSPECT_MOUNTS + _INSPECT_DATA, **variables)
     entries = set(facts.get("entry", ())) - {LOST_AND_FOUND, BALLAST_NAME}
     return replace(
         server,
@@ -458,10 +465,24 @@ def _with_data(server: Server, directory: str) -> Server:
         node_ids=frozenset(map(int, facts.get("node", ()))),
         join_secret="\n".join(facts.get("secret", ())),
         unmounted=facts.get("unmounted", [""])[0],
+        inner_mounts=_inner_mounts(facts),
         unwritable_data=facts.get("unwritable", [""])[0],
         closed_parent=facts.get("closed", [""])[0],
         data_free_kib=int(free) if (free := facts.get("free", [""])[0]).isdigit() else None,
     )
+
+
+def inspect_mounts(server: Server) -> tuple[str, list[str]]:
+    """Return the real path of the data directory, and the mount points that are inside it now."""
+    facts = _facts(server.remote, _INSPECT_MOUNTS, data=server.data_directory)
+    return facts["real"][0], _inner_mounts(facts)
+
+
+def _inner_mounts(facts: Mapping[str, Sequence[str]]) -> list[str]:
+    """Read the mount table, since a bind mount has the device of its source."""
+    inside = facts.get("real", [""])[0].rstrip("/") + "/"
+    points = {each.point for each in parse_mounts("\n".join(facts.get("mount", ())))}
+    return sorted(each for each in points if each.startswith(inside))
 
 
 def _facts(host: Remote, script: str, **variables: str) -> dict[str, list[str]]:

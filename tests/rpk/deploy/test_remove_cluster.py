@@ -1,5 +1,7 @@
 """`rpk cluster remove-host --all` for a cluster that is down. See tests/servers for real hosts."""
 
+import json
+import re
 import subprocess
 from dataclasses import replace
 from types import SimpleNamespace
@@ -8,12 +10,12 @@ import pytest
 
 from rpk.config.run import Run
 from rpk.deploy import installed_programs, inventory, rolling, servers
-from rpk.deploy.host_setup import HostSetup
-from rpk.out.errors import TransientError
+from rpk.deploy.host_setup import HostSetup, data_deletion_script
+from rpk.out.errors import AuthError, TransientError
 from rpk.security.rollout import journal
 from rpk.system.remote import ConnectionLost
 from rpk.system.sudo import PasswordNeeded
-from tests.rpk.deploy.hosts import HEADER, config, member
+from tests.rpk.deploy.hosts import HEADER, INSTALLED, config, member, server
 
 pytestmark = pytest.mark.integration
 STEPS = ["remove_service", "revert_tuning", "delete_data", "programs"]
@@ -83,7 +85,7 @@ def test_kept_data_keeps_its_credentials(cluster):
 def test_an_unreachable_host_is_removed_by_a_later_run(cluster):
     away = cluster.hosts.pop("host2")
     first = cluster.remove("--yes", "--delete-data")
-    assert (first.status, "run the same command again" in first.stderr) == (3, True)
+    assert (first.status, "--all --hosts host2 --delete-data" in first.stderr) == (3, True)
     assert (cluster.done["host3"], cluster.is_known()) == (STEPS, (True, True))
     cluster.hosts["host2"] = away
     assert cluster.remove("--yes", "--delete-data").status == 0
@@ -174,3 +176,90 @@ def test_a_host_whose_sudo_refuses_stops_the_removal_before_any_change(cluster):
     cluster.hosts["host2"] = PasswordNeeded("cannot become root on host2")
     assert "cannot become root on host2" in cluster.remove("--yes").stderr
     assert not any(cluster.done.values())
+
+
+@pytest.fixture
+def redeployed(cluster, monkeypatch):
+    """host2 missed the removal and is back. The others have a new cluster, which the old profile does not trust."""
+    away = cluster.hosts.pop("host2")
+    cluster.advice = re.search(r"rpk (cluster [^;]*);", cluster.remove("--yes", "--delete-data").stderr)[1]
+    cluster.hosts |= {f"host{n}": member(n, cluster="c2", config=config(1, 3)) for n in (1, 3)} | {
+        "host2": away
+    }
+    inventory.record(cluster.run, "c2", [member(1).remote, member(3).remote], None)
+    for steps in cluster.done.values():
+        steps.clear()
+
+    def untrusted(_):
+        raise AuthError("the certificate is not trusted")
+
+    monkeypatch.setattr(rolling, "cluster_uuid", untrusted)
+    return cluster
+
+
+@pytest.mark.parametrize("has_old_record", [False, True])
+@pytest.mark.parametrize("flags", [None, "", "--hosts host2", "--hosts host1,host2,host3 --profile secure"])
+def test_a_host_that_missed_the_removal_is_cleaned_after_a_new_deployment(
+    redeployed, invoke, home, flags, has_old_record
+):
+    if has_old_record:
+        hosts = {f"10.0.0.{n}": f"host{n}" for n in (1, 2, 3)}
+        record = {"version": 1, "ssh_config": None, "hosts": hosts, "client_addresses": list(hosts)}
+        (home / "deployments/c1.json").write_text(json.dumps(record))
+    if flags is None:
+        done = invoke(*redeployed.advice.split(), "--yes")
+    else:
+        done = redeployed.remove(*flags.split(), "--yes", "--delete-data")
+    assert (done.status, redeployed.done) == (0, {"host1": [], "host2": STEPS, "host3": []}), done.stderr
+    assert redeployed.is_known() == (False, False)
+
+
+def test_the_advised_command_finishes_a_host_that_has_only_its_programs(redeployed, invoke):
+    redeployed.hosts["host2"] = server(2, programs=INSTALLED)
+    assert invoke(*redeployed.advice.split(), "--yes").status == 0
+    assert (redeployed.done["host2"][-1], redeployed.is_known()) == ("programs", (False, False))
+
+
+def test_the_form_for_one_host_advises_how_to_finish(redeployed, invoke, home):
+    done = invoke("cluster", "remove-host", "host2", "--delete-data", "--config", home / "rpk.yaml")
+    assert redeployed.advice in done.stderr
+
+
+def test_the_old_addresses_do_not_select_the_new_cluster(redeployed, monkeypatch):
+    monkeypatch.setattr(rolling, "cluster_uuid", lambda _: "c2")
+    monkeypatch.setattr(
+        rolling, "host_addresses", lambda _: {each: each for each in ("10.0.0.1", "10.0.0.3")}
+    )
+    done = redeployed.remove("--yes", "--delete-data", "-X", "admin.hosts=10.0.0.1,10.0.0.2")
+    assert (done.status, redeployed.advice in done.stderr, any(redeployed.done.values())) == (2, True, False)
+    done = redeployed.remove("--yes", "--delete-data", "-X", "admin.hosts=10.0.0.1")
+    assert (done.status, redeployed.advice in done.stderr) == (0, True)
+    assert redeployed.done == {"host1": STEPS, "host2": [], "host3": STEPS}
+
+
+def test_hosts_and_a_profile_of_different_clusters_are_refused(redeployed):
+    done = redeployed.remove("--hosts", "host1,host3", "--profile", "secure", "--yes", "--delete-data")
+    assert (done.status, any(redeployed.done.values())) == (2, False)
+
+
+def test_a_refused_login_changes_nothing_and_advises_a_command_that_works(cluster, monkeypatch):
+    def refused(_):
+        raise AuthError("wrong password")
+
+    monkeypatch.setattr(rolling, "cluster_uuid", refused)
+    done = cluster.remove("--yes", "--delete-data")
+    assert (done.status, any(cluster.done.values())) == (4, False)
+    assert (
+        cluster.remove("--yes", "--delete-data", *re.search(r"--hosts \S+", done.stderr)[0].split()).status
+        == 0
+    )
+    assert cluster.done == dict.fromkeys(cluster.hosts, STEPS)
+
+
+def test_the_plan_names_other_files_and_kept_file_systems(cluster):
+    cluster.hosts["host2"] = replace(cluster.hosts["host2"], inner_mounts=["/var/lib/redpanda/data/nfs"])
+    done = cluster.remove("--delete-data", "--dry-run")
+    outside = re.findall(r"/[^\s']+", data_deletion_script("/data", []).splitlines()[-1])
+    assert servers.CONFIG in outside
+    assert [path for path in (*outside, servers.JOIN_SECRET, "security/c1") if path not in done.stdout] == []
+    assert "host2: /var/lib/redpanda/data/nfs is a mounted file system" in done.stderr
