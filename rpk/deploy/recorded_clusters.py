@@ -12,7 +12,7 @@ from rpk.config.run import Run
 from rpk.config.settings import split_address
 from rpk.deploy import inventory, saved_addresses
 from rpk.deploy.inventory import Inventory
-from rpk.out.errors import ConfigError, RpkError, TransientError
+from rpk.out.errors import AuthError, ConfigError, RpkError, TransientError
 from rpk.security.rollout import begin, journal
 from rpk.system.remote import LOCAL
 
@@ -37,8 +37,9 @@ def selected(run: Run) -> str:
 def instead_of(run: Run, error: RpkError, reported: str) -> str:
     """Return the recorded cluster that the settings name, after its Admin API failed with `error`.
 
-    Only an outage, or the profile of an unfinished removal, excuses the failure. Otherwise raises `error`, with a
-    hint. Never guesses: the caller may delete the cluster's data. `reported` is the UUID, if the API still gave it.
+    Only an outage excuses the failure; for the cluster's own profile, so do an unfinished removal and refused
+    credentials. Otherwise raises `error`, with a hint.
+    Never guesses: the caller may delete the cluster's data. `reported` is the UUID, if the API still gave it.
     """
     if isinstance(error, OtherCluster):
         raise error
@@ -49,6 +50,12 @@ def instead_of(run: Run, error: RpkError, reported: str) -> str:
         matching = [reported] if reported in known else []
     remaining = [each for each in matching if not known[each].is_removed]
     if own in remaining and known[own].is_removing:
+        return own
+    if own in remaining and isinstance(error, AuthError):
+        # The profile names its cluster by UUID, which each host must confirm over SSH.
+        run.out.warning(
+            f"{error.message}; only hosts that have the cluster of profile {settings.profile} are removed"
+        )
         return own
     if _is_outage(error):
         # Removing a cluster deletes its profile, so a repeated command has no addresses.

@@ -242,11 +242,21 @@ def test_hosts_and_a_profile_of_different_clusters_are_refused(redeployed):
     assert (done.status, any(redeployed.done.values())) == (2, False)
 
 
-def test_a_refused_login_changes_nothing_and_advises_a_command_that_works(cluster, monkeypatch):
-    def refused(_):
-        raise AuthError("wrong password")
+def refused(_):
+    raise AuthError("wrong password")
 
+
+def test_the_own_profile_removes_only_its_hosts_despite_a_refused_login(cluster, monkeypatch):
     monkeypatch.setattr(rolling, "cluster_uuid", refused)
+    cluster.hosts["host2"] = replace(cluster.hosts["host2"], cluster="c2")
+    done = cluster.remove("--yes", "--delete-data")
+    assert "warning: wrong password; only hosts that have the cluster of profile secure" in done.stderr
+    assert (done.status, cluster.done) == (0, {"host1": STEPS, "host2": [], "host3": STEPS})
+
+
+def test_a_refused_login_changes_nothing_and_advises_a_command_that_works(cluster, monkeypatch):
+    monkeypatch.setattr(rolling, "cluster_uuid", refused)
+    monkeypatch.setattr("rpk.deploy.recorded_clusters.of_profile", lambda _: "")
     done = cluster.remove("--yes", "--delete-data")
     assert (done.status, any(cluster.done.values())) == (4, False)
     assert (
