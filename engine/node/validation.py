@@ -99,8 +99,9 @@ def _validate_access(directory: Path) -> None:
 
 
 def _open_log(directory: Path) -> None:
-    if segments := [name for name in os.listdir(directory) if layout.parse_numbered(name, "log") is not None]:
-        _open(directory / max(segments))
+    segments = [name for name in os.listdir(directory) if layout.parse_numbered(name, "log") is not None]
+    if segments and (last := directory / max(segments)).stat().st_size:  # recovery skips an empty one
+        _open(last)
     _open(directory / layout.PARTITION_FILE)
 
 
