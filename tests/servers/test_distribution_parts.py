@@ -62,7 +62,8 @@ def typing(lan, admin, answers, *argv, prompt="sudo password", must_fail=False):
 
 def apply_rules(lan, server, shown):
     """Run the commands for firewalld that rpk has shown."""
-    commands = re.findall(r"firewall-cmd (?:--reload|--permanent [^']*'[^']*')", " ".join(shown.split()))
+    text = " ".join(word for word in shown.split() if word != "\\")  # without line continuations
+    commands = re.findall(r"firewall-cmd (?:--reload|--permanent [^']*'[^']*')", text)
     assert commands, shown
     lan.ssh(server, " && ".join(commands).replace("CLIENT_NETWORK", f"{PRIVATE}.0/24"))
 
