@@ -85,13 +85,11 @@ def observe(pid: int) -> dict[str, Any]:
 
 
 def _locked_directory(pid: int) -> str | None:
-    from engine.node.pid_file import NAME
-
     with suppress(OSError):
         for descriptor in Path(f"/proc/{pid}/fd").iterdir():
             with suppress(OSError):
                 directory, name = os.path.split(os.readlink(descriptor).removesuffix(" (deleted)"))
-                if name == NAME:
+                if name == "pid.lock":
                     return directory
     return None
 
