@@ -46,10 +46,16 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
         absent = (
             "" if cluster else f"No{selection.missing_cluster_error(run, name).message.removeprefix('no')}."
         )
-        for point in deletion.foreign_mounts(home):
-            run.out.warning(f"{point} is a mounted file system, so its files are kept")
+        mounts = deletion.foreign_mounts(home)
+        kept = ", except in mounted file systems" if mounts else ""
+        for point in mounts:
+            run.out.warning(
+                f"{point} is a mounted file system, so its files are kept; unmount it before the next start"
+            )
         if run.options.dry_run:
-            run.out.done(absent or f"Would stop {subject} and delete its data.", purged=cluster is not None)
+            run.out.done(
+                absent or f"Would stop {subject} and delete its data{kept}.", purged=cluster is not None
+            )
             return
         if cluster is not None:
             _confirm_target(run, cluster)
@@ -68,7 +74,7 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
             cause = f": {error.cause}" if error.cause else ""
             profile = (cluster and cluster.profile) or next(Cluster(directory=home).resource_names())
             run.out.warning(f"profile {profile} was not removed: {error.message}{cause}")
-    run.out.done(absent or f"Stopped {subject} and deleted its data.", purged=cluster is not None)
+    run.out.done(absent or f"Stopped {subject} and deleted its data{kept}.", purged=cluster is not None)
 
 
 def _confirm_target(run: Run, cluster: Cluster) -> None:
