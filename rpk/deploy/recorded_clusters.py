@@ -51,7 +51,7 @@ def instead_of(run: Run, error: RpkError, reported: str) -> str:
     remaining = [each for each in matching if not known[each].is_removed]
     if own in remaining and known[own].is_removing:
         return own
-    if own in remaining and isinstance(error, AuthError):
+    if own in remaining and (isinstance(error, AuthError) or error.name == "CERTIFICATE_NOT_TRUSTED"):
         # The profile names its cluster by UUID, which each host must confirm over SSH.
         run.out.warning(
             f"{error.message}; only hosts that have the cluster of profile {settings.profile} are removed"

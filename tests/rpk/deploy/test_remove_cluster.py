@@ -11,7 +11,7 @@ import pytest
 from rpk.config.run import Run
 from rpk.deploy import installed_programs, inventory, rolling, servers
 from rpk.deploy.host_setup import HostSetup, data_deletion_script
-from rpk.out.errors import AuthError, TransientError
+from rpk.out.errors import AuthError, ConfigError, TransientError
 from rpk.security.rollout import journal
 from rpk.system.remote import ConnectionLost
 from rpk.system.sudo import PasswordNeeded
@@ -246,11 +246,16 @@ def refused(_):
     raise AuthError("wrong password")
 
 
-def test_the_own_profile_removes_only_its_hosts_despite_a_refused_login(cluster, monkeypatch):
-    monkeypatch.setattr(rolling, "cluster_uuid", refused)
+def expired(_):
+    raise ConfigError("the certificate is not trusted", name="CERTIFICATE_NOT_TRUSTED")
+
+
+@pytest.mark.parametrize("failure", [refused, expired])
+def test_the_own_profile_removes_only_its_hosts_despite_refused_credentials(cluster, monkeypatch, failure):
+    monkeypatch.setattr(rolling, "cluster_uuid", failure)
     cluster.hosts["host2"] = replace(cluster.hosts["host2"], cluster="c2")
     done = cluster.remove("--yes", "--delete-data")
-    assert "warning: wrong password; only hosts that have the cluster of profile secure" in done.stderr
+    assert "; only hosts that have the cluster of profile secure" in done.stderr
     assert (done.status, cluster.done) == (0, {"host1": STEPS, "host2": [], "host3": STEPS})
 
 
