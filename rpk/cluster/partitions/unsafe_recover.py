@@ -130,7 +130,7 @@ def _plan(client: AdminClient, dead: list[int]) -> list[Json]:
             cause=f"there is no response on the open port of {', '.join(silent)}, as after a restart without a controller",
             hint=shell_fix(
                 "name a survivor that has kept running in admin.hosts; if all were restarted, stop them, "
-                "run {} on one, start them, and repeat this command",
+                "run {} on one, with its --config, start them, and repeat this command",
                 "rpk redpanda recover --majority-lost",
             ),
             name=error.name,
