@@ -82,6 +82,9 @@ class GroupSession(ConsumeSession):
         self._offsets = DeliveredOffsets(output)
         self._acknowledged = 0
         """The number of records of the current batch that have been written."""
+        self._is_finishing = False
+        self._last_commit_error: RpkError | None = None
+        """The failure of a commit for partitions that were revoked after the read had ended."""
         self._rebalancing = True
         self._announced = self._others_announced = False
         self._rebalanced_s = self._committed_s = self._others_advanced_s = time.monotonic()
@@ -109,6 +112,7 @@ class GroupSession(ConsumeSession):
 
         A signal leaves a grace period, because it may be ending the reader too.
         """
+        self._is_finishing = True
         end_s = max(self.end_s, time.monotonic() + GRACE_S)
         polled_s = time.monotonic()
         for _ in self._offsets.wait_for_reader():
@@ -123,6 +127,8 @@ class GroupSession(ConsumeSession):
                 self._stay_in_group()
         self._release()
         self._commit(wait=True)
+        if self._last_commit_error is not None:
+            raise self._last_commit_error
 
     def report_unread(self) -> None:
         """Warn if `finish` left records uncommitted."""
@@ -197,7 +203,10 @@ class GroupSession(ConsumeSession):
         try:
             self._commit(wait=True)
         except RpkError as error:
-            self._out.warning(f"{error.message}: {error.cause}; they may be printed again")
+            if self._is_finishing:
+                self._last_commit_error = error
+            else:
+                self._out.warning(f"{error.message}: {error.cause}; they may be printed again")
         self._rebalancing = True
         self._rebalanced_s = time.monotonic()
         self._assigned.difference_update(keys)

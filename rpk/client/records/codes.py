@@ -31,6 +31,7 @@ RECOVERABLE = frozenset(
         KafkaError._TIMED_OUT,
         KafkaError._TIMED_OUT_QUEUE,
         KafkaError._DESTROY_BROKER,  # requests were in flight when librdkafka lost its last connection
+        KafkaError._WAIT_COORD,
         ALL_BROKERS_DOWN,
         MESSAGE_TIMED_OUT,
     )

@@ -45,6 +45,7 @@ _OFFSET_OUT_OF_RANGE = 1
 LEADER_NOT_AVAILABLE = 5
 Message = Any
 BATCH = 2000
+COMMIT_FAILED = "cannot commit the offsets of the printed records"
 _OUTAGE_MAX_S = 10.0
 _REQUEST_S = 3.0
 _BOOTSTRAP_S = 1.0
@@ -439,10 +440,12 @@ class RecordConsumer:
         if wait:
             self._expiry.check()
         try:
-            self._consumer.commit(offsets=items, asynchronous=not wait)
+            results = self._consumer.commit(offsets=items, asynchronous=not wait)
         except self._exception as error:
-            action = "cannot commit the offsets of the printed records"
-            raise library_error(error.args[0], action, self._required_acls("")) from error
+            raise library_error(error.args[0], COMMIT_FAILED, self._required_acls("")) from error
+        for item in results or ():
+            if item.error is not None:
+                raise library_error(item.error, COMMIT_FAILED, self._required_acls(item.topic))
 
     def close(self) -> None:
         """Leave the group and close the connections."""

@@ -14,7 +14,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records import codes
-from rpk.client.records.consumer import BATCH, Message, RecordConsumer, records_deleted
+from rpk.client.records.consumer import BATCH, COMMIT_FAILED, Message, RecordConsumer, records_deleted
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
 from rpk.client.retries import retry
 from rpk.config.run import Run
@@ -27,6 +27,7 @@ POLL_INTERVAL_MAX_S = 86_400.0
 _HEARTBEAT_S = 3.0
 _REQUEST_S = 3.0
 _COMMIT_S = 10.0
+_COMMIT_POLL_S = 0.001
 _LEAVE_S = 5.0
 _MEMBER_ID_S = 1.0
 _MEMBER_ID_CHECK_S = 0.01
@@ -57,6 +58,11 @@ class GroupConsumer(RecordConsumer):
         self._subscribed = False
         self._closing = False
         self._revoking = False
+        self._ending = False
+        self._in_flight: dict[TopicPartition, int] = {}
+        self._deferred: dict[TopicPartition, int] = {}
+        self._at_risk: dict[TopicPartition, int] = {}
+        """Offsets that were committed while an older commit was in flight."""
         overrides = {
             "auto.offset.reset": "error",
             "session.timeout.ms": round(session_timeout_s * 1000),
@@ -85,7 +91,7 @@ class GroupConsumer(RecordConsumer):
 
         def assigned(consumer: Any, items: list[Any]) -> None:  # noqa: ANN401 - librdkafka's Consumer
             self._rebalanced = True
-            if self._closing:
+            if self._closing or self._ending:
                 return
             try:
                 starts = self._start_offsets([(item.topic, item.partition) for item in items], should_retry)
@@ -127,6 +133,8 @@ class GroupConsumer(RecordConsumer):
         records = super().fetch(timeout_s)
         if self._failure is not None:
             raise self._failure
+        self._check_handover()
+        self._send_deferred()
         if not self._rebalanced:
             return records
         for key in self.reached.keys() - self._assigned:
@@ -244,31 +252,90 @@ class GroupConsumer(RecordConsumer):
         )
 
     def _on_commit(self, error: object, items: list[Any]) -> None:
+        sent, self._in_flight = self._in_flight, {}
         if error is not None:
             self._debug(f"a commit failed: {error}")
-            return
-        self.committed |= {(item.topic, item.partition): item.offset for item in items if item.error is None}
+        stored = {(item.topic, item.partition) for item in items if error is None and item.error is None}
+        for key in sent.keys() & self._assigned:
+            if key in stored:
+                self.committed[key] = sent[key]
+            else:
+                self.committed.pop(key, None)  # a commit that timed out may have been stored
 
     def commit(self, offsets: Mapping[TopicPartition, int], *, wait: bool) -> None:
-        """Commit those offsets that are not confirmed yet. With `wait`, raise RpkError unless they are stored."""
-        offsets = {key: offset for key, offset in offsets.items() if self.committed.get(key) != offset}
-        commit = super().commit
-        if not (wait and offsets):
-            commit(offsets, wait=False)
+        """Commit those offsets that are not confirmed yet. With `wait`, raise RpkError unless they are stored.
+
+        librdkafka retries each commit on its own, so an earlier one could replace a later one. Therefore one
+        is in flight at a time, and `fetch` sends the newest of those that had to wait.
+
+        Except in `on_revoke`, `wait` ends the read: it may discard records.
+        """
+        self._deferred = {}
+        if not wait:
+            self._deferred = dict(offsets)
+            self._send_deferred()
         elif self._revoking:
-            # The library blocks other threads during a callback, so their commit would arrive after the next
-            # owner's. librdkafka waits for a missing coordinator for at most the session timeout.
-            commit(offsets, wait=True)
-            self.committed |= offsets
-        elif _finishes(lambda: commit(offsets, wait=True), _COMMIT_S):
-            self.committed |= offsets
+            self._commit_before_revocation(offsets)
         else:
+            self._commit_last(dict(offsets))
+
+    def _unconfirmed(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
+        return {
+            key: offset
+            for key, offset in offsets.items()
+            if key in self._assigned and self.committed.get(key) != offset
+        }
+
+    def _send_deferred(self) -> None:
+        if self._deferred and not self._in_flight:
+            offsets, self._deferred = self._unconfirmed(self._deferred), {}
+            super().commit(offsets, wait=False)
+            self._in_flight = offsets
+
+    def _commit_before_revocation(self, offsets: Mapping[TopicPartition, int]) -> None:
+        # The library blocks other threads during a callback, so their commit would arrive after the next
+        # owner's. librdkafka waits for a missing coordinator for at most the session timeout.
+        offsets = self._unconfirmed(offsets)
+        super().commit(offsets, wait=True)
+        self.committed |= offsets
+        # A callback cannot poll for the outcome of the commit in flight.
+        self._at_risk |= {key: at for key, at in offsets.items() if self._in_flight.get(key, at) != at}
+
+    def _check_handover(self) -> None:
+        """Warn if the commit that was in flight during a revocation has replaced the revocation's own."""
+        if self._in_flight or not self._at_risk:
+            return
+        at_risk, self._at_risk = self._at_risk, {}
+        try:
+            stored = self.committed_offsets(at_risk)
+        except RpkError as error:
+            self._debug(f"the last commit cannot be verified: {error}")
+            stored = {}
+        if behind := [key for key, offset in at_risk.items() if stored.get(key, -1) < offset]:
+            self._run.out.warning(
+                f"a delayed commit may have moved group {self._group} back in {behind[0][0]}/{behind[0][1]} "
+                "during a rebalance; records may be printed again"
+            )
+
+    def _commit_last(self, offsets: dict[TopicPartition, int]) -> None:
+        self._ending = True
+        deadline = Deadline(_COMMIT_S)
+        while self._in_flight and not deadline.is_expired:
+            self._consumer.poll(_COMMIT_POLL_S)  # a callback does not end the poll
+        self._check_handover()
+        offsets = self._unconfirmed(offsets)
+        commit = super().commit
+        if self._in_flight or (
+            offsets and not _finishes(lambda: commit(offsets, wait=True), deadline.remaining_s())
+        ):
+            self._expiry.check()
             raise TransientError(
-                "cannot commit the offsets of the printed records",
+                COMMIT_FAILED,
                 cause=f"the coordinator of group {self._group} has not responded for {_COMMIT_S:g}s",
                 hint="check the brokers with rpk cluster health; the next run may print these records again",
                 name="TIMED_OUT",
             )
+        self.committed |= offsets
 
     def close(self) -> None:
         """Leave the group. If its coordinator is down, the membership expires with the session instead."""
