@@ -105,6 +105,8 @@ class DeliveryReports:
         self.failed = 0
         self.first_failure: RpkError | None = None
         self.has_fatal_error = False
+        self.output_error: BrokenPipeError | RpkError | None = None
+        """Why stdout took no more acknowledgements. Later ones are only counted."""
         self._reported: set[tuple[str, int, bool]] = set()
         self._largest_timed_out: dict[str, Message] = {}
 
@@ -125,7 +127,7 @@ class DeliveryReports:
             self._record_failed_deliveries([(origins[at], message) for at, message in failures])
             records = [message for message in batch if message.error() is None]
         self.acked += len(records)
-        if self._render is None:
+        if self._render is None or self.output_error is not None:
             return
         if self._wrap:
             records = [
@@ -134,7 +136,11 @@ class DeliveryReports:
                 if message.error() is None
             ]
         if records:
-            self._write(self._render(records))
+            data = self._render(records)
+            try:
+                self._write(data)
+            except (BrokenPipeError, RpkError) as error:
+                self.output_error = error
 
     def _record_failed_deliveries(self, failures: list[tuple[Origin, Message]]) -> None:
         """Count failed deliveries; the records that caused the rejection of a batch are reported first."""
@@ -211,16 +217,18 @@ class DeliveryReports:
         return failure
 
     def finalize_counts(self) -> None:
-        """Finalize the counts once nothing is in flight. Without success reports, every record that did not
-        fail was acked.
+        """Update the counts for the summary. Without success reports, a record is acked unless it has failed or is
+        in flight.
         """
         if self._render is None:
-            self.acked = self.read - self.failed
+            self.acked = max(self.read - self.failed - self._producer.in_flight, 0)
 
     @property
     def summary(self) -> str:
-        """Records read, acked and failed."""
-        return f"records read {self.read}, acked {self.acked}, failed {self.failed}"
+        """Records read, acked and failed, and any whose outcome is unknown."""
+        rest = self.read - self.acked - self.failed
+        unconfirmed = f", unconfirmed {rest}" if rest > 0 else ""
+        return f"records read {self.read}, acked {self.acked}, failed {self.failed}{unconfirmed}"
 
     def error(self, reading: RpkError | None) -> RpkError | None:
         """Return the command's final error: the input error `reading`, a delivery failure, or None."""

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import os
+import select
 import signal
 import threading
+from collections.abc import Callable
+from contextlib import suppress
 from types import FrameType, TracebackType
 from typing import Any
 
@@ -20,6 +23,8 @@ class Interrupt:
         self.signal_number = 0
         self.wake_fd, self._write_fd = os.pipe()
         os.set_blocking(self._write_fd, False)
+        self.last_notice: Callable[[], str] | None = None
+        """Returns the line for stderr with which a second signal exits."""
         self._before: dict[int, Any] = {}
 
     def __enter__(self) -> Interrupt:
@@ -48,6 +53,9 @@ class Interrupt:
         if self.signal_number:
             if number == signal.SIGHUP:
                 return  # a terminal that closes can send it twice
+            with suppress(OSError):
+                if self.last_notice is not None and select.select((), (2,), (), 0)[1]:
+                    os.write(2, f"{self.last_notice()}\n".encode())
             os._exit(128 + number)
         self.signal_number = number
         os.write(self._write_fd, b"x")

@@ -87,21 +87,34 @@ def _produce(run: Run, plan: Plan, producer: RecordProducer, interrupt: Interrup
     session, acks = _session(run, plan, producer)
     acks_visible = plan.formatter is not None and not goes_to_a_file(out.stdout)
     shows_progress = is_terminal(out.stderr) and not source.is_terminal and not acks_visible
-    with Progress(out, "records produced") if shows_progress else nullcontext() as progress:
-        out.streaming = out.streaming or shows_progress
-        started_s = time.monotonic()
-        error = session.run(source, interrupt, partial(_show_progress, progress, source, acks))
-    if count := session.possible_duplicates():
-        out.warning(
-            f"up to {count} records may be duplicates, because they were sent again; --acks -1 prevents that"
-        )
-    keep = error is None and not interrupt.signal_number
-    if producer.end(run.timeout_s(TRANSACTION_STEP_S), keep=keep) and not keep:
-        out.notice("the transaction was aborted: read-committed consumers will not see its records")
-    if interrupt.signal_number:
-        out.notice(f"stopped: {acks.summary}")
+
+    def stopped() -> str:
+        acks.finalize_counts()
+        return f"stopped: {acks.summary}"
+
+    interrupt.last_notice = stopped
+    try:
+        with Progress(out, "records produced") if shows_progress else nullcontext() as progress:
+            out.streaming = out.streaming or shows_progress
+            started_s = time.monotonic()
+            error = session.run(source, interrupt, partial(_show_progress, progress, source, acks))
+        if count := session.possible_duplicates():
+            out.warning(
+                f"up to {count} records may be duplicates, because they were sent again; --acks -1 prevents that"
+            )
+        keep = error is None and not interrupt.signal_number and acks.output_error is None
+        if producer.end(run.timeout_s(TRANSACTION_STEP_S), keep=keep) and not keep:
+            out.notice("the transaction was aborted: read-committed consumers will not see its records")
+    except Exception:
+        out.notice(stopped())
+        raise
+    is_complete = session.has_read_all and acks.acked == acks.read and error is None
+    if interrupt.signal_number or (acks.output_error is not None and not is_complete):
+        out.notice(stopped())
     elif shows_progress and error is None:
         out.notice(f"{acks.acked} records produced in {time.monotonic() - started_s:.1f}s")
+    if acks.output_error is not None:
+        raise acks.output_error
     if keep and not acks.read and plan.defaults.empty_is_null and plan.defaults.key is not None:
         out.warning(
             "the input is empty, so no tombstone was produced; pipe an empty line from echo to the command"

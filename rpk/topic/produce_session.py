@@ -86,6 +86,7 @@ class ProduceSession:
             and not reader.fields & {"headers", "timestamp", "partition"}
         )
         self._reading_error: RpkError | None = None
+        self.has_read_all = False
 
     def run(
         self, source: InputStream, interrupt: Interrupt, report: Callable[[int], None] = lambda _: None
@@ -95,7 +96,7 @@ class ProduceSession:
 
         report: called frequently with the number of completed records.
         """
-        while not interrupt.signal_number and not self._acks.has_fatal_error and self._reading_error is None:
+        while not (self._is_stopped(interrupt) or self._acks.has_fatal_error or self._reading_error):
             in_flight, now_s = self._producer.in_flight, time.monotonic()
             report(self._completed())
             while self._producer.throttles:
@@ -116,6 +117,7 @@ class ProduceSession:
                 continue
             now_s = time.monotonic()
             if not chunk:
+                self.has_read_all = True
                 self._take(self._reader.finish(), 0)
                 self._pacer.sent(self._acks.read, 0, now_s)
                 break
@@ -128,6 +130,9 @@ class ProduceSession:
         """Return how many records a retry may have stored twice."""
         self._completed()
         return self._producer.resent_records() if self._pacer.slowest_s >= RETRY_BACKOFF_S else 0
+
+    def _is_stopped(self, interrupt: Interrupt) -> bool:
+        return bool(interrupt.signal_number) or self._acks.output_error is not None
 
     def _completed(self) -> int:
         count = max(self._acks.read - self._producer.in_flight, 0)
@@ -180,14 +185,14 @@ class ProduceSession:
         self._producer.poll(0)
 
     def _flush(self, interrupt: Interrupt, report: Callable[[int], None]) -> None:
-        """Wait for the records in flight; after a signal, only briefly."""
+        """Wait for the records in flight; after a signal or the loss of stdout, only briefly."""
         waited_s = 0.0
         while self._producer.in_flight:
             report(self._completed())
             self._producer.poll(_ACK_WAIT_S)
             self._acks.drain()
             self._stall.check(self._completed())
-            if interrupt.signal_number:
+            if self._is_stopped(interrupt):
                 waited_s += _ACK_WAIT_S
                 if waited_s > _INTERRUPTED_FLUSH_S:
                     self._producer.purge()
