@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import faulthandler
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
+from contextlib import suppress
 from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, OFFSET_END, KafkaError
@@ -29,6 +31,9 @@ _REQUEST_S = 3.0
 _COMMIT_S = 10.0
 _COMMIT_POLL_S = 0.001
 _LEAVE_S = 5.0
+_CLOSE_MAX_S = 30.0
+"""When a close that has defeated the shorter deadlines, which need the GIL, ends the process."""
+_STDERR = 2
 _MEMBER_ID_S = 1.0
 _MEMBER_ID_CHECK_S = 0.01
 
@@ -57,6 +62,9 @@ class GroupConsumer(RecordConsumer):
         self._failure: RpkError | None = None
         self._subscribed = False
         self._closing = False
+        self._closed: Future[bool] = Future()
+        self._close_callbacks: int | None = None
+        """The number of rebalance callbacks within librdkafka's close, once that has begun."""
         self._revoking = False
         self._ending = False
         self._in_flight: dict[TopicPartition, int] = {}
@@ -91,6 +99,7 @@ class GroupConsumer(RecordConsumer):
 
         def assigned(consumer: Any, items: list[Any]) -> None:  # noqa: ANN401 - librdkafka's Consumer
             self._rebalanced = True
+            self._guard_close()
             if self._closing or self._ending:
                 return
             try:
@@ -112,6 +121,7 @@ class GroupConsumer(RecordConsumer):
 
         def revoked(_consumer: object, items: list[Any]) -> None:
             self._rebalanced = True
+            self._guard_close()
             if self._closing:
                 return
             keys = [(item.topic, item.partition) for item in items]
@@ -339,6 +349,28 @@ class GroupConsumer(RecordConsumer):
 
     def close(self) -> None:
         """Leave the group. If its coordinator is down, the membership expires with the session instead."""
+        # This timer runs in a thread that needs no GIL. It prints the stacks, and exits with 1.
+        faulthandler.dump_traceback_later(_CLOSE_MAX_S, exit=True, file=_STDERR)
+        try:
+            self._leave()
+        finally:
+            faulthandler.cancel_dump_traceback_later()
+
+    def _guard_close(self) -> None:
+        """Abandon librdkafka's close at a rebalance callback that is not its first, or that comes too late.
+
+        The first callback can end the membership. When another returns, the library calls the terminated group,
+        and can wait forever while it holds the GIL (librdkafka issue 4884). So that callback never returns.
+        """
+        if self._close_callbacks is None:
+            return
+        self._close_callbacks += 1
+        if self._close_callbacks > 1 or self._closed.done():
+            with suppress(InvalidStateError):
+                self._closed.set_result(False)
+            threading.Event().wait()
+
+    def _leave(self) -> None:
         self._closing = True
         member_id = ""
         close = super().close
@@ -346,14 +378,14 @@ class GroupConsumer(RecordConsumer):
         def identify_and_close() -> None:
             nonlocal member_id
             member_id = self._member_id()
-            # A pending rebalance callback would run in the close, before the close's own. The second of the
-            # two can block forever while it holds the GIL, so that no deadline expires (librdkafka issue 4884).
+            # A pending rebalance callback would run in the close, before the close's own: see `_guard_close`.
             while self._run_pending_rebalance():
                 self._assigned.clear()
                 member_id = self._member_id()
+            self._close_callbacks = 0
             close()
 
-        is_closed = _finishes(identify_and_close, _LEAVE_S)
+        is_closed = _finishes(identify_and_close, _LEAVE_S, self._closed)
         # librdkafka sends no LeaveGroup for a cooperative member without partitions, and a broker may queue one
         # behind a JoinGroup. This request must follow the close, or the consumer would rejoin.
         if member_id and not (is_closed and self._assigned):
@@ -377,21 +409,25 @@ class GroupConsumer(RecordConsumer):
         return member_id or ""
 
 
-def _finishes(call: Callable[[], None], timeout_s: float) -> bool:
-    """Run a librdkafka call that takes no timeout; return whether it finished in time, or raise its exception."""
-    outcome: Future[None] = Future()
+def _finishes(call: Callable[[], None], timeout_s: float, outcome: Future[bool] | None = None) -> bool:
+    """Run a librdkafka call that takes no timeout; return whether it finished in time, or raise its exception.
+
+    outcome: setting it to False ends the wait early. It is cancelled if the time runs out.
+    """
+    outcome = outcome or Future()
 
     def run() -> None:
-        try:
-            call()
-        except Exception as error:  # noqa: BLE001 - raised in the caller's thread
-            outcome.set_exception(error)
-        else:
-            outcome.set_result(None)
+        with suppress(InvalidStateError):  # the caller no longer waits
+            try:
+                call()
+            except Exception as error:  # noqa: BLE001 - raised in the caller's thread
+                outcome.set_exception(error)
+            else:
+                outcome.set_result(True)
 
     threading.Thread(target=run, daemon=True).start()
     try:
-        outcome.result(timeout_s)
+        return outcome.result(timeout_s)
     except TimeoutError:
+        outcome.cancel()
         return False
-    return True

@@ -1,5 +1,7 @@
 """A group member that exits is removed at once, in whichever phase of a rebalance it is."""
 
+import subprocess
+import sys
 import threading
 from contextlib import closing, contextmanager
 
@@ -103,6 +105,46 @@ def test_a_pending_assignment_is_handled_before_the_close(rpk, new_topic, monkey
         wait_until(lambda: relay.requests[HEARTBEAT])
     assert events == ["assign", "close"]
     assert describe(rpk, topic).members == ()
+
+
+def test_a_second_callback_within_the_close_never_returns_to_the_library(rpk, new_topic, monkeypatch):
+    topic, returned = new_topic(), []
+
+    class RebalancingConsumer(confluent_kafka.Consumer):
+        def subscribe(self, topics, on_assign, on_revoke):
+            self.on_assign = on_assign
+            super().subscribe(topics, on_assign=on_assign, on_revoke=on_revoke)
+
+        def close(self):
+            super().close()
+            returned.append("revoke")
+            self.on_assign(self, [])
+            returned.append("assign")
+
+    monkeypatch.setattr(confluent_kafka, "Consumer", RebalancingConsumer)
+    with member(rpk, topic) as poll:
+        wait_until(poll)
+    assert returned == ["revoke"]
+    assert describe(rpk, topic).members == ()
+
+
+CLOSE_THAT_HOLDS_THE_GIL = """
+import ctypes
+from rpk.client.records import consumer, group_consumer
+from rpk.config.run import Run
+
+group_consumer._CLOSE_MAX_S = 0.5
+consumer.RecordConsumer.close = lambda _: ctypes.PyDLL(None).pause()
+group_consumer.GroupConsumer(Run(), consumer.ConsumerOptions(group="stuck")).close()
+"""
+
+
+def test_a_close_that_holds_the_gil_ends_the_process(rpk):
+    command = [sys.executable, "-c", CLOSE_THAT_HOLDS_THE_GIL]
+    done = subprocess.run(
+        command, env=rpk.environment, capture_output=True, timeout=WAIT_SECONDS_MAX, check=False
+    )
+    assert (done.returncode, b"identify_and_close" in done.stderr) == (1, True)
 
 
 def test_a_member_whose_close_hangs_leaves(rpk, new_topic, monkeypatch):
