@@ -171,7 +171,22 @@ class GroupSession(ConsumeSession):
             self._commit(wait=False)
 
     def _advance(self, records: Sequence[Record]) -> None:
-        self._offsets.advance({(each.topic(), each.partition()): each.offset() + 1 for each in records})
+        offsets = {}
+        for key, last in {(each.topic(), each.partition()): each for each in records}.items():
+            offsets[key] = last.offset() + 1
+            self._member.note_delivered(key, offsets[key], last.leader_epoch())
+        self._offsets.advance(offsets)
+
+    def _skip_to(self, key: TopicPartition, offset: int) -> None:
+        """Advance past offsets that hold no record to deliver."""
+        if offset != self._offsets.written.get(key):
+            self._member.note_delivered(key, offset, None)
+        self._offsets.advance({key: offset})
+
+    def _on_truncation(self, key: TopicPartition, lost: range) -> None:
+        if key in self._assigned:
+            self._offsets.rewind(key, lost.start)
+        super()._on_truncation(key, lost)
 
     def _on_assign(self, starts: dict[TopicPartition, int]) -> None:
         self._rebalancing = False
@@ -225,7 +240,7 @@ class GroupSession(ConsumeSession):
 
     def _range_ended(self, key: TopicPartition, end: int) -> None:
         # The last offsets may be transaction markers, which would otherwise remain as lag.
-        self._offsets.advance({key: max(end, self._offsets.written.get(key, 0))})
+        self._skip_to(key, max(end, self._offsets.written.get(key, 0)))
         self._committed_s = 0.0
 
     def _advance_past_markers(self) -> None:
@@ -237,7 +252,7 @@ class GroupSession(ConsumeSession):
                 and bounds.end is None
                 and offset > self._offsets.written.get(key, max(bounds.start, 0))
             ):
-                self._offsets.advance({key: offset})
+                self._skip_to(key, offset)
 
     def _has_reached_ends(self) -> bool:
         return False  # a new client would cause a rebalance

@@ -50,6 +50,12 @@ class DeliveredOffsets:
         else:
             self._unread.append((position, offsets))
 
+    def rewind(self, key: TopicPartition, offset: int) -> None:
+        """Limit a partition's offsets to the end of its truncated log."""
+        for offsets in (self.written, self._read, *(each for _, each in self._unread)):
+            if offsets.get(key, -1) > offset:
+                offsets[key] = offset
+
     def forget(self, keys: Iterable[TopicPartition]) -> None:
         """Drop partitions that are no longer assigned."""
         for key in keys:

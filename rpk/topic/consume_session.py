@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.records.header_names import text_header_names
+from rpk.client.records.leader_epochs import truncation_text
 from rpk.client.records.ranges import read_ranges
 from rpk.out.errors import TransientError
 from rpk.topic.bounds import BoundsResolver
@@ -172,6 +173,7 @@ class ConsumeSession:
         self.bounds = bounds
         self._unfinished = dict(bounds)
         self._gaps: list[tuple[TopicPartition, range]] = getattr(source, "gaps", [])
+        self._truncations: list[tuple[TopicPartition, range]] = getattr(source, "truncations", [])
         self._idle_since_s = time.monotonic()
         self._behind_since_s: float | None = None
         self._selection = selection
@@ -197,6 +199,8 @@ class ConsumeSession:
                 return
             records = self._source.fetch(self._wait_s(end_s))
             self._report_gaps()
+            while self._truncations:
+                self._on_truncation(*self._truncations.pop(0))
             if records:
                 if self._needs_bounds_check:
                     records = self._cut(records)
@@ -300,6 +304,18 @@ class ConsumeSession:
                 self._selection.warn(
                     f"offsets {lost[0]} to {lost[-1]} of {key[0]}/{key[1]} were deleted before they were read"
                 )
+
+    def _on_truncation(self, key: TopicPartition, lost: range) -> None:
+        """Follow the source back to a truncation. Raises RpkError if the range has an end, which is now void."""
+        if (bounds := self._unfinished.get(key)) is None:
+            return
+        if bounds.end is not None:
+            from rpk.client.records.consumer import records_deleted
+
+            raise records_deleted(truncation_text(key, lost), hint="run the command again")
+        if bounds.floor <= lost.stop:  # otherwise the read still waits for the offset that was requested
+            self._unfinished[key] = bounds._replace(start=lost.start, floor=lost.start)
+        self._selection.warn(f"{truncation_text(key, lost)}; the read resumes there")
 
     def _deliver(self, records: list[Record]) -> Iterator[Sequence[RecordView]]:
         selection, started_s = self._selection, time.monotonic()

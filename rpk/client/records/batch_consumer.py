@@ -20,6 +20,7 @@ from rpk.client.kafka.model import READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
+from rpk.client.records.leader_epochs import Position, find_truncations
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
 from rpk.client.records.raw_records import RawRecord, raw_records
 from rpk.client.records.verdicts import Verdicts
@@ -112,6 +113,9 @@ class BatchConsumer:
         self._verdicts = Verdicts(run, self._client)
         self._has_timeout = run.options.timeout is not None
         self.reached: dict[TopicPartition, int] = {}
+        self.truncations: list[tuple[TopicPartition, range]] = []
+        """Offsets that a log lost after `fetch` had returned them. The partition has resumed at the first."""
+        self._last_read: dict[TopicPartition, Position] = {}
         self.throttle_ms = 0
         """The longest delay that a quota has imposed; the caller may reset it."""
 
@@ -148,11 +152,13 @@ class BatchConsumer:
     def seek(self, key: TopicPartition, offset: int) -> None:
         """Move an assigned partition to `offset`, without looking up its leader again."""
         self._next_offsets[key] = offset
+        self._last_read.pop(key, None)
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""
         for key in partitions:
             self._failed.pop(key, None)
+            self._last_read.pop(key, None)
             self._clear_stuck(key)
             if self._next_offsets.pop(key, None) is not None:
                 self._by_broker = None
@@ -167,7 +173,7 @@ class BatchConsumer:
     def fetch(self, timeout_s: float) -> list[BatchRecord]:
         """Fetch once from each broker and return the records."""
         decoded: list[BatchRecord] = []
-        for key, header, body, watermarks, start in self.fetch_batches(timeout_s):
+        for key, header, body, watermarks, start in self._continuing(self.fetch_batches(timeout_s)):
             try:
                 decoded += [
                     BatchRecord(*key, header, watermarks, fields)
@@ -177,6 +183,28 @@ class BatchConsumer:
             except WireError as error:
                 raise corruption_error(key, max(start, header.base_offset), str(error)) from error
         return decoded
+
+    def _continuing(self, fetched: list[Fetched]) -> list[Fetched]:
+        """Return the batches, except those of truncated partitions, which move back to the truncation."""
+        firsts = {batch.key: batch for batch in reversed(fetched)}
+        changed = {
+            key: last
+            for key, batch in firsts.items()
+            if (last := self._last_read.get(key))
+            and 0 <= last.epoch < batch.header.leader_epoch
+            and key[0] not in self.read_replicas
+        }
+        if changed:
+            self._client.renew(self._request_s)
+            truncated = find_truncations(self._client, changed)
+            for key, lost in truncated.items():
+                self.seek(key, lost.start)
+                self.reached.pop(key, None)
+            self.truncations += truncated.items()
+            fetched = [batch for batch in fetched if batch.key not in truncated]
+        for key, batch in {batch.key: batch for batch in fetched}.items():
+            self._last_read[key] = Position(batch.header.last_offset + 1, batch.header.leader_epoch)
+        return fetched
 
     def fetch_batches(self, timeout_s: float) -> list[Fetched]:
         """Fetch once from each broker and return the batches, undecoded."""

@@ -22,6 +22,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.errors import RequiredAcls
 from rpk.client.kafka.model import EARLIEST, LATEST, READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.records import codes
+from rpk.client.records.leader_epochs import NO_EPOCH, Position, find_truncations
 from rpk.client.records.librdkafka import (
     FETCH_WAIT_MS,
     SOCKET_TIMEOUT_MS,
@@ -100,6 +101,13 @@ class RecordConsumer:
         self.batch_records = BATCH
         self.gaps: list[tuple[TopicPartition, range]] = []
         """Offsets that were deleted before they were fetched, and skipped."""
+        self.truncations: list[tuple[TopicPartition, range]] = []
+        """Offsets that a log lost after they were passed. The partition has resumed at the first of them."""
+        self._truncated: dict[TopicPartition, range] = {}
+        self._known_epochs: dict[TopicPartition, Position] = {}
+        """The epochs of start offsets that were committed, or reached by a previous client."""
+        self._end_positions: dict[TopicPartition, Position] = {}
+        self._run = run
         self._watch = StallWatch(run, options, self._lagging_positions)
         self._down_since_s: float | None = None
         self._timeout_s = run.timeout_s()
@@ -151,6 +159,7 @@ class RecordConsumer:
         if self._waiting_fetch_wait_ms is None or not must_wait():
             return
         if positions := self.positions():
+            self._known_epochs |= self._validated_positions(positions)
             try:
                 brokers = self._consumer.list_topics(min(positions)[0], timeout=_REQUEST_S).brokers
             except self._exception:
@@ -249,24 +258,52 @@ class RecordConsumer:
                 raise library_error(item.error, f"cannot list the offsets of {item.topic}/{item.partition}")
             if (item.leader_epoch or 0) >= READ_REPLICA_EPOCH:
                 self.read_replicas.add(item.topic)
+            elif timestamp_ms == LATEST:
+                self._end_positions[item.topic, item.partition] = Position.of(item.offset, item.leader_epoch)
         return {(item.topic, item.partition): item.offset for item in listed}
 
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Replace the assignment with these partitions and start offsets."""
         self._starts = dict(starts)
         self._corruption_errors.clear()
-        self._consumer.assign([self._topic_partition(*key, offset) for key, offset in starts.items()])
+        self._consumer.assign(self._start_items(starts))
+
+    def _start_items(self, starts: Mapping[TopicPartition, int]) -> list[Any]:
+        """Return librdkafka's partitions, with the epochs that let it detect a truncation before the first record."""
+        return [
+            self._topic_partition(*key, offset, leader_epoch=self._known_epoch(key, offset))
+            for key, offset in starts.items()
+        ]
+
+    def _known_epoch(self, key: TopicPartition, offset: int) -> int:
+        for known in (self._known_epochs.get(key), self._end_positions.get(key)):
+            if known is not None and known.offset == offset and known.epoch != NO_EPOCH:
+                return known.epoch
+        return NO_EPOCH
+
+    def _validated_positions(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, Position]:
+        """Add the epoch to each offset that is the partition's start or its current position."""
+        positions = {}
+        for item in self._consumer.position([self._topic_partition(*key) for key in offsets]):
+            key = (item.topic, item.partition)
+            is_current = item.offset == offsets[key] and item.leader_epoch is not None
+            epoch = item.leader_epoch if is_current else self._known_epoch(key, offsets[key])
+            positions[key] = Position(offsets[key], epoch)
+        return positions
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""
         keys = list(partitions)
         for key in keys:
             self._corruption_errors.pop(key, None)
+            self._truncated.pop(key, None)
         self._consumer.incremental_unassign([self._topic_partition(*key) for key in keys])
 
     def fetch(self, timeout_s: float) -> list[Message]:
         """Return the available records, waiting up to `timeout_s` for the first."""
         self._raise_if_corrupt()
+        if self._truncated:
+            self._resume_truncated()
         self._watch.check()
         self._rebalanced = False
         messages: list[Message] = self._consumer.consume(self.batch_records, 0)
@@ -362,7 +399,7 @@ class RecordConsumer:
             elif error.code() in codes.RECOVERABLE:
                 self._on_error(error)
             elif error.code() == codes.AUTO_OFFSET_RESET:
-                self._out_of_range(_key(message), message.offset())
+                self._on_invalid_offset(_key(message), message.offset())
             elif not error.retriable() or error.fatal():
                 raise self._read_error(message)
         return records
@@ -372,6 +409,47 @@ class RecordConsumer:
         return library_error(
             message.error(), f"cannot read from {where}", self._required_acls(message.topic() or "")
         )
+
+    def _on_invalid_offset(self, key: TopicPartition, offset: int | None) -> None:
+        """Handle a partition that librdkafka has stopped. It gives no offset for a truncation."""
+        [item] = self._consumer.position([self._topic_partition(*key)])
+        position = Position.of(item.offset, item.leader_epoch)
+        if position.offset < 0:
+            start = self._starts.get(key, -1)
+            position = Position(start, self._known_epoch(key, start))
+        if lost := self._find_truncations({key: position}):
+            self._truncated |= lost
+        elif offset is not None and offset >= 0:
+            self._out_of_range(key, offset)
+        else:
+            self._corruption_errors[key] = records_deleted(
+                f"{key[0]}/{key[1]} was truncated near offset {position.offset}, and its broker cannot tell where",
+                hint=f"show its offsets with rpk topic describe {key[0]} -p",
+            )
+
+    def _find_truncations(self, positions: Mapping[TopicPartition, Position]) -> dict[TopicPartition, range]:
+        known = {key: position for key, position in positions.items() if position.epoch != NO_EPOCH}
+        if not known:
+            return {}
+        from rpk.client.kafka.client import connect
+
+        with connect(self._run) as client:
+            return find_truncations(client, known)
+
+    def _resume_truncated(self) -> None:
+        """Move back to the truncations. This waits for the next fetch, so that earlier records are delivered first."""
+        truncated, self._truncated = self._truncated, {}
+        for key, lost in truncated.items():
+            for state in (self.reached, self._known_epochs, self._end_positions):
+                state.pop(key, None)
+            self._restart(key, lost.start)
+            self.truncations.append((key, lost))
+
+    def _restart(self, key: TopicPartition, start: int) -> None:
+        self._starts[key] = start
+        # librdkafka has stopped the partition, and rejects a seek in that state.
+        self._consumer.incremental_unassign([self._topic_partition(*key)])
+        self._consumer.incremental_assign([self._topic_partition(*key, start)])
 
     def _out_of_range(self, key: TopicPartition, offset: int) -> None:
         """Resume a partition at its new log start offset. If the log has shrunk instead, fail the next fetch."""
@@ -383,10 +461,7 @@ class RecordConsumer:
             )
             return
         self.gaps.append((key, range(offset, start)))
-        self._starts[key] = start
-        # librdkafka has stopped the partition, and rejects a seek in that state.
-        self._consumer.incremental_unassign([self._topic_partition(*key)])
-        self._consumer.incremental_assign([self._topic_partition(*key, start)])
+        self._restart(key, start)
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each assigned partition; negative where it is not known yet."""
@@ -428,13 +503,19 @@ class RecordConsumer:
 
     def commit(self, offsets: Mapping[TopicPartition, int], *, wait: bool) -> None:
         """Commit the next offsets to read. With `wait`, block until the coordinator responds."""
-        items = [self._topic_partition(*key, offset) for key, offset in offsets.items()]
+        items = [
+            self._topic_partition(*key, offset, leader_epoch=self._commit_epoch(key, offset))
+            for key, offset in offsets.items()
+        ]
         if not items:
             return
         if wait:
             self._retry(lambda: self._commit(items, wait=True), "committing", Deadline(self._timeout_s))
         else:
             self._commit(items, wait=False)
+
+    def _commit_epoch(self, key: TopicPartition, offset: int) -> int:
+        return self._known_epoch(key, offset)
 
     def _commit(self, items: list[Any], *, wait: bool) -> None:
         if wait:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import faulthandler
 import threading
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
@@ -17,6 +18,7 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records import codes
 from rpk.client.records.consumer import BATCH, COMMIT_FAILED, Message, RecordConsumer, records_deleted
+from rpk.client.records.leader_epochs import EpochHistory, Position, truncation_text
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
 from rpk.client.retries import retry
 from rpk.config.run import Run
@@ -54,7 +56,7 @@ class GroupConsumer(RecordConsumer):
         self.deleted = 0
         """The number of offsets that were deleted before the group read them."""
         self.starts_at_end = options.reset_to_end
-        self._run = run
+        self._epochs: defaultdict[TopicPartition, EpochHistory] = defaultdict(EpochHistory)
         self._options = options
         self._poll_interval_s = max(poll_interval_s, session_timeout_s)
         self._paused: set[TopicPartition] = set()
@@ -110,7 +112,9 @@ class GroupConsumer(RecordConsumer):
             if paused := self._paused & starts.keys():
                 consumer.resume([self._topic_partition(*key) for key in paused])
                 self._paused -= paused
-            items = [self._topic_partition(*key, offset) for key, offset in starts.items()]
+            for key, offset in starts.items():
+                self._epochs[key].note(Position(offset, self._known_epoch(key, offset)))
+            items = self._start_items(starts)
             if self._options.balancer == "cooperative-sticky":
                 consumer.incremental_assign(items)
             else:
@@ -134,6 +138,8 @@ class GroupConsumer(RecordConsumer):
             for key in keys:
                 for state in (self._starts, self.reached, self._corruption_errors, self.committed):
                     state.pop(key, None)
+                for history in (self._epochs, self._known_epochs, self._truncated):
+                    history.pop(key, None)
 
         self._consumer.subscribe(topics, on_assign=assigned, on_revoke=revoked)
         self._subscribed = True
@@ -156,6 +162,7 @@ class GroupConsumer(RecordConsumer):
         keys = list(partitions)
         for key in keys:
             self._corruption_errors.pop(key, None)
+            self._truncated.pop(key, None)
         self._paused.update(keys)
         self._consumer.pause([self._topic_partition(*key) for key in keys])
 
@@ -163,8 +170,34 @@ class GroupConsumer(RecordConsumer):
         """Return the next offset of each partition that is still being fetched."""
         return {key: offset for key, offset in super().positions().items() if key not in self._paused}
 
+    def note_delivered(self, key: TopicPartition, offset: int, epoch: int | None) -> None:
+        """Note the leader epoch to commit with a next offset. None: that of the last record or marker fetched."""
+        position = self._validated_positions({key: offset})[key] if epoch is None else Position(offset, epoch)
+        self._epochs[key].note(position)
+
+    def _commit_epoch(self, key: TopicPartition, offset: int) -> int:
+        return self._epochs[key].epoch_at(offset)
+
+    def _restart(self, key: TopicPartition, start: int) -> None:
+        for state in (self._epochs, self.committed, self._deferred):
+            state.pop(key, None)
+        if self._options.balancer == "cooperative-sticky":
+            super()._restart(key, start)
+            return
+        # The other balancers allow only a whole assignment.
+        current = super().positions()
+        self._starts |= {each: offset for each, offset in current.items() if offset >= 0} | {key: start}
+        self._known_epochs |= self._validated_positions(
+            {each: offset for each, offset in self._starts.items() if each != key}
+        )
+        self._consumer.assign(self._start_items(self._starts))
+        self._consumer.pause([self._topic_partition(*each) for each in self._paused & self._assigned])
+
     def committed_offsets(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
         """Fetch the group's offsets from the coordinator; partitions without one are omitted. Raises RpkError."""
+        return {key: position.offset for key, position in self._committed_positions(partitions).items()}
+
+    def _committed_positions(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, Position]:
         operation = f"cannot fetch the offsets of group {self._group}"
         try:
             items = self._consumer.committed(
@@ -175,7 +208,11 @@ class GroupConsumer(RecordConsumer):
         for item in items:
             if item.error is not None:
                 raise library_error(item.error, operation, self._required_acls(item.topic))
-        return {(item.topic, item.partition): item.offset for item in items if item.offset >= 0}
+        return {
+            (item.topic, item.partition): Position.of(item.offset, item.leader_epoch)
+            for item in items
+            if item.offset >= 0
+        }
 
     def lags(self, keys: Sequence[TopicPartition]) -> list[int]:
         """Return how many offsets the group has yet to read in each partition; 0 if one attempt does not tell."""
@@ -194,15 +231,17 @@ class GroupConsumer(RecordConsumer):
         """Resolve the start offsets here, because librdkafka would reset an invalid one without reporting it."""
         if not keys:
             return {}
-        committed = retry(
-            lambda: self.committed_offsets(keys),
+        positions = retry(
+            lambda: self._committed_positions(keys),
             "fetching offsets",
             Deadline(SESSION_TIMEOUT_S),
             should_retry=should_retry,
             debug=self._debug,
             waiting=self._waiting,
         )
+        committed = {key: position.offset for key, position in positions.items()}
         self.committed |= committed
+        self._known_epochs |= positions
         to_end = self.starts_at_end
         try:
             earliest = self._offsets_at(keys, EARLIEST, Deadline(_REQUEST_S))
@@ -212,8 +251,21 @@ class GroupConsumer(RecordConsumer):
             self._debug(f"the start offsets cannot be validated: {error}")
             return dict.fromkeys(keys, OFFSET_END if to_end else OFFSET_BEGINNING) | committed
         starts = dict(latest if to_end else earliest)
+        # Only a log whose epoch has changed since the commit can have been truncated.
+        truncated = self._find_truncations(
+            {
+                key: position
+                for key, position in positions.items()
+                if key in self._end_positions and position.epoch < self._end_positions[key].epoch
+            }
+        )
         for key, offset in committed.items():
             name = f"{key[0]}/{key[1]}"
+            if lost := truncated.get(key):
+                offset = lost.start
+                del self._known_epochs[key]
+                self.committed[key] = -1  # the same offset in the new epoch needs another commit
+                self._run.out.warning(f"{truncation_text(key, lost)}; group {self._group} resumes there")
             if offset < earliest[key]:
                 starts[key] = earliest[key]
                 self.deleted += earliest[key] - offset

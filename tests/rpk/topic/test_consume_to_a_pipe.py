@@ -33,6 +33,9 @@ class Record(tuple):
     def offset(self):
         return self[2]
 
+    def leader_epoch(self):
+        return 0
+
 
 class Member:
     """A group consumer that is assigned `PARTITIONS`. Other partitions belong to a member that commits after it."""
@@ -65,6 +68,9 @@ class Member:
 
     def commit(self, offsets, *, wait):
         self.committed |= offsets
+
+    def note_delivered(self, key, offset, epoch):
+        pass
 
     def has_committed(self, record):
         return record[2] < self.committed.get(record[:2], 0)
